@@ -6,6 +6,7 @@
 //   .build/bundle/testing.js              what tests import
 //   .build/bundle/browser.js              what pages import
 //   .build/bundle/member.js, load.js, …   threads
+//   .build/bundle/ui                      the live page, compressed
 //   .build/bundle/types, types/cjs        declarations, for modules and for CommonJS
 //   .build/bundle/LICENSES.txt            of the packages within
 import {
@@ -18,6 +19,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { gzipSync } from "node:zlib";
 
 const folder = ".build/bundle";
 const rooms = [".build/src", ".build/workers", ".build/bench"];
@@ -78,6 +80,7 @@ if (!isCurrent()) {
     ...(await bundleForNode()),
     ...(await bundleCommand()),
     ...(await bundleForBrowsers()),
+    ...(await bundlePage()),
   ]);
   writeTypes("types", "module");
   writeTypes("types/cjs", "commonjs");
@@ -96,7 +99,10 @@ function isCurrent() {
       .filter((name) => /\.(js|d\.ts)$/.test(name))
       .map((name) => join(room, name)),
   );
-  return [".config/bundle.mjs", "node_modules/.package-lock.json", ...parts].every(
+  const pageParts = ["src/ui", "test/sim"].flatMap((room) =>
+    readdirSync(room, { recursive: true }).map((name) => join(room, name)),
+  );
+  return [".config/bundle.mjs", "node_modules/.package-lock.json", ...parts, ...pageParts].every(
     (file) => !existsSync(file) || statSync(file).mtimeMs < builtMs,
   );
 }
@@ -149,11 +155,31 @@ async function bundleForBrowsers() {
   });
 }
 
+/** The page is built from its source: the compiler only checks it, in `npm run lint`. */
+async function bundlePage() {
+  const outdir = join(folder, "ui");
+  const common = { outdir, platform: "browser", target: "es2023", minify: true, sourcemap: false };
+  const page = await bundle({
+    ...common,
+    entryPoints: [
+      { in: "src/ui/main.tsx", out: "page" },
+      "src/ui/page.css",
+      "src/ui/index.html",
+      "src/ui/icon.svg",
+    ],
+    loader: { ".html": "copy", ".svg": "copy" },
+  });
+  for (const file of readdirSync(outdir).map((name) => join(outdir, name))) {
+    writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));
+    rmSync(file);
+  }
+  return page;
+}
+
 /** @returns the licenses of the packages within, by name. */
 async function bundle(options) {
   const { build } = await import("esbuild");
   const { metafile } = await build({
-    ...options,
     outdir: folder,
     entryNames: "[name]",
     bundle: true,
@@ -161,6 +187,7 @@ async function bundle(options) {
     metafile: true,
     sourcemap: true,
     logLevel: "warning",
+    ...options,
   });
   const packages = Object.keys(metafile.inputs).map(
     (path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0],

@@ -51,6 +51,7 @@ async function runDev(config: DevConfig): Promise<void> {
     storeEngine: config.storeEngine,
     logLevel,
     logFormat: "text",
+    ui: config.ui,
     onMember: report,
     onWaiting: (awaited) => manager?.starting(awaited),
     signal: departure.signal,
@@ -282,6 +283,7 @@ function welcome({ clientUrls }: SoloMember, options: SoloOptions): void {
   );
   say("");
   say(`Data: ${dataDir}`);
+  if (options.door?.ui !== undefined) say(`Live page: ${clientUrls[0]}/ui/`);
   say(awaited(options));
   say("");
 }
@@ -294,7 +296,7 @@ function awaited({ self, seed, forceAlone }: SoloOptions): string {
   return `Waits for a leader: ${Math.floor(voters / 2) + 1} of ${voters} members must run.`;
 }
 
-function greet(cluster: Cluster, { dataDir }: DevConfig): void {
+function greet(cluster: Cluster, { dataDir, ui }: DevConfig): void {
   const rows = cluster.members.map(({ name, id, endpoint, role }) => [
     name,
     id.toString(16),
@@ -306,6 +308,7 @@ function greet(cluster: Cluster, { dataDir }: DevConfig): void {
   say(dataDir === undefined ? "Data: in memory, gone with this process." : `Data: ${dataDir}`);
   say("All members run in this process and share its fate: for production run one per host.");
   const endpoints = cluster.endpoints.join();
+  if (ui !== "off") say(`Live page: http://${cluster.endpoints[0]}/ui/`);
   say(`Try: ${ownName(process.env)} put greeting hello --endpoints ${endpoints}`);
   say("");
   say(`ready ETCDCTL_ENDPOINTS=${cluster.endpoints.join(",")}`);

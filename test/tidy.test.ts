@@ -27,6 +27,7 @@ const entries = [
   "src/main.ts",
   "src/quorlet.ts",
   "src/browser.ts",
+  "src/ui/main.tsx",
   "src/testing.ts",
   "src/testing/setup.ts",
   "src/testing/teardown.ts",
@@ -226,7 +227,7 @@ test("the reader tells code from text", () => {
 
 function sourcesIn(folder: string): readonly SourceFile[] {
   return readdirSync(join(projectRoot, folder), { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".ts") && !name.includes("generated"))
+    .filter((name) => /\.tsx?$/.test(name) && !name.includes("generated"))
     .map((name) => join(folder, name))
     .sort()
     .map((path) => scanSource(path, readFileSync(join(projectRoot, path), "utf8")));

@@ -38,7 +38,9 @@ interface Line {
 type NameOf = (call: CallMetadata) => string;
 
 /** Calls that are not logged, since they change nothing and reveal no keys or values. */
-const untold = /^\/grpc\.|\/LeaseKeepAlive$/;
+const untold = /^\/grpc\.|\/LeaseKeepAlive$|\.Inspect\/(Hello|Harm)$/;
+/** Calls of the live page. All but the orders only read. */
+const pageReads = /\.Inspect\/(?!Order$)/;
 const reads: ReadonlySet<string> = new Set([
   "/etcdserverpb.KV/Range",
   "/etcdserverpb.Lease/LeaseTimeToLive",
@@ -58,7 +60,8 @@ export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: Name
   const unary = new Map(methods.unary);
   const stream = new Map(methods.stream);
   for (const [path, method] of methods.unary) {
-    const isTold = !untold.test(path) && (log.hasReads || !reads.has(path));
+    const isRead = reads.has(path) || pageReads.test(path);
+    const isTold = !untold.test(path) && (log.hasReads || !isRead);
     if (isTold) unary.set(path, toldUnary(new Teller(path, log, nameOf), method));
   }
   for (const [path, method] of methods.stream) {

@@ -50,18 +50,25 @@ export interface AuthOptions {
   readonly tokensOf?: (member: MemberService) => Tokens;
 }
 
+export interface BoundMethods extends MethodTable {
+  /** Makes another table whose methods act for their callers, with the same tokens and access log. */
+  bindMore(methodsOf: (member: MemberService) => MethodTable): MethodTable;
+}
+
 export function bindMethods(
   member: MemberService,
   limits: RequestLimits = defaultRequestLimits,
   { passwords = noPasswords, tokensOf = simpleTokensOf, accessLog }: AuthOptions = {},
-): MethodTable {
+): BoundMethods {
   // All calls of a member run in one thread and copy their answers, so they can share a writer.
   const writer = new Writer();
   const auth = { passwords, tokens: tokensOf(member) };
-  const methodsOf = (seen: MemberService): MethodTable => methodsFor(seen, writer, limits, auth);
-  const callers = new Callers(member, auth.tokens, methodsOf);
-  const methods = callers.wrap(methodsOf(member));
-  return accessLog ? withAccessLog(methods, accessLog, (call) => callers.nameOf(call)) : methods;
+  const bindMore: BoundMethods["bindMore"] = (methodsOf) => {
+    const callers = new Callers(member, auth.tokens, methodsOf);
+    const methods = callers.wrap(methodsOf(member));
+    return accessLog ? withAccessLog(methods, accessLog, (call) => callers.nameOf(call)) : methods;
+  };
+  return { ...bindMore((seen) => methodsFor(seen, writer, limits, auth)), bindMore };
 }
 
 const simpleTokensOf = (member: MemberService): Tokens => new SimpleTokens(member);

@@ -82,6 +82,10 @@ class WatchCall implements StreamHandler, WatchSink {
     this.#stream = member.watches.open(this);
   }
 
+  get address(): string | undefined {
+    return this.#call.address;
+  }
+
   onMessage(message: Uint8Array): void {
     if (this.#over) return;
     const request = decodeWatchRequest(message);

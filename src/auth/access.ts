@@ -5,6 +5,7 @@ import { emptyBytes, toLatin1 } from "../base/bytes.ts";
 import {
   type EtcdError,
   errAuthOldRevision,
+  errInvalidAuthToken,
   errPermissionDenied,
   errUserEmpty,
 } from "../base/errors.ts";
@@ -67,6 +68,23 @@ export class Access {
   anyUser(): EtcdError | undefined {
     if (this.isOpen || this.#caller.user !== "") return undefined;
     return this.#caller.refusal ?? errUserEmpty;
+  }
+
+  /** Also refuses a user who was deleted after the login. */
+  existingUser(): EtcdError | undefined {
+    if (this.isOpen || this.#state().users.has(this.#caller.user)) return undefined;
+    return this.anyUser() ?? errInvalidAuthToken;
+  }
+
+  /**
+   * All keys that the caller may read, in order.
+   * @throws {EtcdError} if the caller is not identified, or its token is too old.
+   */
+  readable(): readonly Interval[] {
+    const refusal = this.isOpen ? undefined : this.#oldness();
+    if (refusal !== undefined) throw refusal;
+    if (this.root() === undefined) return [{ from: "", to: undefined }];
+    return this.#state().rightsOf(this.#caller.user)?.read.intervals ?? [];
   }
 
   /** Allows the user itself and root. */

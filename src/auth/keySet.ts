@@ -23,6 +23,10 @@ export class KeySet {
     return new KeySet(merged);
   }
 
+  get intervals(): readonly Interval[] {
+    return this.#intervals;
+  }
+
   /** Whether the set contains every key of the interval. */
   covers({ from, to }: Interval): boolean {
     const interval = this.#lastFrom(from);

@@ -31,6 +31,7 @@ import type { MemberState } from "./memberState.ts";
 import { Mesh } from "./mesh.ts";
 import { checkOpenFiles } from "./openFiles.ts";
 import { askToAdd, askToRemove } from "./operator.ts";
+import { obey } from "./orders.ts";
 import type { ClientDoor } from "./protocol.ts";
 import { StartError } from "./startError.ts";
 import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
@@ -78,8 +79,8 @@ export class Cluster implements AsyncDisposable {
 
   private constructor(options: ClusterOptions, seed: ClusterSeed) {
     this.#options = options;
-    const { cors, host = "127.0.0.1", tls } = options;
-    this.#door = { ...(cors && { cors }), ...(tls && { tls: clientTlsOf(tls, host) }) };
+    const { cors, host = "127.0.0.1", tls, ui = "off" } = options;
+    this.#door = { ui, ...(cors && { cors }), ...(tls && { tls: clientTlsOf(tls, host) }) };
     this.#seed = seed;
     this.#names = new Set(seed.members.map(({ name }) => name));
     this.#log = systemLog({
@@ -468,6 +469,7 @@ export class Cluster implements AsyncDisposable {
         this.#notify(supervisor, "failed", why);
       },
       onRemoved: (supervisor) => this.#dismissLater(supervisor.id),
+      onOrder: (order) => obey(this, order),
       onOthersRemoved: (ids) => {
         for (const id of ids) this.#dismissLater(MemberId(id));
       },

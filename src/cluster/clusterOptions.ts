@@ -1,6 +1,7 @@
 // What a program says about a cluster, and what it sees of its members.
 import type { RequestLimits } from "../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../base/system.ts";
+import { type UiMode, uiModes } from "../base/uiMode.ts";
 import type { MemberTiming } from "../member/events.ts";
 import type { ChangePolicy } from "../member/membership/changeRequest.ts";
 import type { AutoCompaction } from "../member/store/autoCompactor.ts";
@@ -30,6 +31,8 @@ export interface ClusterOptions {
    * TLS for clients, with a certificate that is created at the start (see `ca`) or one from files.
    */
   readonly tls?: "self-signed" | ClusterTls;
+  /** The live page under /ui/ of each member; "write" allows edits and faults. Default "off". */
+  readonly ui?: UiMode;
   readonly timing?: MemberTiming;
   /**
    * When to refuse membership changes, and whether learners must have caught up before promotion.
@@ -111,6 +114,9 @@ export function checkOptions(options: ClusterOptions): void {
   }
   if (storeEngineOf(storeEngine) === undefined) {
     throw new RangeError(`storeEngine is one of ${storeEngines.join(", ")}, not ${storeEngine}`);
+  }
+  if (!uiModes.includes(options.ui ?? "off")) {
+    throw new RangeError(`ui is one of ${uiModes.join(", ")}, not ${options.ui}`);
   }
   for (const name of ["dataDir", "walDir"] as const) {
     if (options[name] === "") throw new RangeError(`${name} names no folder: it is empty`);

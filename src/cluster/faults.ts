@@ -1,6 +1,7 @@
 // Fault injection for a cluster in this process, for tests and demonstrations: crashed threads,
 // paused members, lost frames. It never changes the data.
 import type { MemberId } from "../base/brand.ts";
+import type { Harm } from "../inspect/protocol.ts";
 import type { Supervisor } from "./supervisor.ts";
 
 /** Longest duration of `pause`. */
@@ -74,6 +75,19 @@ export class Faults {
   /** @internal */
   isPaused({ id }: Supervisor): boolean {
     return performance.now() < (this.#pausedUntilMs.get(id) ?? 0);
+  }
+
+  /** @internal */
+  inForce(): Harm {
+    const idsOf = (matches: (supervisor: Supervisor) => boolean): string[] =>
+      this.#supervisors.filter(matches).map(({ id }) => id.toString(16));
+    return {
+      down: idsOf(({ state }) => state !== "serving"),
+      paused: idsOf((supervisor) => this.isPaused(supervisor)),
+      cuts: [...this.#mutedPeers].flatMap(([from, peers]) =>
+        [...peers].map((to) => ({ from: from.toString(16), to: to.toString(16) })),
+      ),
+    };
   }
 
   /** Tells a restarted member which of its links are cut. @internal */

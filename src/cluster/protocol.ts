@@ -4,6 +4,8 @@
 import type { MessagePort } from "node:worker_threads";
 import type { RequestLimits } from "../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../base/system.ts";
+import type { UiMode } from "../base/uiMode.ts";
+import type { Harm, Order } from "../inspect/protocol.ts";
 import type { LogFeed } from "../logs/outputs.ts";
 import type { MemberTiming, SlowMs } from "../member/events.ts";
 import type { ChangePolicy } from "../member/membership/changeRequest.ts";
@@ -47,6 +49,8 @@ export interface ClientDoor {
   /** Allowed origins of web pages. Default: all for JSON, only the member's own for WebSockets. */
   readonly cors?: readonly string[];
   readonly hostWhitelist?: readonly string[];
+  /** The live page under /ui/. Default: off. */
+  readonly ui?: UiMode;
   /**
    * Whether to serve the JSON gateway. Pages and the typed client's WebSockets are always served.
    * Default: true.
@@ -129,6 +133,10 @@ export interface MemberThreadData {
   readonly gate: Int32Array<SharedArrayBuffer>;
 }
 
+export type OrderOutcome =
+  | { readonly kind: "done"; readonly harm: Harm }
+  | { readonly kind: "refused"; readonly why: string };
+
 export type ToMember =
   /** Open the disk, join the cluster and serve. Sent after all members have bound their ports. */
   | {
@@ -161,6 +169,7 @@ export type ToMember =
   | { readonly kind: "pause"; readonly ms: number; readonly gate: Int32Array }
   /** Advances the member's clock. It answers with "advanced". */
   | { readonly kind: "advance"; readonly ms: number }
+  | { readonly kind: "ordered"; readonly ticket: number; readonly outcome: OrderOutcome }
   /** Drop all frames to these peers, and to no others. */
   | { readonly kind: "mute"; readonly peers: readonly bigint[] }
   /**
@@ -184,6 +193,8 @@ export type FromMember =
     }
   /** `isBehind`: something that has expired has not ended yet, so ask again. */
   | { readonly kind: "advanced"; readonly isBehind: boolean }
+  /** From the live page; answered by "ordered". Without an order it asks for the faults in force. */
+  | { readonly kind: "order"; readonly ticket: number; readonly order: Order | undefined }
   | { readonly kind: "fileCreated"; readonly name: string; readonly buffer: SharedArrayBuffer }
   | { readonly kind: "fileRemoved"; readonly name: string }
   /** All removed members that this one knows, sent whenever its list of members changes. */

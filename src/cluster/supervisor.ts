@@ -2,6 +2,7 @@
 // member.
 import type { MemberId } from "../base/brand.ts";
 import type { Log } from "../base/ports.ts";
+import type { Order } from "../inspect/protocol.ts";
 import type { LogFeed } from "../logs/outputs.ts";
 import type { RaftRole } from "../raft/types.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
@@ -10,7 +11,7 @@ import { addressText } from "./address.ts";
 import type { Boot } from "./home.ts";
 import type { MemberState } from "./memberState.ts";
 import { MemberThread } from "./memberThread.ts";
-import type { FromMember, MemberThreadData, ToMember } from "./protocol.ts";
+import type { FromMember, MemberThreadData, OrderOutcome, ToMember } from "./protocol.ts";
 import { progressText } from "./startProgress.ts";
 
 /** Pause before a crashed member is restarted: doubles with each crash, up to the maximum. */
@@ -33,6 +34,8 @@ export interface SupervisorHooks {
   onRemoved(supervisor: Supervisor, why: string): void;
   /** Ids of all removed members that this one knows. */
   onOthersRemoved?(ids: readonly bigint[]): void;
+  /** The live page asks through this member. Never rejects. */
+  onOrder?(order: Order | undefined): Promise<OrderOutcome>;
 }
 
 /** The parameters of a start that are not in `Boot`. */
@@ -206,6 +209,9 @@ export class Supervisor {
       case "advanced":
         this.#advances.shift()?.(message.isBehind);
         break;
+      case "order":
+        void this.#onOrder(message);
+        break;
       case "fileCreated":
         this.#sharedFiles.set(message.name, message.buffer);
         break;
@@ -219,6 +225,13 @@ export class Supervisor {
         this.#fault = message;
         break;
     }
+  }
+
+  async #onOrder({ ticket, order }: Extract<FromMember, { kind: "order" }>): Promise<void> {
+    const asker = this.#thread;
+    const outcome = await this.#hooks.onOrder?.(order);
+    // The order may have ended the thread that asked, and the next one has its own tickets.
+    if (outcome && asker === this.#thread) this.post({ kind: "ordered", ticket, outcome });
   }
 
   #onExit(thread: MemberThread, error: Error | undefined): void {

@@ -1,5 +1,6 @@
 // etcd's flags for clients: addresses, TLS, origins and host names.
 import { canReusePort } from "../base/system.ts";
+import { type UiMode, uiModes } from "../base/uiMode.ts";
 import type { Address } from "../cluster/address.ts";
 import type { ClientDoor } from "../cluster/protocol.ts";
 import { ConfigError } from "./configError.ts";
@@ -56,10 +57,17 @@ export function clientListeners(settings: Settings): ClientListeners {
       }),
       ...(settings.isChanged("enable-grpc-gateway") && { json: false }),
       ...(settings.bool("socket-reuse-port") && { reusePort: judgeReuse(settings) }),
+      ...(settings.isChanged("ui") && { ui: uiModeOf(settings) }),
       ...streamsOf(settings),
       ...keepAliveOf(settings),
     },
   };
+}
+
+function uiModeOf(settings: Settings): UiMode {
+  const mode = uiModes.find((name) => name === settings.text("ui"));
+  if (mode === undefined) throw settings.refusal("ui", `one of ${uiModes.join(", ")}`);
+  return mode;
 }
 
 function judgeReuse(settings: Settings): boolean {

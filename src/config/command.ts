@@ -1,12 +1,14 @@
 // Converts a command line to frozen settings. Names contain the units. Each error is a single line.
 import { Command, InvalidArgumentError, Option } from "commander";
 import { parseDuration } from "../base/duration.ts";
+import { isLoopback } from "../base/loopback.ts";
 import {
   defaultRequestLimits,
   type RequestLimits,
   requestBytesCeiling,
 } from "../base/requestLimits.ts";
 import type { LogLevel } from "../base/system.ts";
+import { type UiMode, uiModes } from "../base/uiMode.ts";
 import type { AutoCompaction } from "../member/store/autoCompactor.ts";
 import { type StoreEngine, storeEngines } from "../storage/engineNames.ts";
 import { autoCompactionOf, retentionWanted } from "./autoCompaction.ts";
@@ -27,6 +29,7 @@ export interface DevConfig {
   readonly host: string;
   /** Origins whose web pages may connect; undefined: only the members' own. */
   readonly cors: readonly string[] | undefined;
+  readonly ui: UiMode;
   /** undefined: keep all history. */
   readonly autoCompaction: AutoCompaction | undefined;
   readonly requests: RequestLimits;
@@ -51,6 +54,7 @@ interface DevFlags {
   readonly clientPorts?: readonly number[];
   readonly host: string;
   readonly cors?: string;
+  readonly ui?: UiMode;
   readonly memory?: boolean;
   readonly walDir?: string;
   readonly autoCompactionMode: string;
@@ -147,6 +151,12 @@ function addDev(program: Command, commands: Commands): void {
     .option("--host <address>", "address to listen on", "127.0.0.1")
     .option("--cors <origins>", "comma list of origins whose web pages may connect; *: all")
     .addOption(
+      new Option(
+        "--ui <mode>",
+        "the live page; write allows edits and faults (default: read on loopback, else off)",
+      ).choices(uiModes),
+    )
+    .addOption(
       new Option("--memory", "keep all data in memory; it is lost when the process ends").conflicts(
         "dataDir",
       ),
@@ -222,6 +232,7 @@ export function devConfig(flags: DevFlags): DevConfig {
     clientPorts,
     host: flags.host,
     cors: flags.cors?.split(",").map((origin) => origin.trim()),
+    ui: flags.ui ?? (isLoopback(flags.host) ? "read" : "off"),
     autoCompaction: autoCompactionOf(
       { mode: flags.autoCompactionMode, retention: flags.autoCompactionRetention },
       () => new ConfigError(`--auto-compaction-retention must be ${retentionWanted}`),

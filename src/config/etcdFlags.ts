@@ -184,6 +184,7 @@ const ownRows: readonly Row[] = [
   ["access-log", "text", "", "served"],
   ["access-log-reads", "bool", "false", "served"],
   ["quota-alarm", "text", "auto", "served"],
+  ["ui", "text", "off", "served"],
   ["store-engine", "text", "auto", "served"],
 ];
 

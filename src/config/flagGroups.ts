@@ -121,6 +121,7 @@ export const flagGroups: readonly FlagGroup[] = [
         "Cipher suites for TLS 1.2, by Go's names; the usual ones when nothing is said.",
       "tls-min-version": "Oldest version of TLS: TLS1.2 or TLS1.3.",
       "tls-max-version": "Newest version of TLS; no limit by default.",
+      ui: "The live page under /ui/: off, read or write. Not in etcd.",
       cors: "Origins whose web pages may call this member; * for all.",
       "host-whitelist": "Host names by which HTTP without TLS may call this member; * for all.",
     },

@@ -44,12 +44,17 @@ export class EmbeddedDoor {
 
   /**
    * Adds a client. Its calls wait in the port until `serve`.
+   * @param methods other methods than those of `serve`; only after it.
    * @returns a function that sends the client a sign of life while nothing else is sent.
    */
-  attach(port: DoorPort, limits: SessionLimits = this.#limits): { tellLeader(): void } {
+  attach(
+    port: DoorPort,
+    limits: SessionLimits = this.#limits,
+    methods = this.#methods,
+  ): { tellLeader(): void } {
     const session = new Session(port, this.#host, limits);
     this.#sessions.add(session);
-    if (this.#methods !== undefined) session.open(this.#methods, this.#news);
+    if (methods !== undefined) session.open(methods, this.#news);
     return { tellLeader: () => session.tellLeader(this.#news) };
   }
 

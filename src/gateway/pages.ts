@@ -20,7 +20,7 @@ export function textPage(contentType: string, render: () => string): Page {
   };
 }
 
-function takesGzip(accepted: string): boolean {
+export function takesGzip(accepted: string): boolean {
   return accepted.split(",").some((item) => {
     const match = /^\s*gzip\s*(?:;\s*q\s*=\s*([\d.]+)\s*)?$/i.exec(item);
     return match !== null && Number(match[1] ?? 1) > 0;

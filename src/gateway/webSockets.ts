@@ -105,7 +105,7 @@ function sendAway(opened: WebSocket, origin: string): void {
   opened.on("close", () => clearTimeout(timer));
 }
 
-function refuse(socket: Duplex, status: string): void {
+export function refuse(socket: Duplex, status: string): void {
   socket.on("error", () => socket.destroy());
   socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`, () =>
     socket.destroy(),

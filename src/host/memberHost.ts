@@ -3,7 +3,7 @@
 // order or after a crash.
 import { randomBytes } from "node:crypto";
 import path from "node:path";
-import { bindMethods } from "../api/methods.ts";
+import { type BoundMethods, bindMethods } from "../api/methods.ts";
 import { MemberId, Term } from "../base/brand.ts";
 import { MovableClock } from "../base/movableClock.ts";
 import type { Log } from "../base/ports.ts";
@@ -51,6 +51,7 @@ import { openStore } from "./openStore.ts";
 import { PeerDoor } from "./peerDoor.ts";
 import { isPermanent } from "./permanent.ts";
 import { StartReports } from "./startReports.ts";
+import { UiDoor } from "./uiDoor.ts";
 
 /** Log entries kept in memory for peers that lag slightly. */
 export const recentLogBytesMax = 4 << 20;
@@ -81,6 +82,7 @@ export class MemberHost {
   /** Clock for leases, compactions and the member's own measurements. */
   readonly #clock = new MovableClock(systemClock);
   #member: Member | undefined;
+  #ui: UiDoor | undefined;
   #accessLog: AccessFile | undefined;
   #raftLog: RaftLog | undefined;
   #home: StoreHome | undefined;
@@ -173,6 +175,9 @@ export class MemberHost {
         break;
       case "mute":
         this.#peers.mute(new Set(message.peers.map(MemberId)));
+        break;
+      case "ordered":
+        this.#ui?.onOutcome(message.ticket, message.outcome);
         break;
       case "stop":
         void this.#stop(message);
@@ -276,7 +281,9 @@ export class MemberHost {
     link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
     const auth = authOptionsOf(this.#data.auth, (error) => this.crash(error));
     const options = { ...auth, accessLog };
-    const methods = withReflection(bindMethods(member, this.#requests, options));
+    const bound = bindMethods(member, this.#requests, options);
+    const methods = withReflection(bound);
+    this.#ui = this.#openUi(member, bound);
     const onMistake = (error: unknown): void => this.crash(error);
     const pages = this.#pages.open(member, MemberId(id));
     const { stats } = this.#pages;
@@ -286,9 +293,9 @@ export class MemberHost {
     const http = openHttpDoor({
       methods,
       json: this.#data.door?.json !== false,
-      pages,
+      pages: new Map([...pages, ...(this.#ui?.pages ?? [])]),
       stats,
-      upgrades,
+      upgrades: new Map([...upgrades, ...(this.#ui?.upgrades ?? [])]),
       access,
       onMistake,
       requestFlush,
@@ -306,6 +313,28 @@ export class MemberHost {
     const lastTerm = raftLog.term(lastIndex) ?? Term(0);
     this.#post({ kind: "started", lastIndex, lastTerm });
     this.#requestTurn();
+  }
+
+  #openUi(member: Member, methods: BoundMethods): UiDoor | undefined {
+    const { ui = "off", hostWhitelist = [] } = this.#data.door ?? {};
+    if (ui === "off") return undefined;
+    return new UiDoor({
+      member,
+      methods,
+      hostWhitelist,
+      mayWrite: ui === "write",
+      clock: systemClock,
+      log: this.#log,
+      syncSec: this.#pages.syncSec,
+      post: this.#data.mesh === undefined ? this.#post : undefined,
+      onMistake: (error) => this.crash(error),
+      openSockets: (offered) =>
+        new WsDoor({
+          attach: (port, limits) => this.#embedded.attach(port, limits, offered),
+          origins: ["*"],
+          limits: this.#limits.sockets,
+        }),
+    });
   }
 
   #openMesh({ birth }: StartMessage): void {
@@ -421,6 +450,7 @@ export class MemberHost {
     this.#listener.flush();
     this.#embedded.flush();
     this.#sockets.goAway();
+    this.#ui?.close();
     await (closed?.done ?? this.#listener.close({ graceMs }));
     this.#leave(0);
   }
@@ -461,6 +491,7 @@ export class MemberHost {
     // If one of them throws, close the others all the same, and end the thread.
     this.#attempt(() => this.#peers.close());
     this.#attempt(() => this.#sockets.close());
+    this.#attempt(() => this.#ui?.close());
     this.#attempt(() => this.#embedded.close());
     this.#attempt(() => this.#raftLog?.close());
     const closed = [() => this.#home?.close(), () => this.#accessLog?.close()];

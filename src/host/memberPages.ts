@@ -2,6 +2,7 @@
 
 import type { MemberId } from "../base/brand.ts";
 import { etcdVersion } from "../base/etcdVersion.ts";
+import type { Histogram } from "../base/histogram.ts";
 import type { Log } from "../base/ports.ts";
 import { systemClock } from "../base/system.ts";
 import { textPage } from "../gateway/pages.ts";
@@ -39,6 +40,10 @@ export class MemberPages {
           "expected-duration": `${slowSyncMs / 1000}s`,
         }),
     });
+  }
+
+  get syncSec(): Histogram {
+    return this.#disk.syncSec;
   }
 
   watchLink(link: PeerLink): PeerLink {

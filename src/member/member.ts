@@ -18,6 +18,7 @@ import { CallerMember } from "./callerMember.ts";
 import { type MemberEvent, requestTicksMax } from "./events.ts";
 import { guarded } from "./guarded.ts";
 import { Inbox } from "./inbox.ts";
+import type { MemberInsides, MemberObserver } from "./insides.ts";
 import { Leases } from "./leases/leases.ts";
 import { LeaseView } from "./leases/leaseView.ts";
 import type { MemberConfig, MemberCore, MemberPorts } from "./memberParts.ts";
@@ -453,6 +454,16 @@ export class Member implements MemberService {
       nowMs: this.#ports.clock.nowMs(),
       quota: this.#upkeep.quota.numbers,
     });
+  }
+
+  get insides(): MemberInsides {
+    return { applier: this.#applier, hub: this.#hub, raftLog: this.#ports.raftLog };
+  }
+
+  /** Sets the only observer; undefined for none. */
+  observe(observer: MemberObserver | undefined): void {
+    this.#outbox.observer = observer;
+    this.#pending.observer = observer;
   }
 
   alarms(): readonly AlarmRecord[] {

@@ -196,6 +196,12 @@ export class Index {
     return this.#histories[this.#table.history(slot)]?.endedBy(tombstone);
   }
 
+  /** Revision of the key's last tombstone up to a revision. */
+  lastDeletion(slot: number, upTo: number): number | undefined {
+    this.#settle(slot);
+    return this.#histories[this.#table.history(slot)]?.lastDeletion(upTo);
+  }
+
   /** The current version; undefined for a deleted key. */
   current(slot: number): KeyVersion | undefined {
     const version = this.version(slot);

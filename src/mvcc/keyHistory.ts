@@ -97,6 +97,13 @@ export class KeyHistory {
     return undefined;
   }
 
+  /** Revision of the last tombstone up to a revision. */
+  lastDeletion(upTo: number): number | undefined {
+    const endOf = ({ revisions }: Life): number => revisions.main(revisions.count - 1);
+    const life = this.#lives?.findLast((each) => endOf(each) <= upTo);
+    return life && endOf(life);
+  }
+
   /**
    * See Index.compact.
    * @param lastMain revision of the last change.

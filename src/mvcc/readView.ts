@@ -132,6 +132,26 @@ export class ReadView {
     return { versions, next };
   }
 
+  /** Visits keys (latin1) in order until `visit` returns false. A deleted key has no version. */
+  visitKeys(
+    range: KeyBounds,
+    visit: (key: string, version: KeyVersion | undefined) => boolean,
+  ): void {
+    const { index } = this.#state;
+    index.visit(range, (slot) => visit(index.text(slot), index.current(slot)));
+  }
+
+  /** The last change of a key (latin1) up to a revision; `version` is 0 for a deletion. */
+  lastChange(key: string, upTo: number): { revision: number; version: number } | undefined {
+    const { index } = this.#state;
+    const slot = index.findText(key);
+    if (slot === noKey) return undefined;
+    const put = index.at(slot, upTo);
+    if (put !== undefined) return { revision: put.modified, version: put.version };
+    const revision = index.lastDeletion(slot, upTo);
+    return revision === undefined ? undefined : { revision, version: 0 };
+  }
+
   /** Current version of a key; undefined if it does not exist. */
   version(key: Uint8Array): KeyVersion | undefined {
     const { index } = this.#state;

@@ -103,6 +103,10 @@ export class WatchHub implements WatchStreamHost {
     });
   }
 
+  get streams(): Iterable<WatchStream> {
+    return this.#streams;
+  }
+
   get streamCount(): number {
     return this.#streams.size;
   }

@@ -11,6 +11,8 @@ import type { Watcher, WatcherId } from "./watcher.ts";
  * resumes.
  */
 export interface WatchSink {
+  /** The client's `host:port`, for the live page. */
+  readonly address?: string | undefined;
   onEvents(id: WatcherId, message: EventMessage): boolean;
   /** The watcher was cancelled, because it needs revisions below `compactRevision`. */
   onCompacted(id: WatcherId, compactRevision: number): boolean;

@@ -84,6 +84,10 @@ test("the package holds what runs and its types", () => {
     ".build/bundle/LICENSES.txt",
     ".build/bundle/types/cjs/package.json",
     ".build/bundle/types/package.json",
+    ".build/bundle/ui/icon.svg.gz",
+    ".build/bundle/ui/index.html.gz",
+    ".build/bundle/ui/page.css.gz",
+    ".build/bundle/ui/page.js.gz",
   ]);
 });
 

@@ -61,6 +61,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "watch",
   ],
   "member/turn": [
+    "member/insides",
     "base",
     "raft",
     "storage/log/log",
@@ -138,7 +139,22 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   ],
   metrics: ["base", "grpc/stats", "member/tally", "storage/log/logDisk", "transport/link"],
   client: ["base", "proto", "calls"],
+  inspect: [
+    "base",
+    "api/call",
+    "api/methods",
+    "auth",
+    "gateway/exchange",
+    "gateway/pages",
+    "lease",
+    "member",
+    "mvcc",
+    "proto",
+    "raft",
+    "watch",
+  ],
   cluster: [
+    "inspect/protocol",
     "door/ownCertificate",
     "base",
     "base/system",
@@ -173,6 +189,8 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "gateway",
     "grpc",
     "http2/limits",
+    "inspect/protocol",
+    "inspect/site",
     "logs",
     "member",
     "metrics",
@@ -228,6 +246,8 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "base/requestLimits",
     "base/system",
     "base/text",
+    "base/loopback",
+    "base/uiMode",
     "cluster/address",
     "cluster/authSettings",
     "cluster/protocol",
@@ -239,6 +259,19 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "storage/engineNames",
     "transport/cipherSuites",
   ],
+  ui: ["client/channel"],
+  "ui/text": ["base", "inspect/intervals"],
+  "ui/kit": ["client/retry", "ui/text"],
+  "ui/live": [
+    "base",
+    "client",
+    "inspect/memberOrigin",
+    "inspect/protocol",
+    "inspect/scene",
+    "ui/kit",
+  ],
+  "ui/drawing": ["inspect/scene", "ui/kit", "ui/text"],
+  "ui/cluster": ["inspect/protocol", "inspect/scene", "ui/drawing", "ui/kit", "ui/live", "ui/text"],
   workers: ["base", "base/system", "host", "cluster/protocol", "client", "logs"],
 };
 
@@ -276,7 +309,7 @@ export const impureGlobals: readonly string[] = [
 
 /** "src/raft/node.ts" is "raft/node", "workers/member.ts" itself; undefined for files outside of a room. */
 export function roomFileOf(path: string): string | undefined {
-  return /^(?:src\/)?((?<=src\/)\w+\/[\w./]+|workers\/\w+)\.ts$/.exec(path)?.[1];
+  return /^(?:src\/)?((?<=src\/)\w+\/[\w./]+|workers\/\w+)\.tsx?$/.exec(path)?.[1];
 }
 
 /** The row of the table that holds for a file: that of its subfolder, else that of its room. */

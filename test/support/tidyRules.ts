@@ -36,7 +36,7 @@ function openingComment({ path, text }: SourceFile): readonly Untidy[] {
 
 function importEndings(file: SourceFile): readonly Untidy[] {
   return importsOf(file)
-    .filter(({ isUrl, specifier }) => !isUrl && /^\.(?!.*\.ts$)/.test(specifier))
+    .filter(({ isUrl, specifier }) => !isUrl && /^\.(?!.*\.tsx?$)/.test(specifier))
     .map(({ specifier, line }) => ({
       path: file.path,
       line,

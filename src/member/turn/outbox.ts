@@ -4,10 +4,13 @@ import type { MemberId } from "../../base/brand.ts";
 import type { Message } from "../../raft/message.ts";
 import { FrameWriter } from "../../transport/frame.ts";
 import type { PeerLink } from "../../transport/link.ts";
+import type { MemberObserver } from "../insides.ts";
 
 type Writers = Map<MemberId, FrameWriter>;
 
 export class Outbox {
+  /** Set while a live page is open. */
+  observer: MemberObserver | undefined = undefined;
   readonly #link: PeerLink;
   readonly #writers: Writers = new Map();
   readonly #longWriters: Writers = new Map();
@@ -23,6 +26,7 @@ export class Outbox {
   }
 
   add(messages: readonly Message[]): void {
+    this.observer?.onMessages(messages);
     for (const message of messages) {
       if (message.kind === "snapshot") {
         this.#wantSnapshot(message.to);

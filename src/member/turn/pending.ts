@@ -10,6 +10,7 @@ import {
   errTimeoutLeaderFail,
   errTooManyRequests,
 } from "../../base/errors.ts";
+import type { MemberObserver } from "../insides.ts";
 import type { ProposalCompletion } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
 
@@ -62,6 +63,8 @@ interface Batch {
 export type ProposeBatches = (datas: readonly Uint8Array[]) => boolean;
 
 export class Pending {
+  /** Set while a live page is open. */
+  observer: MemberObserver | undefined = undefined;
   readonly #self: MemberId;
   readonly #incarnation: number;
   readonly #waitTicksMax: number;
@@ -177,6 +180,7 @@ export class Pending {
     this.#waiting.delete(batch.sequence);
     this.#uncount(batch);
     this.#onOutcome?.(batch.completions.length, this.#tick - batch.bornTick);
+    this.observer?.onOutcome(batch.sequence);
     return batch.completions;
   }
 
@@ -272,6 +276,7 @@ export class Pending {
   #closeOpen(): Batch {
     this.#onBatch?.(this.#collected.length);
     this.#sequence++;
+    this.observer?.onBatch(this.#sequence, this.#collected.length);
     const origin = {
       member: this.#self,
       incarnation: this.#incarnation,

@@ -1,0 +1,6 @@
+// Names of the own machine.
+
+/** @param host a name or an address; IPv6 with or without brackets. */
+export function isLoopback(host: string): boolean {
+  return /^(localhost|127(\.\d{1,3}){3}|::1|\[::1\])$/.test(host);
+}

@@ -1,0 +1,62 @@
+// Lists leases, and finds the locks and elections that their keys stand in line for.
+import type { GrantedLease } from "../lease/lessor.ts";
+import { withPrefix } from "./intervals.ts";
+import type { Look } from "./look.ts";
+import type { AnswerOf, LeaseEntry, RequestOf } from "./protocol.ts";
+
+const shownKeysMax = 20;
+/** A lease with more keys is not searched for queues, and only root sees it. */
+const checkedKeysMax = 2_048;
+
+/** As in etcd, a user sees a lease only if it may read all of its keys. */
+export function listLeases(look: Look, { from }: RequestOf<"Leases">): AnswerOf<"Leases"> {
+  const { applier, access, budget } = look;
+  const isRoot = access.root() === undefined;
+  const items: LeaseEntry[] = [];
+  const next = walk(look, from, ({ id, ttlSec }, keyCount) => {
+    if (!isRoot && (keyCount > checkedKeysMax || access.readLease(id) !== undefined)) return;
+    const { count, at } = applier.lessor.listOf(id);
+    const keys = Array.from({ length: Math.min(count, shownKeysMax) }, (_, i) => at(i));
+    items.push({ id: `${id}`, ttlSec, keyCount: count, keys: keys.sort() });
+    budget.onItem(keys.join("").length);
+  });
+  return { items, next };
+}
+
+/** A place in a queue is a key that ends with the id of its own lease (base/queueKeys.ts). */
+export function listQueues(look: Look, { from }: RequestOf<"Queues">): AnswerOf<"Queues"> {
+  const guard = look.access.guard();
+  const names = new Set<string>();
+  const next = walk(look, from, ({ id }, keyCount) => {
+    if (keyCount > checkedKeysMax) return;
+    const ending = `/${id.toString(16)}`;
+    for (const key of look.applier.lessor.unsortedKeysOf(id)) {
+      const name = key.slice(0, -ending.length);
+      if (!key.endsWith(ending) || names.has(name) || guard(withPrefix(`${name}/`))) continue;
+      names.add(name);
+      look.budget.onItem(name.length);
+    }
+  });
+  return { items: [...names], next };
+}
+
+/** What a key of a lease costs, for the budget. */
+const usualKeyBytes = 64;
+
+/** @returns the position at which to continue, if the budget ended the walk. */
+function walk(
+  { applier: { lessor }, budget }: Look,
+  from: number,
+  visit: (lease: GrantedLease, keyCount: number) => void,
+): number | undefined {
+  let position = -1;
+  for (const lease of lessor.all()) {
+    if (++position < from) continue;
+    // Skipping takes time, too: visit enough leases that a walk over all of them stays linear.
+    if (budget.isFull || (budget.isSpent && position >= from * 1.02)) return position;
+    const keyCount = lessor.keyCountOf(lease.id);
+    budget.onStep(keyCount * usualKeyBytes);
+    visit(lease, keyCount);
+  }
+  return undefined;
+}

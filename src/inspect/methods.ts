@@ -1,0 +1,131 @@
+// All that a page's WebSocket may call: some methods of etcd, and those of protocol.ts.
+import type { MethodTable, StreamMethod, UnaryMethod } from "../api/call.ts";
+import type { BoundMethods } from "../api/methods.ts";
+import type { Access } from "../auth/access.ts";
+import { utf8Bytes } from "../base/bytes.ts";
+import { EtcdError, errNoLeader, StatusCode } from "../base/errors.ts";
+import { Activity, type ActivityParts } from "./activity.ts";
+import { Budget } from "./budget.ts";
+import { historyOf, listKeys, searchKeys } from "./keys.ts";
+import { listLeases, listQueues } from "./leases.ts";
+import type { Look } from "./look.ts";
+import { type AnswerOf, type CallName, type Harm, inspectPath, type Order } from "./protocol.ts";
+import { JsonRequest } from "./request.ts";
+import { listUsers } from "./users.ts";
+import { listWatchers } from "./watchers.ts";
+
+export interface InspectParts extends ActivityParts {
+  readonly methods: BoundMethods;
+  readonly mayWrite: boolean;
+  /**
+   * Asks the process that runs all members; without an order only for the faults in force.
+   * Undefined if the members run in several processes. Rejects with an EtcdError.
+   */
+  readonly askOwner: ((order: Order | undefined) => Promise<Harm>) | undefined;
+  readonly onMistake: (error: unknown) => void;
+}
+
+const readPaths: ReadonlySet<string> = new Set([
+  "/etcdserverpb.Auth/Authenticate",
+  "/etcdserverpb.KV/Range",
+  "/etcdserverpb.Lease/LeaseTimeToLive",
+  "/etcdserverpb.Watch/Watch",
+  "/grpc.health.v1.Health/Check",
+]);
+const writePaths: ReadonlySet<string> = new Set([
+  "/etcdserverpb.KV/Put",
+  "/etcdserverpb.KV/Txn",
+  "/etcdserverpb.Lease/LeaseRevoke",
+  inspectPath("Order"),
+]);
+
+const errReadOnly = new EtcdError(
+  StatusCode.permissionDenied,
+  "the page may only read: see --ui of the server",
+);
+const errNoFaults = new EtcdError(
+  StatusCode.failedPrecondition,
+  "only the members of quorlet dev can be harmed on purpose",
+);
+
+export function pageMethods(parts: InspectParts): MethodTable {
+  const { methods, mayWrite } = parts;
+  const activity = new Activity(parts);
+  const own = methods.bindMore(({ access }) => {
+    const stream: StreamMethod = (call) => activity.open(call, access);
+    return { unary: callsOf(parts, access), stream: new Map([[inspectPath("Activity"), stream]]) };
+  });
+  const isOffered = ([path]: readonly [string, unknown]): boolean =>
+    readPaths.has(path) || writePaths.has(path);
+  const unary = new Map([...[...methods.unary].filter(isOffered), ...own.unary]);
+  if (!mayWrite) for (const path of writePaths) unary.set(path, (call) => call.fail(errReadOnly));
+  return { unary, stream: new Map([...[...methods.stream].filter(isOffered), ...own.stream]) };
+}
+
+function callsOf(parts: InspectParts, access: Access): ReadonlyMap<string, UnaryMethod> {
+  const { member, clock, mayWrite, askOwner, onMistake } = parts;
+
+  function look(): Look {
+    refuse(access.existingUser() ?? (member.status().isRefilling ? errNoLeader : undefined));
+    return { ...member.insides, access, budget: new Budget(clock) };
+  }
+
+  function ask(order: Order | undefined): Promise<Harm> {
+    refuse(order === undefined ? access.existingUser() : access.root());
+    if (askOwner === undefined) throw errNoFaults;
+    return askOwner(order);
+  }
+
+  function method<Name extends CallName>(
+    name: Name,
+    answer: (request: JsonRequest) => AnswerOf<Name> | Promise<AnswerOf<Name>>,
+  ): [string, UnaryMethod] {
+    const serve: UnaryMethod = async (call, message) => {
+      try {
+        call.respond(utf8Bytes(JSON.stringify(await answer(new JsonRequest(message)))));
+      } catch (error) {
+        if (error instanceof EtcdError) call.fail(error);
+        else onMistake(error);
+      }
+    };
+    return [inspectPath(name), serve];
+  }
+
+  return new Map([
+    method("Hello", () => ({
+      clusterId: member.clusterId.toString(16),
+      id: member.id.toString(16),
+      mayWrite,
+      hasFaults: askOwner !== undefined,
+    })),
+    method("List", (request) =>
+      listKeys(look(), {
+        prefix: request.latin1("prefix"),
+        separator: request.latin1("separator"),
+        from: request.latin1("from"),
+        withDeleted: request.flag("withDeleted"),
+      }),
+    ),
+    method("Search", (request) =>
+      searchKeys(look(), {
+        text: request.latin1("text"),
+        inValues: request.flag("inValues"),
+        from: request.latin1("from"),
+        withDeleted: request.flag("withDeleted"),
+      }),
+    ),
+    method("History", (request) =>
+      historyOf(look(), { key: request.latin1("key"), from: request.natural("from") }),
+    ),
+    method("Leases", (request) => listLeases(look(), { from: request.natural("from") })),
+    method("Queues", (request) => listQueues(look(), { from: request.natural("from") })),
+    method("Watchers", () => listWatchers(look())),
+    method("Users", () => listUsers(look())),
+    method("Harm", () => ask(undefined)),
+    method("Order", (request) => ask(request.order())),
+  ]);
+}
+
+function refuse(error: EtcdError | undefined): void {
+  if (error !== undefined) throw error;
+}

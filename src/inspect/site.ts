@@ -1,0 +1,40 @@
+// The live page on a member's client port. The host loads this room at the first request for it.
+import type { IncomingMessage } from "node:http";
+import type { MethodTable } from "../api/call.ts";
+import { type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";
+import { sendFile } from "./files.ts";
+import { type InspectParts, pageMethods } from "./methods.ts";
+import { SiteRules } from "./siteRules.ts";
+
+export interface SiteParts extends InspectParts {
+  readonly hostWhitelist: readonly string[];
+}
+
+const strangeHostText =
+  "The page is not served under this name. Use an address, an advertised name or TLS, or add the name to --host-whitelist.\n";
+
+export class Site {
+  readonly methods: MethodTable;
+  readonly #rules: SiteRules;
+
+  constructor(parts: SiteParts) {
+    this.methods = pageMethods(parts);
+    this.#rules = new SiteRules({
+      clientUrls: () => parts.member.members().flatMap(({ clientUrls }) => clientUrls),
+      hostWhitelist: parts.hostWhitelist,
+      addsMembers: parts.askOwner !== undefined,
+    });
+  }
+
+  async serve(name: string, request: HttpRequest, reply: HttpReply): Promise<void> {
+    const site = this.#rules.siteOf(request.header("host"), request.isSecure);
+    if (site === undefined) reply.whole(421, plainType, strangeHostText);
+    else await sendFile({ name, fields: this.#rules.fields(site) }, request, reply);
+  }
+
+  /** Whether this request may open the page's WebSocket. */
+  admits({ headers, socket }: IncomingMessage): boolean {
+    const site = this.#rules.siteOf(headers.host, "encrypted" in socket);
+    return site !== undefined && this.#rules.admits(site, headers.origin);
+  }
+}

@@ -1,0 +1,72 @@
+// The frame of the page: who is logged in, which view is open, and how the cluster is doing.
+import type { ComponentType } from "preact";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { Credentials } from "../client/channel.ts";
+import { ClusterView } from "./cluster/clusterView.tsx";
+import { Empty } from "./kit/parts.tsx";
+import { useRoute } from "./kit/route.ts";
+import { Session, type ViewProps } from "./live/session.ts";
+import { Login } from "./login.tsx";
+import { Banners, Status } from "./status.tsx";
+
+interface View {
+  readonly name: string;
+  readonly title: string;
+  readonly Body: ComponentType<ViewProps>;
+  /** Whether it works without a cluster, and so without a user. */
+  readonly standsAlone?: boolean;
+}
+
+const views: readonly [View, ...View[]] = [
+  { name: "cluster", title: "Cluster", Body: ClusterView },
+];
+
+export function App() {
+  // The password stays in this tab's memory: nothing is stored, and there is no cookie to misuse.
+  const [credentials, setCredentials] = useState<Credentials>();
+  const session = useMemo(() => new Session(credentials), [credentials]);
+  useEffect(() => () => session.close(), [session]);
+  const route = useRoute();
+  const view = views.find(({ name }) => name === route.view) ?? views[0];
+  useEffect(() => {
+    document.title = `${view.title} · Quorlet`;
+  }, [view]);
+  const phase = view.standsAlone ? "open" : session.phase.value;
+
+  return (
+    <>
+      <header class="top">
+        <span class="brand">
+          <img src="icon.svg" alt="" width="24" height="24" />
+          Quorlet
+        </span>
+        <nav aria-label="Views">
+          {views.map(({ name, title }) => (
+            <a key={name} href={`#/${name}`} aria-current={name === view.name ? "page" : undefined}>
+              {title}
+            </a>
+          ))}
+        </nav>
+        {session.phase.value === "open" && (
+          <div class="row">
+            <Status session={session} />
+            {credentials && (
+              <button type="button" onClick={() => setCredentials(undefined)}>
+                Log out {credentials.user}
+              </button>
+            )}
+          </div>
+        )}
+      </header>
+      <main>
+        <h1 class="unseen">{view.title}</h1>
+        {phase === "open" && <Banners session={session} />}
+        {phase === "open" && <view.Body session={session} subject={route.subject} />}
+        {phase === "connecting" && <Empty>Connecting… {session.trouble}</Empty>}
+        {phase === "needsLogin" && (
+          <Login refusedUser={credentials?.user} onLogIn={setCredentials} />
+        )}
+      </main>
+    </>
+  );
+}

@@ -1,0 +1,110 @@
+// The running cluster: now, or at a moment of the last minutes.
+import { useState } from "preact/hooks";
+import type { KeyChange } from "../../inspect/protocol.ts";
+import type { Id } from "../../inspect/scene.ts";
+import { Events } from "../drawing/events.tsx";
+import { Logs } from "../drawing/logs.tsx";
+import { Ring } from "../drawing/ring.tsx";
+import { happeningsOf, positionAt, reignsOf } from "../drawing/story.ts";
+import { Timeline } from "../drawing/timeline.tsx";
+import { Card, Empty, KeyLink, Scroller } from "../kit/parts.tsx";
+import type { LiveScene } from "../live/history.ts";
+import type { ViewProps } from "../live/session.ts";
+import { clockText, numberText } from "../text/numbers.ts";
+import { FaultButtons } from "./faultButtons.tsx";
+import { Plots } from "./plots.tsx";
+
+const spanMsMin = 20_000;
+
+/** While one looks back, the history on screen stands still. */
+interface Past {
+  readonly scenes: readonly LiveScene[];
+  readonly position: number;
+}
+
+export function ClusterView({ session }: ViewProps) {
+  const [past, setPast] = useState<Past>();
+  const [chosenId, choose] = useState<Id>();
+  const scenes = past?.scenes ?? session.history.scenes.value;
+  const position = past?.position ?? scenes.length - 1;
+  const [first, scene, last] = [scenes[0], scenes[position], scenes.at(-1)];
+  if (first === undefined || scene === undefined || last === undefined) return null;
+
+  const goTo = (to: number): void =>
+    setPast({ scenes, position: Math.max(0, Math.min(to, scenes.length - 1)) });
+  const span = { fromMs: Math.min(first.atMs, last.atMs - spanMsMin), toMs: last.atMs };
+  const hasFaults = session.hello.value?.hasFaults === true;
+  const mayHarm = hasFaults && session.mayWrite && session.isRoot.value;
+  const chosen = scene.members.find(({ id }) => id === chosenId) ?? scene.members[0];
+  const upCount = scene.members.filter(({ health }) => health === "up").length;
+  const clock = (
+    <>
+      {clockText(scene.atMs)}
+      <button
+        type="button"
+        class={past && "primary"}
+        onClick={() => (past ? setPast(undefined) : goTo(position))}
+      >
+        {past ? "Back to now" : "Hold"}
+      </button>
+    </>
+  );
+
+  return (
+    <div class="stage">
+      <Card title="Members" class="members" aside={`${upCount} of ${scene.members.length} up`}>
+        <Ring
+          scene={scene}
+          isMoving={!past}
+          choice={mayHarm ? { id: chosen?.id, choose } : undefined}
+        />
+        {mayHarm && chosen && (
+          <FaultButtons
+            session={session}
+            scene={scene}
+            member={chosen}
+            isPast={past !== undefined}
+          />
+        )}
+        {hasFaults && !session.mayWrite && (
+          <p class="faults muted">
+            Start with <code>--ui write</code> to kill, pause and cut members here.
+          </p>
+        )}
+      </Card>
+      <Logs scene={scene} />
+      <Events happenings={happeningsOf(scenes)} timeText={clockText} onGo={goTo} />
+      <Changes changes={scene.changes} />
+      <Card title="The last minutes" class="whole" aside={clock}>
+        <Timeline
+          span={span}
+          reigns={reignsOf(scenes)}
+          atMs={scene.atMs}
+          atText={past ? clockText(scene.atMs) : "now"}
+          onSeek={(atMs) => goTo(positionAt(scenes, atMs))}
+          onStep={(by) => goTo(position + by)}
+        />
+        <Plots scenes={scenes} span={span} atMs={scene.atMs} />
+      </Card>
+    </div>
+  );
+}
+
+function Changes({ changes }: { readonly changes: readonly KeyChange[] }) {
+  return (
+    <Card title="Changed keys" class="feed" aside="a sample">
+      <Scroller label="List of changed keys">
+        {changes.length === 0 && <Empty>Keys appear here as they are written.</Empty>}
+        <ol>
+          {changes.map(({ key, revision, isDeleted }) => (
+            <li key={`${revision} ${key}`}>
+              <KeyLink name={key} />
+              {isDeleted && <span class="tag">deleted</span>}
+              <span class="muted">{numberText(revision)}</span>
+            </li>
+          ))}
+        </ol>
+      </Scroller>
+    </Card>
+  );
+}

@@ -1,0 +1,68 @@
+// Harms the member that is chosen in the ring, and mends the harm.
+import { useState } from "preact/hooks";
+import type { Order } from "../../inspect/protocol.ts";
+import type { Id, Scene, SceneMember } from "../../inspect/scene.ts";
+import { Confirm, Select } from "../kit/inputs.tsx";
+import { Problem } from "../kit/parts.tsx";
+import { useAction } from "../kit/tasks.ts";
+import type { Session } from "../live/session.ts";
+
+interface FaultProps {
+  readonly session: Session;
+  readonly scene: Scene;
+  readonly member: SceneMember;
+  readonly isPast: boolean;
+}
+
+export function FaultButtons({
+  session,
+  scene,
+  member: { id: member, name, health },
+  isPast,
+}: FaultProps) {
+  const action = useAction();
+  const [chosenPeer, choosePeer] = useState<Id>();
+  const peers = scene.members.map(({ id }) => id).filter((id) => id !== member);
+  const peer = peers.find((id) => id === chosenPeer) ?? peers[0];
+  const nameOf = (id: Id): string => scene.members.find((each) => each.id === id)?.name ?? id;
+  const give = (order: Order): void => action.run(() => session.order(order));
+  const button = (label: string, order: Order, isPossible = true) => (
+    <button type="button" disabled={!isPossible} onClick={() => give(order)}>
+      {label}
+    </button>
+  );
+  return (
+    <fieldset
+      class="faults stack"
+      aria-label={`Faults of ${name}`}
+      aria-busy={action.isBusy}
+      disabled={isPast}
+    >
+      <div class="row">
+        <b>{name}</b>
+        {health === "down"
+          ? button("Restart", { kind: "restart", member })
+          : button("Kill", { kind: "kill", member })}
+        {button("Pause", { kind: "pause", member }, health === "up")}
+        {button("Isolate", { kind: "isolate", member }, peer !== undefined)}
+        <Confirm key={member} label="Remove" onConfirm={() => give({ kind: "remove", member })} />
+        <span class="apart">{button("Add a member", { kind: "add" })}</span>
+      </div>
+      {peer !== undefined && (
+        <div class="row">
+          <Select
+            label="Peer"
+            value={peer}
+            options={peers}
+            textOf={(id) => `to ${nameOf(id)}`}
+            onInput={choosePeer}
+          />
+          {button("Cut one way", { kind: "cutOneWay", member, peer })}
+          {button("Cut both", { kind: "cut", member, peer })}
+          <span class="apart">{button("Mend all", { kind: "mend" })}</span>
+        </div>
+      )}
+      <Problem text={action.problem} />
+    </fieldset>
+  );
+}

@@ -1,0 +1,99 @@
+// Small plots of what all members do together, with one point for each second.
+import { useMemo } from "preact/hooks";
+import type { Work } from "../../inspect/protocol.ts";
+import { percentOf, type TimeSpan } from "../drawing/timeline.tsx";
+import type { LiveScene } from "../live/history.ts";
+import { numberText } from "../text/numbers.ts";
+
+interface Second {
+  readonly atMs: number;
+  readonly spanMs: number;
+  readonly works: readonly Work[];
+}
+
+interface Measure {
+  readonly title: string;
+  readonly unit: string;
+  /** NaN if nothing was observed. */
+  readonly of: (second: Second) => number;
+}
+
+const measures: readonly Measure[] = [
+  {
+    title: "Writes",
+    unit: "per second",
+    of: (second) => (1000 * sum(second, "batchCommands", "total")) / second.spanMs,
+  },
+  { title: "Batch size", unit: "writes", of: (second) => mean(second, "batchCommands") },
+  { title: "Write latency", unit: "ms", of: (second) => mean(second, "latencyMs") },
+  { title: "Log sync", unit: "ms", of: (second) => mean(second, "syncMs") },
+];
+
+const sum = ({ works }: Second, name: keyof Work, part: "total" | "count"): number =>
+  works.reduce((all, work) => all + work[name][part], 0);
+const mean = (second: Second, name: keyof Work): number =>
+  sum(second, name, "total") / sum(second, name, "count");
+const secondOf = (atMs: number): number => Math.floor(atMs / 1000);
+
+interface PlotsProps {
+  readonly scenes: readonly LiveScene[];
+  readonly span: TimeSpan;
+  readonly atMs: number;
+}
+
+export function Plots({ scenes, span, atMs }: PlotsProps) {
+  const plots = useMemo(() => {
+    const seconds = secondsOf(scenes);
+    return measures.map((measure) => (
+      <Plot key={measure.title} measure={measure} seconds={seconds} span={span} atMs={atMs} />
+    ));
+  }, [secondOf(span.toMs), secondOf(atMs)]);
+  return <div class="plots">{plots}</div>;
+}
+
+interface PlotProps extends Omit<PlotsProps, "scenes"> {
+  readonly measure: Measure;
+  readonly seconds: readonly Second[];
+}
+
+function Plot({ measure, seconds, span, atMs }: PlotProps) {
+  const points = seconds.map((second) => ({ atMs: second.atMs, value: measure.of(second) }));
+  const peak = Math.max(0, ...points.map(({ value }) => value || 0));
+  const shown =
+    points.findLast((point) => secondOf(point.atMs) <= secondOf(atMs))?.value ?? Number.NaN;
+  // The line has gaps where nothing was observed. A lone point is a line of no length.
+  const line = points.map((point, i) => {
+    if (Number.isNaN(point.value)) return "";
+    const place = `${percentOf(span, point.atMs).toFixed(2)} ${(100 - (92 * point.value) / (peak || 1)).toFixed(1)}`;
+    return Number.isFinite(points[i - 1]?.value) ? `L${place}` : `M${place}h0`;
+  });
+  return (
+    <figure class="plot">
+      <figcaption>
+        <span>{measure.title}</span>
+        <span>{peak > 0 && `peak ${numberText(peak)}`}</span>
+        <span>
+          <b>{Number.isNaN(shown) ? "–" : numberText(shown)}</b> {measure.unit}
+        </span>
+      </figcaption>
+      <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
+        <path d={line.join("")} />
+        {atMs < span.toMs && <path class="cursor" d={`M${percentOf(span, atMs)} 0v100`} />}
+      </svg>
+    </figure>
+  );
+}
+
+/** The seconds that are over. */
+function secondsOf(scenes: readonly LiveScene[]): readonly Second[] {
+  const seconds = new Map<number, Second>();
+  for (const { atMs, spanMs, works } of scenes) {
+    const begun = seconds.get(secondOf(atMs)) ?? { spanMs: 0, works: [] };
+    seconds.set(secondOf(atMs), {
+      atMs,
+      spanMs: begun.spanMs + spanMs,
+      works: [...begun.works, ...works],
+    });
+  }
+  return [...seconds.values()].slice(0, -1);
+}

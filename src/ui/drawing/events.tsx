@@ -1,0 +1,34 @@
+// Elections and faults in words, newest first. Each leads to its moment.
+import { Card, Empty, Scroller } from "../kit/parts.tsx";
+import type { Happening } from "./story.ts";
+
+const shownMax = 50;
+
+interface EventsProps {
+  readonly happenings: readonly Happening[];
+  readonly timeText: (atMs: number) => string;
+  readonly onGo: (position: number) => void;
+}
+
+export function Events({ happenings, timeText, onGo }: EventsProps) {
+  return (
+    <Card title="Events" class="feed">
+      <Scroller label="List of events">
+        {happenings.length === 0 && <Empty>No election and no fault in this time.</Empty>}
+        <ol>
+          {happenings
+            .slice(-shownMax)
+            .reverse()
+            .map(({ position, atMs, text, tone }) => (
+              <li key={`${atMs} ${text}`}>
+                <span class={`status ${tone}`}>{text}</span>
+                <button type="button" class="link" onClick={() => onGo(position)}>
+                  {timeText(atMs)}
+                </button>
+              </li>
+            ))}
+        </ol>
+      </Scroller>
+    </Card>
+  );
+}

@@ -1,0 +1,80 @@
+// The members in a ring, with the links between them.
+import type { Id, Scene } from "../../inspect/scene.ts";
+import { along, type Seat, seatRadius, seatsOf, type Track, tracksOf } from "./geometry.ts";
+import { cutsText, isCut, standingOf } from "./story.ts";
+import { cutShare, families, Traffic } from "./traffic.tsx";
+
+interface RingProps {
+  readonly scene: Scene;
+  readonly isMoving: boolean;
+  /** Makes the members buttons. */
+  readonly choice?: { readonly id: Id | undefined; choose(id: Id): void } | undefined;
+}
+
+export function Ring(props: RingProps) {
+  const { scene, isMoving } = props;
+  const cuts = cutsText(scene);
+  return (
+    <>
+      <div class="ring">
+        <svg
+          viewBox="0 0 100 100"
+          role="img"
+          aria-label={cuts ? `Cut: ${cuts}` : "Links between the members"}
+        >
+          {tracksOf(scene).map((track) => (
+            <Wire key={`${track.from} ${track.to}`} track={track} scene={scene} />
+          ))}
+        </svg>
+        <Traffic scene={scene} isMoving={isMoving} />
+        {seatsOf(scene).map((seat) => (
+          <Member key={seat.member.id} {...props} seat={seat} />
+        ))}
+      </div>
+      <p class="legend" aria-hidden="true">
+        {families.toReversed().map((family) => (
+          <span key={family}>
+            <i class={`mark ${family}`} />
+            {family}
+          </span>
+        ))}
+        <span>
+          <i class="mark reply" />
+          answer
+        </span>
+      </p>
+    </>
+  );
+}
+
+function Wire({ track, scene }: { readonly track: Track; readonly scene: Scene }) {
+  const { start, end } = track;
+  if (!isCut(scene, track)) return <path d={`M${start.x} ${start.y}L${end.x} ${end.y}`} />;
+  const { x, y } = along(track, cutShare);
+  return <path class="cut" d={`M${start.x} ${start.y}L${x} ${y}m-1 -1l2 2m0 -2l-2 2`} />;
+}
+
+function Member({ scene, seat: { member, x, y }, choice }: RingProps & { readonly seat: Seat }) {
+  const standing = standingOf(member);
+  const look = {
+    class: `seat ${standing}`,
+    style: { left: `${x}%`, top: `${y}%`, width: `${2 * seatRadius(scene)}%` },
+  };
+  const words = (
+    <>
+      <b title={member.name}>{member.name}</b> <span>{standing}</span>{" "}
+      {member.raft && <small>term {member.raft.term}</small>}
+    </>
+  );
+  if (choice === undefined) return <div {...look}>{words}</div>;
+  return (
+    <button
+      type="button"
+      {...look}
+      aria-pressed={choice.id === member.id}
+      onClick={() => choice.choose(member.id)}
+    >
+      {words}
+    </button>
+  );
+}

@@ -1,0 +1,127 @@
+// What scenes mean: who leads, and what has happened from one to the next.
+import type { Link, Scene, SceneMember } from "../../inspect/scene.ts";
+
+export interface Happening {
+  /** Position of the scene that first shows it. */
+  readonly position: number;
+  readonly atMs: number;
+  readonly text: string;
+  readonly tone: "good" | "warn" | "bad";
+}
+
+/** The time in which one member led in one term. */
+export interface Reign {
+  readonly name: string;
+  readonly term: number;
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+type News = Pick<Happening, "text" | "tone">;
+
+const healthNews = {
+  up: { text: "is back", tone: "good" },
+  paused: { text: "is paused", tone: "warn" },
+  down: { text: "is down", tone: "bad" },
+  silent: { text: "does not answer", tone: "bad" },
+} as const;
+
+/** A leader that is cut off may not know of its successor yet: the highest term counts. */
+export function leaderOf({ members }: Scene): SceneMember | undefined {
+  return members
+    .filter(({ health, raft }) => health === "up" && raft?.role === "leader")
+    .sort((a, b) => (b.raft?.term ?? 0) - (a.raft?.term ?? 0))[0];
+}
+
+/** One word for a member: its role, or why it has none. */
+export function standingOf({ health, raft }: SceneMember): string {
+  if (health !== "up" || raft === undefined) return health;
+  return raft.role === "preCandidate" ? "pre-vote" : raft.role;
+}
+
+export const isCut = ({ cuts }: Scene, { from, to }: Link): boolean =>
+  cuts.some((cut) => cut.from === from && cut.to === to);
+
+/** Position of the last scene up to a time, or of the first one. */
+export const positionAt = (scenes: readonly Scene[], atMs: number): number =>
+  Math.max(
+    0,
+    scenes.findLastIndex((scene) => scene.atMs <= atMs),
+  );
+
+export function reignsOf(scenes: readonly Scene[]): readonly Reign[] {
+  const reigns: Reign[] = [];
+  let open: (Omit<Reign, "toMs"> & { toMs: number }) | undefined;
+  for (const scene of scenes) {
+    const leader = leaderOf(scene);
+    if (open !== undefined) open.toMs = scene.atMs;
+    if (leader?.raft === undefined) open = undefined;
+    else if (leader.raft.term !== open?.term) {
+      open = { name: leader.name, term: leader.raft.term, fromMs: scene.atMs, toMs: scene.atMs };
+      reigns.push(open);
+    }
+  }
+  return reigns;
+}
+
+/** Scenes never change, so each is compared with the one before it only once. */
+const knownNews = new WeakMap<Scene, readonly News[]>();
+
+export function happeningsOf(scenes: readonly Scene[]): readonly Happening[] {
+  return scenes.flatMap((scene, position) => {
+    const news = knownNews.get(scene) ?? newsOf(scenes[position - 1] ?? unheard(scene), scene);
+    knownNews.set(scene, news);
+    return news.map((one) => ({ ...one, position, atMs: scene.atMs }));
+  });
+}
+
+const unheard = (scene: Scene): Scene => ({
+  ...scene,
+  members: scene.members.map((member) => ({ ...member, raft: undefined })),
+});
+
+function newsOf(before: Scene, now: Scene): News[] {
+  const news = now.members.flatMap((member) =>
+    memberNews(
+      before.members.find(({ id }) => id === member.id),
+      member,
+    ),
+  );
+  for (const { id, name } of before.members) {
+    if (!now.members.some((member) => member.id === id))
+      news.push({ text: `${name} was removed`, tone: "warn" });
+  }
+  const cuts = now.cuts.filter((cut) => !isCut(before, cut));
+  if (before.cuts.some((cut) => !isCut(now, cut)))
+    news.push({ text: "Links are mended", tone: "good" });
+  if (cuts.length > 0) news.push({ text: `Cut: ${cutsText({ ...now, cuts })}`, tone: "bad" });
+  return news;
+}
+
+function memberNews(before: SceneMember | undefined, { name, health, raft }: SceneMember): News[] {
+  if (before === undefined) return [{ text: "A member was added", tone: "good" }];
+  const news: News[] = [];
+  const was = before.raft;
+  if (health !== before.health && was !== undefined) news.push(healthNews[health]);
+  if (raft !== undefined && (raft.role !== was?.role || raft.term !== was.term)) {
+    const { role, term } = raft;
+    if (role === "leader") news.push({ text: `leads in term ${term}`, tone: "good" });
+    else if (role === "candidate")
+      news.push({ text: `asks for votes in term ${term}`, tone: "warn" });
+    else if (role === "preCandidate") news.push({ text: "hears no leader", tone: "warn" });
+    else if (was?.role === "leader") news.push({ text: "leads no more", tone: "warn" });
+  }
+  return news.map(({ text, tone }) => ({ text: `${name} ${text}`, tone }));
+}
+
+/** "m1 ↔ m2, m1 → m3" */
+export function cutsText(scene: Scene): string {
+  const texts = scene.members.flatMap((a, i) =>
+    scene.members.flatMap((b, j) => {
+      if (!isCut(scene, { from: a.id, to: b.id })) return [];
+      if (!isCut(scene, { from: b.id, to: a.id })) return [`${a.name} → ${b.name}`];
+      return i < j ? [`${a.name} ↔ ${b.name}`] : [];
+    }),
+  );
+  return texts.join(", ");
+}

@@ -1,0 +1,75 @@
+// Messages as they travel: for each scene at most one mark on each track, whatever the load. The
+// browser's compositor moves the marks, so no script runs for a frame.
+import { useLayoutEffect, useRef } from "preact/hooks";
+import type { Flight, Scene } from "../../inspect/scene.ts";
+import { along, headingOf, type Track, tracksOf } from "./geometry.ts";
+import { isCut } from "./story.ts";
+
+/** The rarest first: it is the one that a track shows. */
+export const families = ["vote", "snapshot", "entries", "heartbeat"] as const;
+
+const familyOf: Readonly<Record<Flight["kind"], (typeof families)[number]>> = {
+  vote: "vote",
+  voteReply: "vote",
+  timeoutNow: "vote",
+  snapshot: "snapshot",
+  append: "entries",
+  appendReply: "entries",
+  forward: "entries",
+  heartbeat: "heartbeat",
+  heartbeatReply: "heartbeat",
+  readIndex: "heartbeat",
+  readIndexReply: "heartbeat",
+};
+
+const travelMs = 700;
+const marksMax = 96;
+/** How far a message gets on a track that is cut. */
+export const cutShare = 0.35;
+const wantsRest = matchMedia("(prefers-reduced-motion: reduce)");
+
+export function Traffic({
+  scene,
+  isMoving,
+}: {
+  readonly scene: Scene;
+  readonly isMoving: boolean;
+}) {
+  const layer = useRef<HTMLDivElement>(null);
+  const moves = isMoving && !wantsRest.matches;
+  useLayoutEffect(() => {
+    const marks = layer.current;
+    if (marks === null || (moves && document.hidden)) return undefined;
+    if (!moves) marks.replaceChildren();
+    for (const track of tracksOf(scene)) {
+      const mark = markOf(scene, track);
+      if (mark === undefined || marks.childElementCount >= marksMax) continue;
+      const reach = isCut(scene, track) ? cutShare : 1;
+      marks.append(mark);
+      mark.style.transform = placed(track, moves ? reach : reach / 2);
+      if (!moves) continue;
+      const transform = [placed(track, 0), placed(track, reach)];
+      mark.animate({ transform }, travelMs * reach).onfinish = () => mark.remove();
+    }
+    return moves ? undefined : () => marks.replaceChildren();
+  }, [scene, moves]);
+  return <div class="traffic" ref={layer} aria-hidden="true" />;
+}
+
+function markOf({ flights }: Scene, track: Track): HTMLElement | undefined {
+  const rankOf = ({ kind }: Flight): number => families.indexOf(familyOf[kind]);
+  const [flight] = flights
+    .filter(({ from, to }) => from === track.from && to === track.to)
+    .sort((a, b) => rankOf(a) - rankOf(b) || b.count - a.count);
+  if (flight === undefined) return undefined;
+  const mark = document.createElement("i");
+  mark.classList.add("mark", familyOf[flight.kind]);
+  mark.classList.toggle("reply", flight.kind.endsWith("Reply"));
+  return mark;
+}
+
+function placed(track: Track, share: number): string {
+  const { x, y } = along(track, share);
+  // A mark has its point at the upper right.
+  return `translate(${x}cqw, ${y}cqw) rotate(${headingOf(track) + Math.PI / 4}rad)`;
+}

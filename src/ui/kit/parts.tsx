@@ -1,0 +1,75 @@
+// What every view is made of.
+import type { ComponentChildren } from "preact";
+import { shownKey } from "../text/byteText.ts";
+import { hrefOf } from "./route.ts";
+
+export interface Parent {
+  readonly children: ComponentChildren;
+}
+
+interface CardProps extends Parent {
+  readonly title: string;
+  /** Stands beside the title. */
+  readonly aside?: ComponentChildren;
+  readonly class?: string;
+}
+
+export function Card({ title, aside, children, class: name = "" }: CardProps) {
+  return (
+    <section class={`card ${name}`} aria-label={title}>
+      <header>
+        <h2>{title}</h2>
+        {aside && <div class="row muted">{aside}</div>}
+      </header>
+      {children}
+    </section>
+  );
+}
+
+export function Empty({ children }: Parent) {
+  return <p class="empty">{children}</p>;
+}
+
+export function Problem({ text }: { readonly text: string | undefined }) {
+  return text ? (
+    <p role="alert" class="problem">
+      {text}
+    </p>
+  ) : null;
+}
+
+/** A box that scrolls, by keyboard too. */
+export function Scroller({ label, children }: Parent & { readonly label: string }) {
+  return (
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: only what has the focus scrolls by keyboard.
+    <section class="scroller" aria-label={label} tabIndex={0}>
+      {children}
+    </section>
+  );
+}
+
+export function Table({ columns, children }: Parent & { readonly columns: readonly string[] }) {
+  return (
+    <table>
+      <thead>
+        <tr>
+          {columns.map((name) => (
+            <th key={name} scope="col">
+              {name}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>{children}</tbody>
+    </table>
+  );
+}
+
+/** @param name in latin1. */
+export function KeyLink({ name }: { readonly name: string }) {
+  return (
+    <a class="code" href={hrefOf("keys", name)}>
+      {shownKey(name)}
+    </a>
+  );
+}

@@ -1,0 +1,72 @@
+// Hooks for work that takes time: reads that follow their inputs, and acts that a person starts.
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { pause } from "../../client/retry.ts";
+
+export const refreshMs = 1_000;
+
+export const messageOf = (error: unknown): string =>
+  error instanceof Error ? error.message : String(error);
+
+export interface Loaded<T> {
+  /** The last that was loaded for these inputs. */
+  readonly value?: T | undefined;
+  /** Why the last attempt failed. */
+  readonly problem?: string;
+}
+
+/**
+ * Loads when the inputs change, and never shows what belongs to earlier ones.
+ * @param againMs pause before loading again, while the tab is visible. Default: load once.
+ */
+export function useLoaded<T>(
+  load: (signal: AbortSignal) => Promise<T>,
+  inputs: readonly unknown[],
+  againMs?: number,
+): Loaded<T> & { readonly reload: () => void } {
+  const subject = useMemo(() => Symbol(), inputs);
+  const [state, setState] = useState<Loaded<T> & { readonly subject: symbol }>({ subject });
+  const [reloads, setReloads] = useState(0);
+  const current: Loaded<T> = state.subject === subject ? state : {};
+
+  async function run(signal: AbortSignal): Promise<void> {
+    let { value } = current;
+    while (!signal.aborted) {
+      try {
+        value = await load(signal);
+        if (!signal.aborted) setState({ subject, value });
+      } catch (error) {
+        if (!signal.aborted) setState({ subject, value, problem: messageOf(error) });
+      }
+      if (againMs === undefined) return;
+      do await pause(againMs, signal);
+      while (document.hidden && !signal.aborted);
+    }
+  }
+
+  useEffect(() => {
+    const running = new AbortController();
+    void run(running.signal);
+    return () => running.abort();
+  }, [subject, reloads]);
+  return { ...current, reload: () => setReloads((count) => count + 1) };
+}
+
+export interface Action {
+  readonly isBusy: boolean;
+  /** Why the last act failed. */
+  readonly problem: string | undefined;
+  run(act: () => Promise<unknown>): void;
+}
+
+export function useAction(): Action {
+  const [running, setRunning] = useState(0);
+  const [problem, setProblem] = useState<string>();
+  function run(act: () => Promise<unknown>): void {
+    setRunning((count) => count + 1);
+    setProblem(undefined);
+    act()
+      .catch((error: unknown) => setProblem(messageOf(error)))
+      .finally(() => setRunning((count) => count - 1));
+  }
+  return { isBusy: running > 0, problem, run };
+}

@@ -1,0 +1,57 @@
+// The last minutes of the cluster, as scenes. The page keeps them, so the members need not.
+import { signal } from "@preact/signals";
+import { type KeyChange, type Pulse, pulseMs, type Work } from "../../inspect/protocol.ts";
+import type { Scene } from "../../inspect/scene.ts";
+
+const scenesMax = 300_000 / pulseMs;
+const changesMax = 12;
+
+export interface LiveScene extends Scene {
+  /** Time since the scene before. */
+  readonly spanMs: number;
+  /** Of each pulse within that time. */
+  readonly works: readonly Work[];
+  /** The last that were sampled, newest first. */
+  readonly changes: readonly KeyChange[];
+}
+
+export class History {
+  /** Oldest first. */
+  readonly scenes = signal<readonly LiveScene[]>([]);
+  #pulses: Pulse[] = [];
+  #changes: readonly KeyChange[] = [];
+  #lastMs = nowMs();
+
+  /** Whether the next scene is overdue, as in a hidden tab, whose timers hardly run. */
+  get isLate(): boolean {
+    return nowMs() - this.#lastMs > 2 * pulseMs;
+  }
+
+  onPulse(pulse: Pulse): void {
+    this.#pulses.push(pulse);
+    // Every member tells the same changes.
+    const known = this.#changes[0]?.revision ?? 0;
+    const news = pulse.changes.filter(({ revision }) => revision > known).reverse();
+    if (news.length > 0) this.#changes = [...news, ...this.#changes].slice(0, changesMax);
+  }
+
+  /** Adds a scene with what the pulses have told since the last one. */
+  add({ members, cuts }: Pick<Scene, "members" | "cuts">): void {
+    const atMs = nowMs();
+    const scene: LiveScene = {
+      atMs,
+      members,
+      cuts,
+      spanMs: atMs - this.#lastMs,
+      flights: this.#pulses.flatMap(({ flights }) => flights),
+      works: this.#pulses.map(({ work }) => work),
+      changes: this.#changes,
+    };
+    this.#lastMs = atMs;
+    this.#pulses = [];
+    this.scenes.value = [...this.scenes.value.slice(1 - scenesMax), scene];
+  }
+}
+
+/** The time of day, but never going back. */
+const nowMs = (): number => performance.timeOrigin + performance.now();

@@ -1,0 +1,35 @@
+// Makes the calls of inspect/protocol.ts.
+import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import type { Channel } from "../../client/channel.ts";
+import {
+  type AnswerOf,
+  type CallName,
+  inspectPath,
+  type RequestOf,
+  type Slice,
+} from "../../inspect/protocol.ts";
+
+export async function inspect<Name extends CallName>(
+  channel: Channel,
+  name: Name,
+  request: RequestOf<Name>,
+): Promise<AnswerOf<Name>> {
+  const answer = await channel.unary(inspectPath(name), utf8Bytes(JSON.stringify(request)));
+  return JSON.parse(utf8Text(answer));
+}
+
+/** Reads slices until there are at least `count` items, or no more. */
+export async function gather<Item, Cursor>(
+  read: (from: Cursor) => Promise<Slice<Item, Cursor>>,
+  { from, count, signal }: { from: Cursor; count: number; signal?: AbortSignal },
+): Promise<Slice<Item, Cursor>> {
+  const items: Item[] = [];
+  let next: Cursor | undefined = from;
+  while (next !== undefined && items.length < count) {
+    signal?.throwIfAborted();
+    const slice: Slice<Item, Cursor> = await read(next);
+    items.push(...slice.items);
+    next = slice.next;
+  }
+  return { items, next };
+}

@@ -1,0 +1,96 @@
+// Connections to all members, as one channel. The page outlives the member that served it.
+import type {
+  CallOptions,
+  Channel,
+  ClientStream,
+  Credentials,
+  StreamOptions,
+  StreamReader,
+} from "../../client/channel.ts";
+import { memberOrigin } from "../../inspect/memberOrigin.ts";
+import type { Pulse, RosterEntry } from "../../inspect/protocol.ts";
+import type { Id } from "../../inspect/scene.ts";
+import { type LinkEvents, MemberLink } from "./memberLink.ts";
+
+export class Links implements Channel {
+  /** To the member that served the page, at the address by which the browser knows it. */
+  readonly home: MemberLink;
+  /** By the URL of their page. */
+  readonly #others = new Map<string, MemberLink>();
+  readonly #open: (pageUrl: string) => MemberLink;
+
+  constructor(credentials: Credentials | undefined, events: LinkEvents) {
+    this.#open = (pageUrl) => new MemberLink(pageUrl, credentials, events);
+    this.home = this.#open(location.href);
+  }
+
+  get closed(): boolean {
+    return this.home.channel.closed;
+  }
+
+  get otherUrls(): readonly string[] {
+    return [...this.#others.keys()];
+  }
+
+  of(id: Id): MemberLink | undefined {
+    const links = this.#all().filter((link) => link.id === id);
+    return links.find(({ isHeard }) => isHeard) ?? links[0];
+  }
+
+  /** The pulse of the member that has applied the most, among those that are heard. */
+  newestPulse(): Pulse | undefined {
+    return this.#all()
+      .flatMap(({ isHeard, pulse }) => (isHeard && pulse ? [pulse] : []))
+      .sort((a, b) => b.raft.applied - a.raft.applied)[0];
+  }
+
+  /** The newest leader, or else a member that is heard. */
+  best(avoided: readonly Id[] = []): MemberLink {
+    const rankOf = ({ id = "", pulse }: MemberLink): number => {
+      if (avoided.includes(id) || pulse?.raft.role === "learner") return -1;
+      return pulse?.raft.role === "leader" ? pulse.raft.term : 0;
+    };
+    const heard = this.#all().filter(({ isHeard }) => isHeard);
+    return heard.sort((a, b) => rankOf(b) - rankOf(a))[0] ?? this.home;
+  }
+
+  /** Connects to new members, and leaves those that are gone. */
+  follow(roster: readonly RosterEntry[]): void {
+    const urls = roster.filter(({ id }) => id !== this.home.id).flatMap(pageUrlOf);
+    for (const url of urls) if (!this.#others.has(url)) this.#others.set(url, this.#open(url));
+    for (const [url, link] of this.#others) {
+      if (urls.includes(url)) continue;
+      link.close();
+      this.#others.delete(url);
+    }
+  }
+
+  unary(path: string, message: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
+    return this.best().channel.unary(path, message, options);
+  }
+
+  stream(path: string, reader: StreamReader, options?: StreamOptions): ClientStream {
+    return this.best().channel.stream(path, reader, options);
+  }
+
+  logInAgain(): void {
+    this.best().channel.logInAgain?.();
+  }
+
+  close(): void {
+    for (const link of this.#all()) link.close();
+  }
+
+  #all(): MemberLink[] {
+    return [this.home, ...this.#others.values()];
+  }
+}
+
+/** One or none. A page with TLS may not connect without it. */
+function pageUrlOf({ clientUrls }: RosterEntry): string[] {
+  return clientUrls
+    .flatMap((text) => memberOrigin(text, location.hostname) ?? [])
+    .filter(({ protocol }) => protocol === location.protocol || protocol === "https:")
+    .slice(0, 1)
+    .map(({ origin }) => `${origin}/ui/`);
+}

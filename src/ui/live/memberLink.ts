@@ -1,0 +1,76 @@
+// The page's connection to one member. It keeps that member's stream of pulses open, through all of
+// the member's deaths.
+import { utf8Text } from "../../base/bytes.ts";
+import { dialWith, type WebSocketClass } from "../../client/browserSocket.ts";
+import type { Channel, Credentials } from "../../client/channel.ts";
+import { pause } from "../../client/retry.ts";
+import { SocketChannel } from "../../client/socketChannel.ts";
+import { asUser } from "../../client/userChannel.ts";
+import { type Hello, inspectPath, type Pulse, pulseMs } from "../../inspect/protocol.ts";
+import { inspect } from "./inspect.ts";
+
+const silentAfterMs = 6 * pulseMs;
+const retryMs = 300;
+
+export interface LinkEvents {
+  /** @returns whether this is a member of the cluster. Nobody else is sent the password. */
+  onHello(hello: Hello): boolean;
+  onPulse(pulse: Pulse): void;
+  onError(error: unknown): void;
+}
+
+export class MemberLink {
+  /** Calls as the user. */
+  readonly channel: Channel;
+  readonly #socket: SocketChannel;
+  readonly #events: LinkEvents;
+  #heardMs = Number.NEGATIVE_INFINITY;
+  id: string | undefined;
+  pulse: Pulse | undefined;
+
+  /** @param pageUrl where this member serves the page. */
+  constructor(pageUrl: string, credentials: Credentials | undefined, events: LinkEvents) {
+    const url = new URL("ws", pageUrl).href.replace(/^http/, "ws");
+    this.#socket = new SocketChannel([url], dialWith(WebSocket as WebSocketClass));
+    this.channel = asUser(this.#socket, credentials);
+    this.#events = events;
+    void this.#run();
+  }
+
+  get isHeard(): boolean {
+    return performance.now() - this.#heardMs < silentAfterMs;
+  }
+
+  close(): void {
+    this.channel.close();
+  }
+
+  async #run(): Promise<void> {
+    while (!this.channel.closed) {
+      try {
+        const hello = await inspect(this.#socket, "Hello", {});
+        if (this.#events.onHello(hello)) await this.#listen(hello);
+      } catch (error) {
+        this.#events.onError(error);
+      }
+      this.#heardMs = Number.NEGATIVE_INFINITY;
+      await pause(retryMs, undefined);
+    }
+  }
+
+  #listen({ id }: Hello): Promise<void> {
+    this.id = id;
+    return new Promise((resolve, reject) => {
+      this.channel.stream(inspectPath("Activity"), {
+        onMessage: (message) => this.#onPulse(JSON.parse(utf8Text(message))),
+        onEnd: (error) => (error === undefined ? resolve() : reject(error)),
+      });
+    });
+  }
+
+  #onPulse(pulse: Pulse): void {
+    this.#heardMs = performance.now();
+    this.pulse = pulse;
+    this.#events.onPulse(pulse);
+  }
+}

@@ -1,0 +1,154 @@
+// One user's view of one cluster: the connections, and what they have told.
+import { signal } from "@preact/signals";
+import { errAuthFailed, errUserEmpty } from "../../base/errors.ts";
+import type { Credentials } from "../../client/channel.ts";
+import { Client } from "../../client/client.ts";
+import { pause } from "../../client/retry.ts";
+import {
+  type AnswerOf,
+  type CallName,
+  type Harm,
+  type Hello,
+  type Order,
+  type Pulse,
+  pulseMs,
+  type RequestOf,
+  type RosterEntry,
+} from "../../inspect/protocol.ts";
+import type { Id, SceneMember } from "../../inspect/scene.ts";
+import { messageOf, refreshMs } from "../kit/tasks.ts";
+import { History } from "./history.ts";
+import { inspect } from "./inspect.ts";
+import { Links } from "./links.ts";
+
+export interface ViewProps {
+  readonly session: Session;
+  /** See Route. */
+  readonly subject: string;
+}
+
+const byName = new Intl.Collator("en", { numeric: true });
+
+export class Session {
+  readonly phase = signal<"connecting" | "needsLogin" | "open">("connecting");
+  /** Why the last attempt to connect failed. */
+  readonly trouble = signal("");
+  readonly hello = signal<Hello | undefined>(undefined);
+  readonly isRoot = signal(false);
+  readonly alarms = signal("");
+  /** Set if this page can no longer reach all members, and one from that address could. */
+  readonly reopenAt = signal<string | undefined>(undefined);
+  readonly history = new History();
+  readonly links: Links;
+  readonly client: Client;
+  readonly #closing = new AbortController();
+  readonly #timer = setInterval(() => this.#addScene(), pulseMs);
+  #roster: readonly RosterEntry[] = [];
+  #harm: Harm = { down: [], paused: [], cuts: [] };
+
+  constructor(credentials: Credentials | undefined) {
+    this.links = new Links(credentials, {
+      onHello: (hello) => this.#onHello(hello),
+      onPulse: (pulse) => this.#onPulse(pulse),
+      onError: (error) => this.#onError(messageOf(error)),
+    });
+    this.client = new Client(this.links);
+    // The content policy names the members of the time when the page was loaded.
+    const onBlocked = ({ blockedURI }: SecurityPolicyViolationEvent): void => {
+      if (blockedURI.startsWith("ws")) this.reopenAt.value = location.pathname;
+    };
+    addEventListener("securitypolicyviolation", onBlocked, { signal: this.#closing.signal });
+  }
+
+  get mayWrite(): boolean {
+    return this.hello.value?.mayWrite === true;
+  }
+
+  get roster(): readonly RosterEntry[] {
+    return this.#roster;
+  }
+
+  ask<Name extends CallName>(name: Name, request: RequestOf<Name>): Promise<AnswerOf<Name>> {
+    return inspect(this.links, name, request);
+  }
+
+  /** Goes through a member that will be able to answer afterwards. */
+  async order(order: Order): Promise<void> {
+    const avoided = [...this.#harm.paused, ...("member" in order ? [order.member] : [])];
+    this.#harm = await inspect(this.links.best(avoided).channel, "Order", order);
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.#closing.abort();
+    this.client.close();
+  }
+
+  #onHello(hello: Hello): boolean {
+    const { clusterId } = this.hello.value ?? hello;
+    if (hello.clusterId === clusterId) this.hello.value = hello;
+    else if (this.links.newestPulse() === undefined) this.reopenAt.value = location.pathname;
+    return hello.clusterId === clusterId;
+  }
+
+  #onPulse(pulse: Pulse): void {
+    const isFirst = this.phase.value === "connecting";
+    this.history.onPulse(pulse);
+    if (isFirst || this.history.isLate) this.#addScene();
+    if (!isFirst) return;
+    this.phase.value = "open";
+    if (this.hello.value?.hasFaults) void this.#followHarm();
+  }
+
+  #onError(message: string): void {
+    this.trouble.value = message;
+    if (![errUserEmpty, errAuthFailed].some((error) => message.includes(error.message))) return;
+    this.phase.value = "needsLogin";
+    this.close();
+  }
+
+  /** Other pages, and the program that runs the cluster, cause faults too. */
+  async #followHarm(): Promise<void> {
+    const { signal } = this.#closing;
+    while (!signal.aborted) {
+      const known = this.#harm;
+      const { channel } = this.links.best(known.paused);
+      const harm = await inspect(channel, "Harm", {}).catch(() => known);
+      // The answer to an order in the meantime is newer.
+      if (this.#harm === known) this.#harm = harm;
+      await pause(refreshMs, signal);
+    }
+  }
+
+  #addScene(): void {
+    const pulse = this.links.newestPulse();
+    if (pulse !== undefined) this.#learn(pulse);
+    if (this.#roster.length === 0) return;
+    const members = this.#roster.map(({ id, name }) => ({
+      id,
+      name: name || id.slice(0, 6),
+      health: this.#healthOf(id),
+      raft: this.links.of(id)?.pulse?.raft,
+    }));
+    this.history.add({ members, cuts: this.#harm.cuts });
+  }
+
+  #learn({ roster, isRoot, alarms }: Pulse): void {
+    // A member has no name before its first start. It stands last.
+    this.#roster = roster.toSorted(
+      (a, b) => Number(!a.name) - Number(!b.name) || byName.compare(a.name, b.name),
+    );
+    this.links.follow(roster);
+    this.isRoot.value = isRoot;
+    this.alarms.value = alarms.join(", ");
+    // Members admit only the pages of members.
+    if (!roster.some(({ id }) => id === this.links.home.id))
+      this.reopenAt.value = this.links.otherUrls[0];
+  }
+
+  #healthOf(id: Id): SceneMember["health"] {
+    if (this.#harm.down.includes(id)) return "down";
+    if (this.#harm.paused.includes(id)) return "paused";
+    return this.links.of(id)?.isHeard ? "up" : "silent";
+  }
+}

@@ -1,0 +1,5 @@
+// Entry of the live page.
+import { render } from "preact";
+import { App } from "./app.tsx";
+
+render(<App />, document.getElementById("page") ?? document.body);

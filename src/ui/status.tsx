@@ -1,0 +1,34 @@
+// The state of the cluster in a few words, above every view.
+import { leaderOf } from "./drawing/story.ts";
+import { Problem } from "./kit/parts.tsx";
+import type { Session } from "./live/session.ts";
+
+export function Status({ session }: { readonly session: Session }) {
+  const scene = session.history.scenes.value.at(-1);
+  const leader = scene && leaderOf(scene);
+  const isHeard = scene?.members.some(({ health }) => health === "up");
+  const without = isHeard ? "No leader in sight" : "No member answers";
+  return (
+    <>
+      {!session.hello.value?.mayWrite && <span class="tag">read only</span>}
+      <span role="status" aria-label="Cluster" class={`status ${leader ? "good" : "bad"}`}>
+        {leader ? `${leader.name} leads in term ${leader.raft?.term}` : without}
+      </span>
+    </>
+  );
+}
+
+export function Banners({ session }: { readonly session: Session }) {
+  const alarms = session.alarms.value;
+  const address = session.reopenAt.value;
+  return (
+    <>
+      <Problem text={alarms && `The cluster has raised an alarm: ${alarms}`} />
+      {address && (
+        <p class="note">
+          The members have changed. <a href={address}>Open the page again</a> to reach all of them.
+        </p>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,74 @@
+// Bytes as text that a person can read and type, and back without loss. What is no UTF-8, or would
+// be invisible, is written as \xNN.
+import type { Interval } from "../../base/rangeTree.ts";
+import { withPrefix } from "../../inspect/intervals.ts";
+
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const encoder = new TextEncoder();
+/** Arguments of one call. */
+const charsAtOnce = 8_192;
+const shownCharsMax = 500;
+
+export function bytesOf(latin1: string): Uint8Array {
+  const bytes = new Uint8Array(latin1.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = latin1.charCodeAt(i);
+  return bytes;
+}
+
+export function latin1Of(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += charsAtOnce) {
+    text += String.fromCharCode(...bytes.subarray(at, at + charsAtOnce));
+  }
+  return text;
+}
+
+/** @returns undefined unless the bytes are UTF-8. */
+export function utf8Of(bytes: Uint8Array): string | undefined {
+  try {
+    return strictUtf8.decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+export const hexOf = (byte: number): string => byte.toString(16).padStart(2, "0");
+
+const escapeAll = (bytes: Uint8Array): string =>
+  Array.from(bytes, (byte) => `\\x${hexOf(byte)}`).join("");
+
+/** One line; `typed` turns it back. */
+export function escaped(latin1: string): string {
+  const plain = latin1.replace(/\\(?=x[\da-fA-F]{2})/g, "\\x5c");
+  if (/^[ -~]*$/.test(plain)) return plain;
+  return (
+    utf8Of(bytesOf(plain))?.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (char) =>
+      escapeAll(encoder.encode(char)),
+    ) ?? plain.replace(/[^ -~]/g, (char) => escapeAll(bytesOf(char)))
+  );
+}
+
+/** The bytes that a person means by a text, in latin1. */
+export function typed(text: string): string {
+  return latin1Of(encoder.encode(text)).replace(/\\x([\da-fA-F]{2})/g, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+}
+
+/** Like `escaped`, cut to a length that a list can bear. */
+export function shownKey(latin1: string): string {
+  if (latin1.length <= shownCharsMax) return escaped(latin1);
+  // Do not cut within a character.
+  return `${escaped(latin1.slice(0, shownCharsMax).replace(/[\xc0-\xff][\x80-\xbf]*$/, ""))}…`;
+}
+
+/** The beginning of a value, in one line. */
+export const shownValue = (value: Uint8Array): string =>
+  shownKey(latin1Of(value.subarray(0, shownCharsMax + 1)));
+
+export function shownInterval({ from, to }: Interval): string {
+  if (to === undefined) return from <= "\0" ? "all keys" : `from ${shownKey(from)} on`;
+  if (to === `${from}\0`) return shownKey(from);
+  if (to === withPrefix(from).to) return `${shownKey(from)}…`;
+  return `from ${shownKey(from)} to before ${shownKey(to)}`;
+}

@@ -1,0 +1,78 @@
+// A real Chromium for the tests of the live page.
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import {
+  type Browser,
+  type BrowserContextOptions,
+  chromium,
+  type Locator,
+  type Page,
+} from "playwright-core";
+
+const executablePath = (process.env.PATH ?? "")
+  .split(delimiter)
+  .flatMap((folder) => ["chromium", "chromium-browser"].map((name) => join(folder, name)))
+  .find((path) => existsSync(path));
+
+export const skip = executablePath === undefined && "no chromium (Debian: apt install chromium)";
+const waitMsMax = 60_000;
+
+export function launch(): Promise<Browser> {
+  assert.ok(executablePath, `${skip}`);
+  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
+}
+
+/** One open page. Its end fails if a script threw, or broke the content policy. */
+export class Tab implements AsyncDisposable {
+  readonly page: Page;
+  readonly #mishaps: string[] = [];
+
+  private constructor(page: Page) {
+    this.page = page;
+    page.setDefaultTimeout(waitMsMax);
+    page.on("pageerror", (error) => this.#mishaps.push(error.stack ?? error.message));
+    page.on("console", (message) => {
+      if (/Content.Security.Policy|Trusted/i.test(message.text()))
+        this.#mishaps.push(message.text());
+    });
+  }
+
+  static async open(
+    browser: Browser,
+    url: string,
+    options: BrowserContextOptions = {},
+  ): Promise<Tab> {
+    const tab = new Tab(
+      await browser.newPage({ viewport: { width: 1280, height: 860 }, ...options }),
+    );
+    await tab.page.goto(url);
+    return tab;
+  }
+
+  card(name: string): Locator {
+    return this.page.getByRole("region", { name, exact: true });
+  }
+
+  button(name: string | RegExp): Locator {
+    return this.page.getByRole("button", { name, exact: true });
+  }
+
+  field(label: string): Locator {
+    return this.page.getByLabel(label, { exact: true });
+  }
+
+  async visit(view: string): Promise<void> {
+    await this.page.getByRole("navigation").getByRole("link", { name: view }).click();
+  }
+
+  /** Waits until a text is on screen. */
+  async sees(text: string | RegExp, card?: string): Promise<void> {
+    await (card === undefined ? this.page : this.card(card)).getByText(text).first().waitFor();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.page.close();
+    assert.deepEqual(this.#mishaps, []);
+  }
+}

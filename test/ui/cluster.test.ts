@@ -1,0 +1,103 @@
+// The view of the cluster in a real browser, with real faults.
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import type { Browser } from "playwright-core";
+import { Cluster } from "../../src/cluster/cluster.ts";
+import { Server } from "../support/server.ts";
+import { launch, skip, Tab } from "./browser.ts";
+
+describe("the live cluster", { skip }, () => {
+  let browser: Browser;
+  before(async () => {
+    browser = await launch();
+  });
+  after(() => browser.close());
+
+  test("dev prints the address of a small page that only reads, and fits a phone", async () => {
+    await using server = await Server.start();
+    const url = /Live page: (\S+)/.exec(server.output)?.[1] ?? assert.fail(server.output);
+    const byName = url.replace("127.0.0.1", "localhost");
+    await using tab = await Tab.open(browser, byName, { viewport: { width: 360, height: 740 } });
+    await tab.sees("3 of 3 up");
+    await tab.sees(/m\d leads in term \d/);
+    await tab.sees("read only");
+    await tab.page.locator(".traffic .heartbeat").first().waitFor({ state: "attached" });
+    assert.equal(await tab.button("Kill").count(), 0);
+    assert.equal(await tab.page.evaluate("document.documentElement.scrollWidth"), 360);
+
+    const files = await tab.page.evaluate<{ name: string; transferSize: number }[]>(
+      "performance.getEntries().filter((entry) => entry.transferSize).map((entry) => entry.toJSON())",
+    );
+    const names = new Set(files.map(({ name }) => name.replace(byName, "/")));
+    assert.deepEqual([...names].sort(), ["/", "/icon.svg", "/page.css", "/page.js"]);
+    assert.ok(files.reduce((bytes, { transferSize }) => bytes + transferSize, 0) < 200_000);
+  });
+
+  test("the buttons harm a cluster, and the page shows it", async (t) => {
+    await using cluster = await Cluster.start({ ui: "write", changePolicy: { strict: false } });
+    const { name, endpoint } = await cluster.leader();
+    await using tab = await Tab.open(browser, `http://${endpoint}/ui`);
+    const seat = (words: string) => tab.button(new RegExp(`^${words}`));
+    await tab.sees("3 of 3 up");
+
+    await t.test(
+      "the leader that served the page is killed, and another one is elected",
+      async () => {
+        await seat(name).click();
+        await tab.button("Kill").click();
+        await seat(`${name} down`).waitFor();
+        await seat(`(?!${name})m\\d leader`).waitFor();
+        await tab.sees(new RegExp(`(?!${name})m\\d leads in term`), "Events");
+        await cluster.client().put("after/election", "1", { retryForMs: 30_000, repeatable: true });
+        await tab.sees("after/election", "Changed keys");
+      },
+    );
+
+    await t.test("the time line goes back to before it", async () => {
+      await tab.field("Time").press("Home");
+      await seat(`${name} (leader|follower)`).waitFor();
+      assert.ok(await tab.button("Kill").isDisabled());
+      await tab.button("Back to now").click();
+    });
+
+    await t.test("the member comes back", async () => {
+      await tab.button("Restart").click();
+      await tab.sees(`${name} is back`, "Events");
+    });
+
+    await t.test("links are cut and a member is paused, until all is mended", async () => {
+      await tab.button("Cut one way").click();
+      await tab.sees(`Cut: ${name} → m`, "Events");
+      await tab.button("Cut both").click();
+      await tab.page.getByRole("img", { name: /^Cut: m\d ↔ m\d$/ }).waitFor();
+      await tab.button("Isolate").click();
+      await tab.page.getByRole("img", { name: /↔.*↔/ }).waitFor();
+      await tab.button("Pause").click();
+      await tab.sees(`${name} is paused`, "Events");
+      await tab.button("Mend all").click();
+      await tab.sees("Links are mended", "Events");
+      await tab.sees("3 of 3 up");
+    });
+
+    await t.test("a member is added and removed", async () => {
+      await tab.button("Add a member").click();
+      await seat("m4 follower").click();
+      await tab.button("Remove").click();
+      await tab.button("Really remove?").click();
+      await tab.sees("m4 was removed", "Events");
+    });
+  });
+
+  test("a page over TLS outlasts the death of its only member", async () => {
+    await using cluster = await Cluster.start({ members: 1, ui: "write", tls: "self-signed" });
+    await using tab = await Tab.open(browser, `https://${cluster.endpoints[0]}/ui/`, {
+      ignoreHTTPSErrors: true,
+    });
+    await tab.button("Kill").click();
+    await tab.sees("m1 is the last member that runs");
+    await cluster.member(0).kill();
+    await tab.sees("No member answers");
+    await cluster.member(0).restart();
+    await tab.sees("m1 is back", "Events");
+  });
+});
