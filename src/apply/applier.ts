@@ -16,7 +16,7 @@ import {
   errUnknownAlarm,
 } from "../base/errors.ts";
 import { Lessor } from "../lease/lessor.ts";
-import type { HashRun } from "../mvcc/hash.ts";
+import type { HashKind, HashRun } from "../mvcc/hash.ts";
 import { Store, type StoreOptions } from "../mvcc/store.ts";
 import {
   decodeCompactionRequest,
@@ -327,8 +327,8 @@ export class Applier {
    * Starts to hash history up to `revision` (0: the current one).
    * @throws {EtcdError} for a compacted or future revision.
    */
-  hash(revision: number): HashRun {
-    return this.store.hash(revision);
+  hash(revision: number, kind?: HashKind): HashRun {
+    return this.store.hash(revision, kind);
   }
 
   /**

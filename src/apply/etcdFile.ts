@@ -1,7 +1,7 @@
 // Writes the whole state as etcd's own file: buckets of a bbolt file, from pinned rows, a limited
 // number at a time. bolt/ handles pages and sizes; this file decides what goes into each bucket.
 //
-//   key              | main u64 | '_' | sub u64 | and a 't' behind it for a tombstone → mvccpb.KeyValue
+//   key              see mvcc/etcdRow.ts
 //   lease            | id i64 |                                  → leasepb.Lease
 //   members          id in hexadecimal                           → JSON
 //   members_removed  id in hexadecimal                           → "removed"
@@ -20,10 +20,9 @@ import { storageVersion } from "../base/etcdVersion.ts";
 import type { BucketWriter } from "../bolt/bucketWriter.ts";
 import type { DbFileWriter } from "../bolt/dbFile.ts";
 import { leaseOfRow } from "../lease/lessor.ts";
+import { EtcdKeyWriter, etcdRevisionOf, etcdValueOf } from "../mvcc/etcdRow.ts";
 import { mainOfKey, subOfKey } from "../mvcc/revision.ts";
-import { isTombstone, rowOfStored } from "../mvcc/row.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../mvcc/savedState.ts";
-import { rowKeyField } from "../proto/row.ts";
 import { Writer } from "../proto/writer.ts";
 import type { Membership } from "../raft/types.ts";
 import { type PinnedRows, Table, type TableRow } from "../storage/engine.ts";
@@ -32,9 +31,6 @@ import { configurationsKey, decodeConfigurations } from "./configurationRecord.t
 import type { MemberAttributes } from "./memberRecord.ts";
 import { memberOfRow } from "./members.ts";
 
-const keyBytes = 17;
-const tombstoneMark = 0x74;
-const underscore = 0x5f;
 const noMembership: Membership = { voters: [], outgoing: [], learners: [] };
 
 /** Rows that are collected before they are written, since the bucket needs another order. */
@@ -50,7 +46,7 @@ export class EtcdFile {
   readonly #users: Gathered = [];
   readonly #roles: Gathered = [];
   #auth = { isEnabled: false, revision: firstAuthRevision };
-  readonly #key = Buffer.alloc(keyBytes + 1, tombstoneMark);
+  readonly #keys = new EtcdKeyWriter();
   readonly #writer = new Writer();
   #table: Table = Table.meta;
   #bucket: BucketWriter | undefined;
@@ -95,12 +91,8 @@ export class EtcdFile {
   }
 
   #addRevision(key: Uint8Array, stored: Uint8Array): void {
-    const to = this.#key;
-    writeRevision(to, mainOfKey(key), subOfKey(key));
-    const bucket = this.#bucketOf(Table.key, "key");
-    // For a deletion, etcd only stores the key.
-    if (isTombstone(stored)) bucket.add(to, rowKeyField(rowOfStored(stored)));
-    else bucket.add(to.subarray(0, keyBytes), rowOfStored(stored));
+    const revision = this.#keys.write(mainOfKey(key), subOfKey(key), stored);
+    this.#bucketOf(Table.key, "key").add(revision, etcdValueOf(stored));
   }
 
   /** leasepb.Lease: id, TTL and remaining time, in seconds. */
@@ -191,8 +183,8 @@ export class EtcdFile {
       row("confState", confStateJson(membership)),
     ];
     // A server that loads the file completes an unfinished compaction at its start.
-    if (compacted >= 0) rows.push(row("scheduledCompactRev", revisionOf(compacted)));
-    if (swept >= 0) rows.push(row("finishedCompactRev", revisionOf(swept)));
+    if (compacted >= 0) rows.push(row("scheduledCompactRev", etcdRevisionOf(compacted)));
+    if (swept >= 0) rows.push(row("finishedCompactRev", etcdRevisionOf(swept)));
     return rows;
   }
 }
@@ -204,20 +196,6 @@ function row(key: string | Uint8Array, value: string | Uint8Array): Gathered[num
 function u64(value: number): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64BE(BigInt(value));
-  return bytes;
-}
-
-function writeRevision(to: Buffer, main: number, sub: number): void {
-  to.writeUIntBE(Math.floor(main / 2 ** 32), 0, 4);
-  to.writeUInt32BE(main >>> 0, 4);
-  to[8] = underscore;
-  to.writeUInt32BE(0, 9);
-  to.writeUInt32BE(sub, 13);
-}
-
-function revisionOf(main: number): Buffer {
-  const bytes = Buffer.alloc(keyBytes);
-  writeRevision(bytes, main, 0);
   return bytes;
 }
 

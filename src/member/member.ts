@@ -9,6 +9,7 @@ import type { AuthState } from "../auth/authState.ts";
 import { type MemberId, noMember, type Term } from "../base/brand.ts";
 import { errNoLeader, errNoSpace, errStopped, errTooManyRequests } from "../base/errors.ts";
 import { SeldomLog } from "../base/seldomLog.ts";
+import type { HashKind } from "../mvcc/hash.ts";
 import type { RaftNode } from "../raft/node.ts";
 import type { Ready } from "../raft/ready.ts";
 import { type Entry, EntryKind } from "../raft/types.ts";
@@ -159,7 +160,7 @@ export class Member implements MemberService {
       applier: () => this.#applier,
       members: () => this.members(),
       propose: (kind, body, completion) => this.as(memberItself).propose(kind, body, completion),
-      hash: (revision, completion) => this.hashKv(revision, completion),
+      hash: (revision, completion) => this.hashKv(revision, completion, "peer"),
     });
     this.#diskRoom = new DiskRoom({
       raftLog: ports.raftLog,
@@ -406,10 +407,10 @@ export class Member implements MemberService {
     }
   }
 
-  hashKv(revision: number, completion: HashCompletion): void {
+  hashKv(revision: number, completion: HashCompletion, kind: HashKind = "etcd"): void {
     if (this.#stopped) completion.onRefused(errStopped);
     else if (this.#raft.isRefilling) completion.onRefused(errNoLeader);
-    else this.#jobs.addHash(revision, completion);
+    else this.#jobs.addHash(revision, completion, kind);
     this.#ports.requestTurn();
   }
 

@@ -9,7 +9,7 @@ import { type Engine, type EngineBatch, Table } from "../storage/engine.ts";
 import { Compaction } from "./compaction.ts";
 import type { StoreCounters } from "./counters.ts";
 import { finished } from "./digest.ts";
-import { HashRun } from "./hash.ts";
+import { type HashKind, HashRun } from "./hash.ts";
 import { type VisitRevision, visitHistory } from "./history.ts";
 import { Index } from "./index.ts";
 import type { HashSeed } from "./keyHash.ts";
@@ -249,8 +249,8 @@ export class Store {
    * Starts to hash the store up to `revision` (0: the current one).
    * @throws {EtcdError} for a compacted or future revision.
    */
-  hash(revision: number): HashRun {
-    return new HashRun(this.#state, revision);
+  hash(revision: number, kind?: HashKind): HashRun {
+    return new HashRun(this.#state, revision, kind);
   }
 
   /**

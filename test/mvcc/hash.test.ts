@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errCompacted, errFutureRevision } from "../../src/base/errors.ts";
-import type { ContentHash, HashRun } from "../../src/mvcc/hash.ts";
+import { type ContentHash, type HashRun, hashStepBytesMax } from "../../src/mvcc/hash.ts";
 import { StoreHarness } from "./support.ts";
 
 function finish(run: HashRun, rowsMax = 3): ContentHash {
@@ -148,4 +148,34 @@ test("revisions that cannot be hashed are refused", () => {
   const ofNothing = finish(new StoreHarness().store.hash(0)).hash;
   assert.equal(finish(harness.store.hash(-1)).hash, ofNothing, "etcd hashes nothing then");
   assert.equal(finish(harness.store.hash(10)).hashRevision, 10);
+});
+
+test("hashes are the numbers that etcd 3.5.30 answered for the same writes", () => {
+  const harness = new StoreHarness();
+  const hash = (): number => finish(harness.store.hash(0)).hash;
+  assert.equal(hash(), 1084519789);
+  harness.put("a", "1");
+  assert.equal(hash(), 2587454935);
+  harness.put("a", "2");
+  harness.put("b", "1");
+  harness.store.compact(3);
+  assert.equal(hash(), 1514356665);
+  harness.delete("a");
+  assert.equal(hash(), 1010904130);
+  harness.store.compact(5);
+  assert.equal(hash(), 3584256279);
+});
+
+test("members compare the number that earlier releases compute", () => {
+  const { store } = fill(new StoreHarness());
+  store.compact(23);
+  assert.equal(finish(store.hash(0, "peer")).hash, 3902007862);
+});
+
+test("long values end a step", () => {
+  const harness = new StoreHarness();
+  for (const key of ["a", "b"]) harness.put(key, "v".repeat(hashStepBytesMax));
+  const run = harness.store.hash(0);
+  assert.equal(run.step(100), undefined);
+  assert.ok(run.step(100));
 });

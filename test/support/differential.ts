@@ -1,8 +1,9 @@
 // The same random requests to Quorlet and to a real etcd, one after the other, until they disagree.
+import assert from "node:assert/strict";
 import { Prng } from "../../src/base/prng.ts";
 import { canonicalAnswer, dump, encodingFault, isPlainlySame, revisionIn } from "./kvCompare.ts";
 import { KvGenerator, type KvRequest } from "./kvGenerator.ts";
-import { encodeMessage } from "./messages.ts";
+import { decodeMessage, encodeMessage } from "./messages.ts";
 import type { RunningCluster } from "./server.ts";
 import { type WireAnswer, WireClient } from "./wireClient.ts";
 
@@ -26,6 +27,8 @@ export interface DifferentialTally {
 const shownLinesMax = 30;
 /** Far beyond the longest run. */
 const leaseTtlSec = 9000;
+const requestsPerHash = 25;
+const hashedKeysMin = 4;
 const unimplemented = 12;
 const leaseIds = ["7", "8"];
 
@@ -86,8 +89,25 @@ async function compareAll(
     const label = `${request.method} ${wanted.kind === "ok" ? "ok" : `error ${wanted.code}`}`;
     counts.set(label, (counts.get(label) ?? 0) + 1);
     aim = nextAim(aim, request, wanted);
+    if (number % requestsPerHash === 0 && aim.revision > aim.compacted) {
+      const [want, have] = await Promise.all([hashOf(oracle), hashOf(subject)]);
+      assert.equal(have, want, `seed ${run.seed}: HashKV after request ${number}`);
+    }
   }
   return { counts, revision: aim.revision };
+}
+
+async function hashOf(client: WireClient): Promise<string> {
+  // HashKV does not wait for a member that lags, but a read does.
+  const all = { key: Buffer.of(0), range_end: Buffer.of(0), count_only: true };
+  const read = await client.call("/etcdserverpb.KV/Range", encodeMessage("RangeRequest", all));
+  // With next to no keys, etcd's hash may depend on how far its compaction has come.
+  const count = read.kind === "ok" ? decodeMessage("RangeResponse", read.message).count : 0;
+  if (Number(count ?? 0) < hashedKeysMin) return "too few keys";
+  const answer = await client.call("/etcdserverpb.Maintenance/HashKV", Buffer.alloc(0));
+  if (answer.kind !== "ok") throw new Error(`no hash from ${client.endpoint}: ${answer.text}`);
+  const { hash, compact_revision } = decodeMessage("HashKVResponse", answer.message);
+  return `${hash}, compacted at ${compact_revision}`;
 }
 
 interface Judged {

@@ -12,6 +12,7 @@ const allButLong = { key: base64("c"), range_end: "AA==" };
 /** Of whatever was asked. */
 export interface Answer {
   readonly header: { readonly revision: string };
+  readonly hash: number;
   readonly count?: string;
   readonly kvs: readonly { readonly value?: string }[];
   readonly ID: string;
@@ -105,6 +106,10 @@ export async function toldOf(
     const range = at === revision ? everything : allButLong;
     const { header, kvs } = await gateway.ask("/v3/kv/range", { ...range, revision: at });
     told.push(`at ${at} of ${header.revision}`);
+    // For the revision of a compaction, etcd remembers the hash from before it.
+    if (at > compacted) {
+      told.push(`hash ${(await gateway.ask("/v3/maintenance/hashkv", { revision: at })).hash}`);
+    }
     for (const { value = "", ...others } of kvs) {
       told.push(
         JSON.stringify({ ...others, value: createHash("sha1").update(value).digest("hex") }),

@@ -4,7 +4,7 @@ import type { Revision } from "../../base/brand.ts";
 import { EtcdError, errTooManyRequests } from "../../base/errors.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { HashRun } from "../../mvcc/hash.ts";
+import type { HashKind, HashRun } from "../../mvcc/hash.ts";
 import type { HashCompletion } from "../service.ts";
 
 /** Rows or keys per step; this takes well below a millisecond. */
@@ -16,7 +16,7 @@ export const hashesMax = 64;
 export interface Chores {
   readonly revision: Revision;
   /** @throws {EtcdError} if the revision is compacted or in the future. */
-  hash(revision: number): HashRun;
+  hash(revision: number, kind: HashKind): HashRun;
   /** @returns whether long deletions have deferred more work. */
   settle(): boolean;
   /** @returns whether another step has something to do now. */
@@ -38,6 +38,7 @@ interface HashJob {
   readonly startMs: number;
   /** The requested revision. */
   readonly at: number;
+  readonly kind: HashKind;
   readonly run: HashRun;
   readonly completion: HashCompletion;
 }
@@ -57,14 +58,15 @@ export class Jobs {
     this.#chores = chores;
   }
 
-  addHash(revision: number, completion: HashCompletion): void {
+  addHash(revision: number, completion: HashCompletion, kind: HashKind): void {
     if (this.#hashes.length >= hashesMax) {
       completion.onRefused(errTooManyRequests);
       return;
     }
     try {
       const startMs = this.#clock.nowMs();
-      this.#hashes.push({ startMs, at: revision, run: this.#chores.hash(revision), completion });
+      const run = this.#chores.hash(revision, kind);
+      this.#hashes.push({ startMs, at: revision, kind, run, completion });
     } catch (error) {
       completion.onRefused(refusalOf(error));
     }
@@ -75,7 +77,7 @@ export class Jobs {
     this.#chores = chores;
     const hashes = this.#hashes;
     this.#hashes = [];
-    for (const { at, completion } of hashes) this.addHash(at, completion);
+    for (const { at, kind, completion } of hashes) this.addHash(at, completion, kind);
   }
 
   addCompactionWaiter(done: () => void): void {
