@@ -139,7 +139,7 @@ async function takeOver(
     manager?.starting(awaited);
   };
   const place = { name, dataDir, walDir, storeEngine };
-  const revision = await takeOverEtcd({ ...place, source, members, token, onProgress });
+  const revision = await takeOverEtcd({ ...place, source, members, token, onProgress, say });
   say(`begins with ${source}, at revision ${revision}`);
 }
 

@@ -3,7 +3,14 @@
 import { roleKey, switchKey, switchRow, userKey } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
 import { LogIndex, noLease, Term } from "../base/brand.ts";
-import { asBuffer, compareBytes, copyBytes, emptyBytes, utf8Text } from "../base/bytes.ts";
+import {
+  asBuffer,
+  compareBytes,
+  copyBytes,
+  emptyBytes,
+  utf8Bytes,
+  utf8Text,
+} from "../base/bytes.ts";
 import { crc32c } from "../base/crc.ts";
 import { type BoltEntry, type BoltFile, BoltFileError } from "../bolt/fileReader.ts";
 import { leaseRow, leaseRowKey } from "../lease/lessor.ts";
@@ -42,22 +49,47 @@ export const firstApplied = ({ members }: NewCluster): Applied => ({
   term: Term(1),
 });
 
+export interface EtcdMeta {
+  /** Index of the last entry of the source's own log that the file contains. */
+  readonly lastEntry: number;
+  /** -1 if it was never compacted. */
+  readonly compacted: number;
+  /** The last compaction whose rows are gone; -1 if there is none. */
+  readonly swept: number;
+}
+
+/** @throws {BoltFileError} */
+export function etcdMetaOf(file: BoltFile): EtcdMeta {
+  let [lastEntry, scheduled, swept] = [0, -1, -1];
+  for (const { name, rows } of file.buckets()) {
+    if (name.toString("latin1") !== "meta") continue;
+    for (const { key, value } of rows) {
+      const text = key.toString("latin1");
+      if (text === "consistent_index") lastEntry = integerOf(value, 0);
+      else if (text === "scheduledCompactRev") scheduled = integerOf(value, 0);
+      else if (text === "finishedCompactRev") swept = integerOf(value, 0);
+    }
+  }
+  return { lastEntry, compacted: Math.max(scheduled, swept), swept };
+}
+
 export class EtcdRows {
   readonly #file: BoltFile;
   readonly #cluster: NewCluster;
   readonly #applied: Applied;
+  readonly #meta: EtcdMeta;
   readonly #head = new StoredHead();
   #lastKey = emptyBytes;
   #revision = 1;
-  #scheduled = -1;
-  #finished = -1;
   #digest = 0;
-  #lastEntry = 0;
+  /** Of the leases and alarms. */
+  #namesDigest = 0;
   #isAuthEnabled = false;
   #authRevision = firstAuthRevision;
 
   constructor(file: BoltFile, cluster: NewCluster) {
     this.#file = file;
+    this.#meta = etcdMetaOf(file);
     this.#cluster = cluster;
     this.#applied = firstApplied(cluster);
   }
@@ -67,14 +99,14 @@ export class EtcdRows {
     return this.#revision;
   }
 
-  /** Index of the last entry of the source's own log that the file contains; final after the last row. */
-  get lastEntry(): number {
-    return this.#lastEntry;
-  }
-
-  /** Tells states apart: equal for files with the same keys and history. Final after the last row. */
+  /**
+   * Tells states apart by keys, history, leases, alarms and the revision of users. It leaves out what
+   * differs among the members of one etcd, such as salts. Final after the last row.
+   */
   get fingerprint(): string {
-    return `${this.#revision}-${this.#digest.toString(16)}`;
+    const facts = [this.#meta.compacted, this.#isAuthEnabled, this.#authRevision];
+    const bytes = utf8Bytes(`${facts} ${this.#namesDigest}`);
+    return `${this.#revision}-${crc32c(bytes, 0, bytes.length, this.#digest).toString(16)}`;
   }
 
   /**
@@ -96,6 +128,9 @@ export class EtcdRows {
 
   #rowOf(bucket: string, entry: BoltEntry): TableRow | undefined {
     const { key, value } = entry;
+    if (bucket === "lease" || bucket === "alarm") {
+      this.#namesDigest = crc32c(key, 0, key.length, this.#namesDigest);
+    }
     switch (bucket) {
       case "key":
         return this.#keyRow(entry);
@@ -111,9 +146,6 @@ export class EtcdRows {
         return { table: Table.auth, key: roleKey(utf8Text(key)), value: copyBytes(value) };
       case "auth":
         this.#noteAuth(key.toString("latin1"), value);
-        return undefined;
-      case "meta":
-        this.#noteMeta(key.toString("latin1"), value);
         return undefined;
       default:
         // Members belong to the cluster that the file comes from.
@@ -131,7 +163,10 @@ export class EtcdRows {
     this.#revision = Math.max(this.#revision, main);
     // A row without content only raises the revision.
     if (value.length === 0) return undefined;
-    this.#digest = crc32c(value, 0, value.length, crc32c(key, 0, key.length, this.#digest));
+    // Only some releases of etcd keep a tombstone at the compacted revision.
+    if (!isTombstone || main > this.#meta.compacted) {
+      this.#digest = crc32c(value, 0, value.length, crc32c(key, 0, key.length, this.#digest));
+    }
     const stored = Buffer.allocUnsafeSlow(1 + value.length);
     stored[0] = RowFlag.put;
     stored.set(value, 1);
@@ -169,12 +204,6 @@ export class EtcdRows {
     else if (key === "authRevision") this.#authRevision = integerOf(value, 0);
   }
 
-  #noteMeta(key: string, value: Buffer): void {
-    if (key === "consistent_index") this.#lastEntry = integerOf(value, 0);
-    else if (key === "scheduledCompactRev") this.#scheduled = integerOf(value, 0);
-    else if (key === "finishedCompactRev") this.#finished = integerOf(value, 0);
-  }
-
   *#lastRows(): Generator<TableRow, void> {
     const { members, bumpRevision } = this.#cluster;
     const { index } = this.#applied;
@@ -190,7 +219,7 @@ export class EtcdRows {
       key: configurationsKey,
       value: encodeConfigurations([{ index, membership: { voters, outgoing: [], learners: [] } }]),
     };
-    let compacted = Math.max(this.#scheduled, this.#finished);
+    let { compacted } = this.#meta;
     this.#revision = Math.max(this.#revision, compacted);
     if (bumpRevision > 0) {
       this.#revision += bumpRevision;
@@ -204,7 +233,7 @@ export class EtcdRows {
         revision: this.#revision,
         compacted,
         // The member removes the rest after its start.
-        swept: this.#finished,
+        swept: this.#meta.swept,
         digest: this.#digest | 0,
         hasUsers,
         isAhead: false,

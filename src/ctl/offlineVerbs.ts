@@ -11,6 +11,12 @@ export const offlineVerbs: VerbTable = {
     example: "completion bash",
     load: async () => (await import("./verbs/completion.ts")).completion,
   },
+  defrag: {
+    usage: "",
+    summary: "Give the free pages of a stopped member back to the disk",
+    example: "defrag --data-dir /var/lib/quorlet",
+    load: async () => (await import("./verbs/offlineDefrag.ts")).offlineDefrag,
+  },
   hashkv: {
     usage: "<file>",
     summary: "Compute etcd's hash of the keys in a snapshot",

@@ -19,6 +19,7 @@ import { DataDirError } from "../storage/directory/dataDirError.ts";
 import { lockDirectory, lockName } from "../storage/directory/dataDirLock.ts";
 import type { TableRow } from "../storage/engine.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
+import { giveToOwner } from "../storage/fileOwner.ts";
 import { dataName } from "../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
 import type { StoreOwner } from "../storage/lmdb/lmdbOwner.ts";
@@ -27,10 +28,7 @@ import { firstSegmentBytes } from "../storage/log/logFile.ts";
 import { openRaftLog } from "../storage/log/raftLog.ts";
 import { syncDirectoryAside } from "../storage/syncDirectory.ts";
 import { SnapshotFile } from "./snapshotFile.ts";
-
-/** Of one batch for the store. */
-const batchRowsMax = 4_096;
-const batchBytesMax = 4 << 20;
+import { writeRows } from "./writeRows.ts";
 
 export interface Restoration {
   readonly file: string;
@@ -125,6 +123,9 @@ async function fill(restoration: Restoration, bolt: BoltFile): Promise<number> {
   } finally {
     await home.release();
   }
+  for (const file of [staging, path.join(dataDir, lockName), walDir]) {
+    if (file !== undefined && existsSync(file)) giveToOwner({ file, like: dataDir });
+  }
   await moveUp(staging, dataDir);
   return revision;
 }
@@ -134,7 +135,6 @@ interface Target {
   readonly owner: StoreOwner;
 }
 
-/** Writes one batch while it reads the next one. */
 async function writeStore(
   rows: Iterable<TableRow>,
   {
@@ -146,39 +146,13 @@ async function writeStore(
 ): Promise<void> {
   const { store: directory, engine: name } = folders;
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
-  let writing = Promise.resolve();
-  let doneBytes = 0;
   try {
-    for (const puts of batchesOf(rows)) {
-      await writing;
-      writing = new Promise((resolve, reject) => {
-        engine.submit({ puts, deletes: [] }, (error) => (error ? reject(error) : resolve()));
-      });
-      // Awaited in the next round, which may end by another error.
-      writing.catch(() => {});
-      for (const { key, value } of puts) doneBytes += key.length + value.length;
-      onProgress?.(Math.min(doneBytes, fileBytes), fileBytes);
-    }
-    await writing;
+    await writeRows(engine, rows, { fileBytes, onProgress });
   } finally {
     await engine.close();
   }
   await syncFile(path.join(directory, dataName));
   await syncDirectoryAside(directory);
-}
-
-function* batchesOf(rows: Iterable<TableRow>): Generator<readonly TableRow[], void> {
-  let batch: TableRow[] = [];
-  let bytes = 0;
-  for (const row of rows) {
-    batch.push(row);
-    bytes += row.key.length + row.value.length;
-    if (batch.length < batchRowsMax && bytes < batchBytesMax) continue;
-    yield batch;
-    batch = [];
-    bytes = 0;
-  }
-  yield batch;
 }
 
 async function syncFile(file: string): Promise<void> {

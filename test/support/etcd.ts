@@ -33,6 +33,12 @@ export function findEtcd(): EtcdBinary | undefined {
   }
 }
 
+/** The etcd 3.4 in the folder $QUORLET_ETCD_3_4, whose data Quorlet has to read. */
+export function findOldEtcd(): EtcdBinary | undefined {
+  const folder = process.env.QUORLET_ETCD_3_4;
+  return folder ? { path: join(folder, "etcd"), version: "3.4" } : undefined;
+}
+
 /** The tool beside it that works on files. */
 export const etcdutlOf = ({ path }: EtcdBinary): string => join(dirname(path), "etcdutl");
 
@@ -131,7 +137,8 @@ export class Etcd implements RunningCluster {
       cluster,
     });
     try {
-      const pattern = /ready to serve client requests/;
+      // The second form is that of 3.4.
+      const pattern = /ready to serve client requests|serving client traffic/;
       await Promise.all(children.map((c) => c.line({ pattern, timeoutMs: startTimeoutMs })));
       return etcd;
     } catch (error) {
@@ -179,6 +186,15 @@ export class Etcd implements RunningCluster {
     return { name, peerUrl, run };
   }
 
+  dataDir(member: number): string {
+    return join(this.#folder, `m${member}`);
+  }
+
+  /** Kills the members and keeps their directories. */
+  async crash(): Promise<void> {
+    await Promise.all(this.#children.map((child) => child.kill9()));
+  }
+
   get pids(): readonly number[] {
     return this.#children.map((child) => child.pid);
   }
@@ -193,7 +209,7 @@ export class Etcd implements RunningCluster {
   }
 
   async kill9(): Promise<void> {
-    await Promise.all(this.#children.map((child) => child.kill9()));
+    await this.crash();
     rmSync(this.#folder, { recursive: true, force: true });
   }
 

@@ -46,7 +46,17 @@ function alarmVerb(name: string, action: number): Verb {
   });
 }
 
-export const defrag = verb(clusterFlag, async ({ flags, world, ...call }) => {
+const defragFlags = {
+  ...clusterFlag,
+  "data-dir": { kind: "text", help: "work on this directory of a member that does not run" },
+} as const satisfies FlagTable;
+
+export const defrag = verb(defragFlags, async ({ tool, flags, world, ...call }) => {
+  if (flags["data-dir"] !== "") {
+    if (tool === "etcdctl") world.complain("Deprecated: Use `etcdutl defrag` instead.\n");
+    const { defragDirectory } = await import("./offlineDefrag.ts");
+    return defragDirectory(flags["data-dir"], world);
+  }
   const cluster = await call.cluster();
   let failures = 0;
   // One member after the other, since a member may not answer during a defragmentation.

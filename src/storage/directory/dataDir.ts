@@ -169,7 +169,10 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
   }
   const foreign = names.find((name) => !isIgnored(name));
   if (foreign === undefined) return { kind: "empty" };
-  const found = foreign === "member" ? "member, the data of an etcd" : foreign;
+  const found =
+    foreign === "member"
+      ? "member, the data of an etcd; --from-etcd copies them to another directory"
+      : foreign;
   throw new DataDirError({ kind: "foreign", directory, found });
 }
 
@@ -565,7 +568,7 @@ async function writeIdentity(directory: string, identity: Identity): Promise<voi
 export const memberDirectory = (directory: string, id: MemberId): string =>
   path.join(directory, `member-${hexOf(id)}`);
 
-const storeIn = (member: string): string => path.join(member, "store");
+export const storeIn = (member: string): string => path.join(member, "store");
 
 const hexOf = (id: bigint): string => id.toString(16).padStart(16, "0");
 

@@ -1,6 +1,6 @@
 // Converts a store for the other LMDB package, since neither reads the other's files
 // (lmdbAddon.ts). It reads the pages of the old file, which stays in place until the new one is
-// durable and replaces it by one rename.
+// durable and replaces it by one rename. With the same package, this is a defragmentation.
 //
 //   <member>/store.converted/data.mdb, lock.mdb    what is being written; the next start removes what a crash left
 import fs from "node:fs";
@@ -8,6 +8,7 @@ import path from "node:path";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { Table } from "../engine.ts";
 import { EngineFault, type MissingRoom } from "../engineFault.ts";
+import { giveToOwner } from "../fileOwner.ts";
 import { rowHeadBytes } from "../tables.ts";
 import type { LmdbAddon, LmdbEnv } from "./lmdbAddon.ts";
 import { dataName, takePlace } from "./lmdbBoot.ts";
@@ -74,6 +75,8 @@ function writeAnew(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions):
   });
   const beside = besideOf(directory);
   fs.mkdirSync(beside, { recursive: true, mode: 0o700 });
+  // The member must be able to remove what a crash leaves here.
+  giveToOwner({ file: beside, like: directory });
   const usedBytes = trees.usedBytes();
   const room = {
     folder: path.dirname(directory),
@@ -101,6 +104,7 @@ function writeAnew(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions):
       env.close();
     }
     onConvertStep?.("copied");
+    giveToOwner({ file: path.join(beside, dataName), like: directory });
     syncFile(path.join(beside, dataName));
     onConvertStep?.("synced");
   } catch (error) {

@@ -1,0 +1,104 @@
+// Writes the database that an etcd would have after its next start: the state machine takes the old
+// one, applies the rest of the log, and finishes the last compaction.
+import { closeSync, openSync, writeFileSync, writeSync } from "node:fs";
+import path from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Applier } from "../apply/applier.ts";
+import { CalledWriter } from "../apply/calledCommand.ts";
+import { BatchBuilder, CommandKind } from "../apply/command.ts";
+import { EtcdFile } from "../apply/etcdFile.ts";
+import { EtcdRows } from "../apply/etcdRows.ts";
+import { LogIndex, MemberId } from "../base/brand.ts";
+import type { OnProgress } from "../base/ports.ts";
+import { DbFileWriter, headPages } from "../bolt/dbFile.ts";
+import type { BoltFile } from "../bolt/fileReader.ts";
+import { EntryKind } from "../raft/types.ts";
+import type { Engine } from "../storage/engine.ts";
+import type { StoreEngine } from "../storage/engineNames.ts";
+import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
+import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
+import { etcdCommandOf } from "./etcdCommands.ts";
+import { writeBatch, writeRows } from "./writeRows.ts";
+
+const unflushedBytesMax = 4 << 20;
+/** Signals must end the process between two steps. */
+const stepRowsMax = 10_000;
+/** No member ever opens this store. */
+const owner = { clusterId: 1n, memberId: MemberId(1n) };
+
+export interface EtcdReplay {
+  readonly database: BoltFile;
+  /** Of the entries that it lacks. */
+  readonly requests: Iterable<Uint8Array>;
+  /** For all that is written; the caller removes it. */
+  readonly folder: string;
+  readonly storeEngine: StoreEngine;
+  readonly onProgress: OnProgress | undefined;
+}
+
+/**
+ * @returns the path of the new database.
+ * @throws {BoltFileError | SnapshotFileError | EngineFault}
+ */
+export async function replayEtcd(replay: EtcdReplay): Promise<string> {
+  const { database, requests, folder, storeEngine, onProgress } = replay;
+  const { name } = chooseAddon(storeEngine, undefined);
+  const directory = path.join(folder, "store");
+  const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
+  try {
+    const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
+    await writeRows(engine, rows.rows(), { fileBytes: database.bytes, onProgress });
+    await applyAll(engine, requests);
+    const file = path.join(folder, "db");
+    await writeDatabase(engine, file);
+    return file;
+  } finally {
+    await engine.close();
+  }
+}
+
+async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise<void> {
+  const applier = Applier.open(engine);
+  const builder = new BatchBuilder();
+  for (const request of requests) {
+    const command = etcdCommandOf(request);
+    if (command === undefined) continue;
+    const { kind, body, caller } = command;
+    builder.add(CommandKind.called, new CalledWriter(caller).write(kind, body, 0));
+    const index = LogIndex(applier.applied + 1);
+    const data = builder.finish({ member: owner.memberId, incarnation: 1, sequence: index });
+    // The log also has the requests that etcd refused; they are refused again.
+    applier.apply({ kind: EntryKind.normal, index, term: applier.appliedTerm, data }, false);
+    if (applier.unflushedBytes > unflushedBytesMax) await flush(applier, engine);
+  }
+  do {
+    applier.sweep(stepRowsMax);
+    await flush(applier, engine);
+  } while (!applier.compactionSettled);
+}
+
+async function flush(applier: Applier, engine: Engine): Promise<void> {
+  while (applier.settle()) await nextTurn();
+  for (let batch = applier.takeBatch(); batch !== undefined; batch = applier.takeBatch()) {
+    await writeBatch(engine, batch);
+    applier.batchWritten();
+  }
+}
+
+async function writeDatabase(engine: Engine, file: string): Promise<void> {
+  const fd = openSync(file, "w", 0o600);
+  try {
+    // The first pages name the root, so they are written again at the end.
+    writeFileSync(fd, Buffer.concat(headPages({ rootPage: 0, pageCount: 0 })));
+    const writer = new DbFileWriter((bytes, fillBytes) => {
+      writeFileSync(fd, Buffer.concat([bytes], bytes.length + fillBytes));
+    });
+    const content = new EtcdFile(engine.pin(), writer);
+    let rowCount = 0;
+    while (!content.step(() => ++rowCount % stepRowsMax !== 0)) await nextTurn();
+    const head = Buffer.concat(headPages(writer.finish()));
+    writeSync(fd, head, 0, head.length, 0);
+  } finally {
+    closeSync(fd);
+  }
+}
