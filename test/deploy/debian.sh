@@ -10,5 +10,7 @@ chmod 755 "$root"
 unshare --mount debootstrap --variant=minbase --include=iproute2 "${1:-bookworm}" "$root" ${2:+"$2"} | tail -1
 .deploy/debian/build "$root/quorlet.deb"
 cp test/deploy/debianInside.sh "$root"
+# Debian's installer writes this file; debootstrap does not.
+echo "127.0.0.1 localhost" >"$root/etc/hosts"
 unshare --net --pid --kill-child --mount-proc="$root/proc" \
   chroot "$root" env -i PATH=/usr/sbin:/usr/bin bash /debianInside.sh

@@ -19,7 +19,7 @@ start() {
   read -r -u 3
   (
     set -a +u
-    NOTIFY_SOCKET=/run/notify
+    export NOTIFY_SOCKET=/run/notify
     eval "$(setting Environment)"
     source "$(setting EnvironmentFile)"
     cd "$(setting WorkingDirectory)"
