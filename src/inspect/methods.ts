@@ -28,6 +28,7 @@ export interface InspectParts extends ActivityParts {
 const readPaths: ReadonlySet<string> = new Set([
   "/etcdserverpb.Auth/Authenticate",
   "/etcdserverpb.KV/Range",
+  "/etcdserverpb.KV/RangeStream",
   "/etcdserverpb.Lease/LeaseTimeToLive",
   "/etcdserverpb.Watch/Watch",
   "/grpc.health.v1.Health/Check",

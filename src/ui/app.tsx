@@ -3,8 +3,13 @@ import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Credentials } from "../client/channel.ts";
 import { ClusterView } from "./cluster/clusterView.tsx";
+import { KeysView } from "./keys/keysView.tsx";
 import { Empty } from "./kit/parts.tsx";
 import { useRoute } from "./kit/route.ts";
+import { LeasesView } from "./lists/leasesView.tsx";
+import { LocksView } from "./lists/locksView.tsx";
+import { UsersView } from "./lists/usersView.tsx";
+import { WatchView } from "./lists/watchView.tsx";
 import { Session, type ViewProps } from "./live/session.ts";
 import { Login } from "./login.tsx";
 import { Banners, Status } from "./status.tsx";
@@ -19,6 +24,11 @@ interface View {
 
 const views: readonly [View, ...View[]] = [
   { name: "cluster", title: "Cluster", Body: ClusterView },
+  { name: "keys", title: "Keys", Body: KeysView },
+  { name: "watch", title: "Watch", Body: WatchView },
+  { name: "leases", title: "Leases", Body: LeasesView },
+  { name: "locks", title: "Locks", Body: LocksView },
+  { name: "users", title: "Users", Body: UsersView },
 ];
 
 export function App() {

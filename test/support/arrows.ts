@@ -275,6 +275,8 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   ],
   "ui/drawing": ["inspect/scene", "ui/kit", "ui/text"],
   "ui/cluster": ["inspect/protocol", "inspect/scene", "ui/drawing", "ui/kit", "ui/live", "ui/text"],
+  "ui/keys": ["base", "client", "inspect/protocol", "ui/kit", "ui/live", "ui/text"],
+  "ui/lists": ["client", "inspect/intervals", "inspect/protocol", "ui/kit", "ui/live", "ui/text"],
   workers: ["base", "base/system", "host", "cluster/protocol", "client", "logs"],
 };
 

@@ -19,7 +19,7 @@ export interface Loaded<T> {
  * @param againMs pause before loading again, while the tab is visible. Default: load once.
  */
 export function useLoaded<T>(
-  load: (signal: AbortSignal) => Promise<T>,
+  load: (signal: AbortSignal, known: T | undefined) => Promise<T>,
   inputs: readonly unknown[],
   againMs?: number,
 ): Loaded<T> & { readonly reload: () => void } {
@@ -32,7 +32,7 @@ export function useLoaded<T>(
     let { value } = current;
     while (!signal.aborted) {
       try {
-        value = await load(signal);
+        value = await load(signal, value);
         if (!signal.aborted) setState({ subject, value });
       } catch (error) {
         if (!signal.aborted) setState({ subject, value, problem: messageOf(error) });

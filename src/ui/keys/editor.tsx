@@ -1,0 +1,74 @@
+// Edits a value. If the key changes meanwhile, the draft stays, and the other change is shown.
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { emptyBytes } from "../../base/bytes.ts";
+import type { Client } from "../../client/client.ts";
+import { Form } from "../kit/inputs.tsx";
+import { Problem } from "../kit/parts.tsx";
+import { useAction } from "../kit/tasks.ts";
+import { bytesOfDraft, draftOf, isJson } from "../text/valueText.ts";
+import { Difference } from "./difference.tsx";
+import { type Seen, writeIfUnchanged } from "./guardedWrite.ts";
+
+interface EditorProps {
+  readonly client: Client;
+  /** Counts only as it is when the editor opens. */
+  readonly seen: Seen;
+  readonly onDone: () => void;
+}
+
+export function Editor({ client, seen, onDone }: EditorProps) {
+  const [begun] = useState(seen);
+  const before = begun.pair?.value ?? emptyBytes;
+  const [draft, setDraft] = useState(() => draftOf(before));
+  const wasJson = useMemo(() => isJson(draft.text), []);
+  const [conflict, setConflict] = useState<Seen>();
+  const action = useAction();
+  const area = useRef<HTMLTextAreaElement>(null);
+  useLayoutEffect(() => area.current?.focus(), []);
+
+  async function save(): Promise<void> {
+    const other = await writeIfUnchanged(client, conflict ?? begun, bytesOfDraft(draft));
+    if (other === undefined) onDone();
+    else setConflict(other);
+  }
+
+  return (
+    <Form class="stack" onSubmit={() => action.run(save)}>
+      <textarea
+        ref={area}
+        aria-label="New value"
+        rows={10}
+        spellcheck={false}
+        value={draft.text}
+        onInput={(event) => setDraft({ ...draft, text: event.currentTarget.value })}
+      />
+      {draft.isEscaped && (
+        <p class="muted">
+          This value is no plain text: <code>\xNN</code> stands for one byte.
+        </p>
+      )}
+      {wasJson && !isJson(draft.text) && <p class="note">The value was JSON, and this is not.</p>}
+      {conflict && (
+        <>
+          <Problem
+            text={`Not saved: somebody has ${conflict.pair ? "changed" : "deleted"} the key meanwhile.`}
+          />
+          <Difference
+            label="Their change"
+            before={before}
+            after={conflict.pair?.value ?? emptyBytes}
+          />
+        </>
+      )}
+      <Problem text={action.problem} />
+      <div class="row">
+        <button type="submit" class="primary" disabled={action.isBusy}>
+          {conflict ? "Save over their change" : "Save"}
+        </button>
+        <button type="button" onClick={onDone}>
+          Cancel
+        </button>
+      </div>
+    </Form>
+  );
+}

@@ -1,0 +1,29 @@
+// Writes by compare-and-set, so that nobody overwrites what they have not seen.
+import type { Client } from "../../client/client.ts";
+import type { Pair } from "../../client/results.ts";
+import { compare, op } from "../../client/txn.ts";
+
+/** A key as somebody has seen it. */
+export interface Seen {
+  readonly key: Uint8Array;
+  /** undefined: it did not exist. */
+  readonly pair: Pair | undefined;
+}
+
+/**
+ * The key keeps its lease.
+ * @param value undefined deletes the key.
+ * @returns undefined if it was written, or else the key as it is now.
+ */
+export async function writeIfUnchanged(
+  client: Client,
+  { key, pair }: Seen,
+  value: Uint8Array | undefined,
+): Promise<Seen | undefined> {
+  const { succeeded } = await client
+    .txn()
+    .if(compare(key).modRevision("=", pair?.modRevision ?? 0))
+    .then(value === undefined ? op.delete(key) : op.put(key, value, { lease: pair?.lease ?? 0n }))
+    .commit();
+  return succeeded ? undefined : { key, pair: await client.get(key) };
+}

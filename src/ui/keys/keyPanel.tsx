@@ -1,0 +1,97 @@
+// One key as it is now, followed while it is open.
+import { useState } from "preact/hooks";
+import type { Pair } from "../../client/results.ts";
+import { Confirm } from "../kit/inputs.tsx";
+import { Card, Empty, Problem } from "../kit/parts.tsx";
+import { hrefOf } from "../kit/route.ts";
+import { refreshMs, useAction, useLoaded } from "../kit/tasks.ts";
+import type { Session } from "../live/session.ts";
+import { bytesOf, shownKey } from "../text/byteText.ts";
+import { counted, numberText } from "../text/numbers.ts";
+import { Editor } from "./editor.tsx";
+import { type Seen, writeIfUnchanged } from "./guardedWrite.ts";
+import { Revisions } from "./revisions.tsx";
+import { Value } from "./value.tsx";
+
+/** @param name in latin1. */
+export function KeyPanel({ session, name }: { readonly session: Session; readonly name: string }) {
+  const { client, mayWrite } = session;
+  const [isEditing, setEditing] = useState(false);
+  const action = useAction();
+
+  // A member answers these without a quorum. The value is read only if it has changed.
+  async function read(_signal: AbortSignal, known: Seen | undefined): Promise<Seen> {
+    const key = bytesOf(name);
+    const head = known && (await client.get(key, { serializable: true, keysOnly: true }));
+    if (known !== undefined && head?.modRevision === known.pair?.modRevision) return known;
+    return { key, pair: await client.get(key, { serializable: true }) };
+  }
+  const { value: seen, problem, reload } = useLoaded(read, [client, name], refreshMs);
+  if (seen === undefined)
+    return (
+      <Card title={shownKey(name)} class="key">
+        <Problem text={problem} />
+      </Card>
+    );
+
+  const write = (value: Uint8Array | undefined): void =>
+    action.run(async () => {
+      const conflict = await writeIfUnchanged(client, seen, value);
+      reload();
+      if (conflict) throw new Error("Somebody has changed the key meanwhile. Nothing was written.");
+    });
+  function onDone(): void {
+    setEditing(false);
+    reload();
+  }
+  const { pair } = seen;
+  const buttons = (
+    <>
+      <a href={hrefOf("watch", name)}>Watch</a>
+      {mayWrite && (
+        <button type="button" onClick={() => setEditing(true)}>
+          {pair ? "Edit" : "Create"}
+        </button>
+      )}
+      {mayWrite && pair && <Confirm label="Delete" onConfirm={() => write(undefined)} />}
+    </>
+  );
+
+  return (
+    <>
+      <Card title={shownKey(name)} class="key" aside={!isEditing && buttons}>
+        <Problem text={problem ?? action.problem} />
+        {pair && <Facts pair={pair} />}
+        {isEditing && <Editor client={client} seen={seen} onDone={onDone} />}
+        {!isEditing &&
+          (pair ? <Value bytes={pair.value} /> : <Empty>This key does not exist.</Empty>)}
+      </Card>
+      <Revisions
+        session={session}
+        name={name}
+        current={pair?.modRevision}
+        onPutBack={mayWrite ? write : undefined}
+      />
+    </>
+  );
+}
+
+function Facts({ pair }: { readonly pair: Pair }) {
+  const facts = {
+    Size: counted(pair.value.length, "byte"),
+    Version: numberText(pair.version),
+    Created: `revision ${numberText(pair.createRevision)}`,
+    Changed: `revision ${numberText(pair.modRevision)}`,
+    Lease: pair.lease === 0n ? "none" : pair.lease.toString(16),
+  };
+  return (
+    <dl class="facts">
+      {Object.entries(facts).map(([name, text]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{text}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}

@@ -1,0 +1,85 @@
+// The part of the key space that the page has loaded: the beginning of each open folder.
+import { computed, signal } from "@preact/signals";
+import type { KeyEntry, Slice } from "../../inspect/protocol.ts";
+
+type Listing = Slice<KeyEntry, string>;
+
+/** Reads the entries of a folder from a key on. */
+export type ReadFolder = (place: Place, signal: AbortSignal) => Promise<Listing>;
+
+export interface Place {
+  readonly prefix: string;
+  readonly from: string;
+}
+
+/** Reading at its place loads the row, or loads it again. */
+export interface Row extends Place {
+  readonly id: string;
+  readonly depth: number;
+  /** undefined: the rest of the folder, which is not loaded yet. */
+  readonly entry: KeyEntry | undefined;
+  readonly isOpen: boolean;
+}
+
+const unread: Listing = { items: [], next: "" };
+const revealedDepthMax = 32;
+
+export class KeyTree {
+  readonly #read: ReadFolder;
+  /** The open folders, by prefix. */
+  readonly #folders = signal<ReadonlyMap<string, Listing>>(new Map([["", unread]]));
+  readonly rows = computed(() => this.#rowsOf("", 0));
+
+  constructor(read: ReadFolder) {
+    this.#read = read;
+  }
+
+  toggle(prefix: string): void {
+    const folders = new Map(this.#folders.value);
+    if (!folders.delete(prefix)) folders.set(prefix, unread);
+    this.#folders.value = folders;
+  }
+
+  /** Opens the folders that hold a key. */
+  reveal(key: string, separator: string): void {
+    if (separator === "") return;
+    let prefix = "";
+    for (const name of key.split(separator, revealedDepthMax).slice(0, -1)) {
+      prefix += name + separator;
+      if (!this.#folders.value.has(prefix)) this.toggle(prefix);
+    }
+  }
+
+  async load(place: Place, signal: AbortSignal): Promise<void> {
+    const { prefix, from } = place;
+    const read = await this.#read({ prefix, from }, signal);
+    const known = this.#folders.value.get(prefix);
+    // The folder was closed or shortened meanwhile: what was read would follow a gap.
+    if (known === undefined || (known.next !== undefined && from > known.next)) return;
+    this.#folders.value = new Map(this.#folders.value).set(prefix, spliced(known, from, read));
+  }
+
+  #rowsOf(prefix: string, depth: number): readonly Row[] {
+    const folders = this.#folders.value;
+    const { items, next } = folders.get(prefix) ?? unread;
+    const rows = items.flatMap((entry, i): readonly Row[] => {
+      const isOpen = entry.kind === "folder" && folders.has(entry.key);
+      const from = i === 0 ? "" : entry.key;
+      const row = { id: `${depth} ${entry.key}`, prefix, from, depth, entry, isOpen };
+      return isOpen ? [row, ...this.#rowsOf(entry.key, depth + 1)] : [row];
+    });
+    if (next === undefined) return rows;
+    return [
+      ...rows,
+      { id: `rest ${prefix}`, prefix, from: next, depth, entry: undefined, isOpen: false },
+    ];
+  }
+}
+
+/** What was known behind the part that was read stays only if it joins that part. */
+function spliced(known: Listing, from: string, read: Listing): Listing {
+  const items = [...known.items.filter(({ key }) => key < from), ...read.items];
+  const joint = known.items.findIndex(({ key }) => key === read.next);
+  if (joint < 0) return { items, next: read.next };
+  return { items: [...items, ...known.items.slice(joint)], next: known.next };
+}

@@ -1,0 +1,124 @@
+// The key space: a tree or the results of a search, beside the key that is open.
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { Check, Field, Form } from "../kit/inputs.tsx";
+import { Card } from "../kit/parts.tsx";
+import { hrefOf } from "../kit/route.ts";
+import { gather } from "../live/inspect.ts";
+import type { Session, ViewProps } from "../live/session.ts";
+import { typed } from "../text/byteText.ts";
+import { KeyPanel } from "./keyPanel.tsx";
+import { KeyTree, type ReadFolder } from "./keyTree.ts";
+import { ExportCard, ImportCard } from "./transferCards.tsx";
+import { TreeList } from "./treeList.tsx";
+
+/** More than a screen shows. */
+const listedAtOnce = 120;
+
+/** As typed. */
+interface Query {
+  readonly text: string;
+  readonly separator: string;
+  readonly inValues: boolean;
+  readonly withDeleted: boolean;
+}
+
+export function KeysView({ session, subject }: ViewProps) {
+  const [query, setQuery] = useState<Query>({
+    text: "",
+    separator: "/",
+    inValues: false,
+    withDeleted: false,
+  });
+  const change = (part: Partial<Query>): void => setQuery((old) => ({ ...old, ...part }));
+  const tree = useMemo(() => new KeyTree(readerOf(session, query)), [session, query]);
+  useEffect(() => tree.reveal(subject, typed(query.separator)), [tree, subject]);
+  // On a phone the key lies below the tree.
+  const detail = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (subject !== "") detail.current?.firstElementChild?.scrollIntoView({ block: "nearest" });
+  }, [subject]);
+  const noKeys = session.isRoot.value
+    ? "There are no keys yet."
+    : "There are no keys that you may read.";
+
+  return (
+    <div class="keys">
+      <Card
+        title="Keys"
+        aside={
+          subject && (
+            <a href={hrefOf("keys", "")}>{session.mayWrite ? "New, import, export" : "Export"}</a>
+          )
+        }
+      >
+        <div class="row">
+          <Field
+            label="Search"
+            placeholder="Part of a key"
+            value={query.text}
+            onInput={(text) => change({ text })}
+          />
+          <Field
+            label="Separator"
+            class="short"
+            value={query.separator}
+            onInput={(separator) => change({ separator })}
+          />
+        </div>
+        <div class="row muted">
+          <Check
+            label="Search values too"
+            value={query.inValues}
+            onInput={(inValues) => change({ inValues })}
+          />
+          <Check
+            label="Deleted keys"
+            value={query.withDeleted}
+            onInput={(withDeleted) => change({ withDeleted })}
+          />
+        </div>
+        <TreeList
+          tree={tree}
+          isLive={query.text === ""}
+          chosenKey={subject}
+          emptyText={query.text === "" ? noKeys : "No key matches."}
+        />
+      </Card>
+      <div class="stack" ref={detail}>
+        {subject === "" ? (
+          <>
+            <OpenCard title={session.mayWrite ? "Open or create a key" : "Open a key"} />
+            <ExportCard session={session} />
+            {session.mayWrite && <ImportCard session={session} />}
+          </>
+        ) : (
+          <KeyPanel key={subject} session={session} name={subject} />
+        )}
+      </div>
+    </div>
+  );
+}
+
+function OpenCard({ title }: { readonly title: string }) {
+  const [name, setName] = useState("");
+  return (
+    <Card title={title}>
+      <Form class="row" onSubmit={() => location.assign(hrefOf("keys", typed(name)))}>
+        <Field label="Key" value={name} onInput={setName} required />
+        <button type="submit">Open</button>
+      </Form>
+    </Card>
+  );
+}
+
+/** The results of a search are a tree without folders. They show as soon as there is one. */
+function readerOf(session: Session, { inValues, withDeleted, ...query }: Query): ReadFolder {
+  const [text, separator] = [typed(query.text), typed(query.separator)];
+  return ({ prefix, from }, signal) => {
+    const list = (from: string) => session.ask("List", { prefix, separator, from, withDeleted });
+    const search = (from: string) => session.ask("Search", { text, inValues, from, withDeleted });
+    return text === ""
+      ? gather(list, { from, signal, count: listedAtOnce })
+      : gather(search, { from, signal, count: 1 });
+  };
+}

@@ -1,0 +1,117 @@
+// The revisions of a key, the difference between two of them, and the way back to one.
+import { useRef, useState } from "preact/hooks";
+import { emptyBytes } from "../../base/bytes.ts";
+import type { KeyRevision } from "../../inspect/protocol.ts";
+import { Select } from "../kit/inputs.tsx";
+import { Card, Problem, Scroller } from "../kit/parts.tsx";
+import { useLoaded } from "../kit/tasks.ts";
+import type { Session } from "../live/session.ts";
+import { bytesOf } from "../text/byteText.ts";
+import { numberText } from "../text/numbers.ts";
+import { Difference } from "./difference.tsx";
+
+interface RevisionsProps {
+  readonly session: Session;
+  readonly name: string;
+  /** The key's revision; undefined if it does not exist. */
+  readonly current: number | undefined;
+  readonly onPutBack: ((value: Uint8Array) => void) | undefined;
+}
+
+export function Revisions(props: RevisionsProps) {
+  const { session, name, current } = props;
+  const [from, setFrom] = useState(0);
+  const [picked, pick] = useState<number>();
+  const { value, problem } = useLoaded(
+    () => session.ask("History", { key: name, from }),
+    [from, current],
+  );
+  // Keep the list on screen while a newer one loads.
+  const kept = useRef(value);
+  kept.current = value ?? kept.current;
+  const { items = [], next } = kept.current ?? {};
+  const chosen = items.find(({ revision }) => revision === picked) ?? items[0];
+  if (chosen === undefined && from === 0) return <Problem text={problem} />;
+  const paging = (
+    <>
+      {from > 0 && (
+        <button type="button" onClick={() => setFrom(0)}>
+          Newest
+        </button>
+      )}
+      {next === undefined ? (
+        "back to the last compaction"
+      ) : (
+        <button type="button" onClick={() => setFrom(next + 1)}>
+          Older
+        </button>
+      )}
+    </>
+  );
+  return (
+    <Card title="Revisions" aside={paging}>
+      <Problem text={problem} />
+      <div class="revisions">
+        <Scroller label="List of revisions">
+          {items.map((item) => (
+            <button
+              key={item.revision}
+              type="button"
+              aria-pressed={item === chosen}
+              onClick={() => pick(item.revision)}
+            >
+              {numberText(item.revision)} <span class="muted">{deedOf(item)}</span>
+            </button>
+          ))}
+        </Scroller>
+        {chosen && <Comparison key={chosen.revision} {...props} chosen={chosen} items={items} />}
+      </div>
+    </Card>
+  );
+}
+
+const deedOf = ({ version }: KeyRevision): string =>
+  ["deleted", "created"][version] ?? `version ${numberText(version)}`;
+
+interface ComparisonProps extends RevisionsProps {
+  readonly chosen: KeyRevision;
+  readonly items: readonly KeyRevision[];
+}
+
+function Comparison({ session, name, current, onPutBack, chosen, items }: ComparisonProps) {
+  const others = items.filter((item) => item !== chosen).map(({ revision }) => revision);
+  const [base, setBase] = useState(others.find((revision) => revision < chosen.revision));
+  async function valueAt(revision: number | undefined): Promise<Uint8Array> {
+    const item = items.find((each) => each.revision === revision);
+    const pair =
+      item &&
+      (await session.client.get(bytesOf(name), { revision: item.readAt, serializable: true }));
+    return pair?.value ?? emptyBytes;
+  }
+  const { value: sides, problem } = useLoaded(
+    async () => ({ before: await valueAt(base), after: await valueAt(chosen.revision) }),
+    [base],
+  );
+  const isPastPut = chosen.version > 0 && chosen.revision !== current;
+  return (
+    <div class="stack">
+      <div class="row">
+        <span>Revision {numberText(chosen.revision)} against</span>
+        <Select
+          label="Compare with"
+          value={base}
+          options={[...others, undefined]}
+          textOf={(revision) => (revision === undefined ? "nothing" : numberText(revision))}
+          onInput={setBase}
+        />
+        {onPutBack && sides && isPastPut && (
+          <button type="button" class="apart" onClick={() => onPutBack(sides.after)}>
+            Put back
+          </button>
+        )}
+      </div>
+      <Problem text={problem} />
+      {sides && <Difference label="Difference" {...sides} />}
+    </div>
+  );
+}

@@ -1,0 +1,86 @@
+// Export of a prefix to a file, and import of such a file.
+import { useState } from "preact/hooks";
+import { Check, Field, Form } from "../kit/inputs.tsx";
+import { Card, Problem } from "../kit/parts.tsx";
+import { useAction, useLoaded } from "../kit/tasks.ts";
+import type { Session } from "../live/session.ts";
+import { bytesOf, typed } from "../text/byteText.ts";
+import { counted, numberText } from "../text/numbers.ts";
+import { exportLines, type FilePair, importPairs, parseLines } from "./transfer.ts";
+
+/** A file is held in the browser's memory. */
+const fileMiBMax = 500;
+const tooLarge = `The page moves at most ${fileMiBMax} MiB at a time. Take a longer prefix, or a snapshot.`;
+/** Time for the browser to begin a download. */
+const downloadMsMax = 60_000;
+
+export function ExportCard({ session }: { readonly session: Session }) {
+  const [prefix, setPrefix] = useState("");
+  const [news, setNews] = useState("");
+  const action = useAction();
+  async function run(): Promise<void> {
+    setNews("");
+    const lines: string[] = [];
+    let chars = 0;
+    for await (const line of exportLines(session.client, bytesOf(typed(prefix)))) {
+      chars += line.length;
+      if (chars > fileMiBMax << 20) throw new RangeError(tooLarge);
+      if (lines.push(line) % 10_000 === 0) setNews(`Read ${counted(lines.length, "key")}…`);
+    }
+    download(new File(lines, "keys.jsonl"));
+    setNews(`Exported ${counted(lines.length, "key")}.`);
+  }
+  return (
+    <Card title="Export" aside={<span role="status">{news}</span>}>
+      <Form class="row" onSubmit={() => action.run(run)}>
+        <Field label="Prefix" placeholder="All keys" value={prefix} onInput={setPrefix} />
+        <button type="submit" disabled={action.isBusy}>
+          Export
+        </button>
+      </Form>
+      <Problem text={action.problem} />
+    </Card>
+  );
+}
+
+export function ImportCard({ session }: { readonly session: Session }) {
+  const [file, setFile] = useState<File>();
+  const [overwrites, setOverwrites] = useState(false);
+  const [news, setNews] = useState("");
+  const action = useAction();
+  const { value: pairs = [], problem } = useLoaded(async () => file && pairsIn(file), [file]);
+  async function run(): Promise<void> {
+    for await (const { written, kept } of importPairs(session.client, pairs, { overwrites })) {
+      setNews(`${numberText(written)} written, ${numberText(kept)} left as they were.`);
+    }
+  }
+  return (
+    <Card title="Import" aside={<span role="status">{news}</span>}>
+      <Form class="row" onSubmit={() => action.run(run)}>
+        <input
+          type="file"
+          aria-label="File of an export"
+          onChange={(event) => setFile(event.currentTarget.files?.[0])}
+        />
+        <Check label="Overwrite keys that exist" value={overwrites} onInput={setOverwrites} />
+        <button type="submit" class="apart" disabled={action.isBusy || pairs.length === 0}>
+          Import {pairs.length > 0 && counted(pairs.length, "key")}
+        </button>
+      </Form>
+      <Problem text={problem ?? action.problem} />
+    </Card>
+  );
+}
+
+async function pairsIn(file: File): Promise<readonly FilePair[]> {
+  if (file.size > fileMiBMax << 20) throw new RangeError(tooLarge);
+  return parseLines(await file.text());
+}
+
+function download(file: File): void {
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(file);
+  link.download = file.name;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), downloadMsMax);
+}

@@ -1,0 +1,109 @@
+// Leases with their keys and the time that the leader still gives them.
+import { useState } from "preact/hooks";
+import type { LeaseEntry } from "../../inspect/protocol.ts";
+import { Confirm } from "../kit/inputs.tsx";
+import { Card, Empty, KeyLink, Problem, Table } from "../kit/parts.tsx";
+import { refreshMs, useAction, useLoaded } from "../kit/tasks.ts";
+import { gather } from "../live/inspect.ts";
+import type { Session, ViewProps } from "../live/session.ts";
+import { durationText, numberText } from "../text/numbers.ts";
+
+const listedAtOnce = 100;
+
+export function LeasesView({ session }: ViewProps) {
+  const [from, setFrom] = useState(0);
+  const { value, problem, reload } = useLoaded(
+    (signal) => readLeases(session, from, signal),
+    [session, from],
+    refreshMs,
+  );
+  const action = useAction();
+  const revoke = (id: string): void =>
+    action.run(() => session.client.revokeLease(BigInt(id)).then(reload));
+  const next = value?.next;
+  const paging = (
+    <>
+      {from > 0 && (
+        <button type="button" onClick={() => setFrom(0)}>
+          First
+        </button>
+      )}
+      {next !== undefined && (
+        <button type="button" onClick={() => setFrom(next)}>
+          Next
+        </button>
+      )}
+    </>
+  );
+  return (
+    <Card title="Leases" class="leases" aside={paging}>
+      <Problem text={problem ?? action.problem} />
+      {value?.leases.length === 0 ? (
+        <Empty>There are no leases that you may see.</Empty>
+      ) : (
+        <Table columns={["Lease", "Time left", "Keys", ...(session.mayWrite ? ["Action"] : [])]}>
+          {value?.leases.map((lease) => (
+            <tr key={lease.id}>
+              <td>
+                <code>{BigInt(lease.id).toString(16)}</code>
+              </td>
+              <td>
+                <Countdown lease={lease} />
+              </td>
+              <td>
+                <Keys lease={lease} />
+              </td>
+              {session.mayWrite && (
+                <td>
+                  <Confirm label="Revoke" onConfirm={() => revoke(lease.id)} />
+                </td>
+              )}
+            </tr>
+          ))}
+        </Table>
+      )}
+    </Card>
+  );
+}
+
+interface LeaseProps {
+  readonly lease: LeaseEntry & { readonly leftSec: number };
+}
+
+function Countdown({ lease: { leftSec, ttlSec } }: LeaseProps) {
+  const share = Math.min(1, leftSec / ttlSec);
+  return (
+    <>
+      {durationText(leftSec)} <span class="muted">of {durationText(ttlSec)}</span>
+      <div class={`gauge ${share < 1 / 3 ? "warn" : "good"}`}>
+        <i style={{ width: `${100 * share}%` }} />
+      </div>
+    </>
+  );
+}
+
+function Keys({ lease: { keys, keyCount } }: LeaseProps) {
+  return (
+    <ul>
+      {keys.map((key) => (
+        <li key={key}>
+          <KeyLink name={key} />
+        </li>
+      ))}
+      {keyCount > keys.length && (
+        <li class="muted">and {numberText(keyCount - keys.length)} more</li>
+      )}
+      {keyCount === 0 && <li class="muted">none</li>}
+    </ul>
+  );
+}
+
+async function readLeases(session: Session, from: number, signal: AbortSignal) {
+  const list = (from: number) => session.ask("Leases", { from });
+  const { items, next } = await gather(list, { from, signal, count: listedAtOnce });
+  const timed = items.map(async (lease) => {
+    const { ttl } = await session.client.timeToLive(BigInt(lease.id), { signal });
+    return { ...lease, leftSec: ttl };
+  });
+  return { leases: (await Promise.all(timed)).filter(({ leftSec }) => leftSec >= 0), next };
+}

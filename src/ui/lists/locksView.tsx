@@ -1,0 +1,90 @@
+// Locks and elections: who holds each, and who waits. Both are queues of keys, the oldest first.
+import { useState } from "preact/hooks";
+import type { RangeResult } from "../../client/results.ts";
+import { Card, Empty, Problem } from "../kit/parts.tsx";
+import { hrefOf } from "../kit/route.ts";
+import { refreshMs, useLoaded } from "../kit/tasks.ts";
+import { gather } from "../live/inspect.ts";
+import type { Session, ViewProps } from "../live/session.ts";
+import { bytesOf, latin1Of, shownKey, shownValue } from "../text/byteText.ts";
+import { numberText } from "../text/numbers.ts";
+
+const listedAtOnce = 50;
+const placesShownMax = 20;
+
+interface Queue extends RangeResult {
+  readonly name: string;
+}
+
+export function LocksView({ session }: ViewProps) {
+  const [count, setCount] = useState(listedAtOnce);
+  const { value, problem } = useLoaded(
+    (signal) => readQueues(session, count, signal),
+    [session, count],
+    refreshMs,
+  );
+  return (
+    <>
+      <Problem text={problem} />
+      {value?.queues.length === 0 && (
+        <Card title="Locks and elections">
+          <Empty>Nobody holds a lock or leads an election that you may see.</Empty>
+        </Card>
+      )}
+      <div class="tiles">
+        {value?.queues.map((queue) => (
+          <QueueCard key={queue.name} queue={queue} />
+        ))}
+      </div>
+      {value?.hasMore && (
+        <button type="button" onClick={() => setCount(2 * count)}>
+          Show more
+        </button>
+      )}
+    </>
+  );
+}
+
+function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue }) {
+  // Only candidates have values.
+  const isElection = pairs.some(({ value }) => value.length > 0);
+  const [kind, deed] = isElection ? ["election", "leads"] : ["lock", "holds"];
+  return (
+    <Card title={shownKey(name)} aside={`${kind} · ${numberText(count - 1)} waiting`}>
+      <ol class="stack">
+        {pairs.map(({ key, value, lease, createRevision }, i) => (
+          <li key={latin1Of(key)} class="row">
+            <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? deed : "waits"}</span>
+            <a class="code" href={hrefOf("keys", latin1Of(key))}>
+              {shownValue(value) || lease.toString(16)}
+            </a>
+            <small class="muted apart">revision {numberText(createRevision)}</small>
+          </li>
+        ))}
+      </ol>
+    </Card>
+  );
+}
+
+async function readQueues(session: Session, count: number, signal: AbortSignal) {
+  const list = (from: number) => session.ask("Queues", { from });
+  const { items, next } = await gather(list, { from: 0, count, signal });
+  const names = [...new Set(items)].sort();
+  const oldestFirst = {
+    sortBy: "create",
+    order: "ascend",
+    limit: placesShownMax,
+    serializable: true,
+    signal,
+  } as const;
+  const read = names
+    .slice(0, count)
+    .map(
+      async (name): Promise<Queue> => ({
+        name,
+        ...(await session.client.getAll({ prefix: bytesOf(`${name}/`) }, oldestFirst)),
+      }),
+    );
+  const queues = (await Promise.all(read)).filter(({ pairs }) => pairs.length > 0);
+  return { queues, hasMore: next !== undefined || names.length > count };
+}

@@ -1,0 +1,134 @@
+// Users, roles, and what a user may do with a key.
+import { useState } from "preact/hooks";
+import { contains } from "../../inspect/intervals.ts";
+import type { Grant, UserList } from "../../inspect/protocol.ts";
+import { Field } from "../kit/inputs.tsx";
+import { Card, Empty, Problem, Table } from "../kit/parts.tsx";
+import { refreshMs, useLoaded } from "../kit/tasks.ts";
+import type { ViewProps } from "../live/session.ts";
+import { shownInterval, typed } from "../text/byteText.ts";
+
+/** A permission, and the role that gives it. */
+interface Right extends Grant {
+  readonly role: string;
+}
+
+const rootGrant: Grant = { keys: { from: "", to: undefined }, mayRead: true, mayWrite: true };
+
+export function UsersView({ session }: ViewProps) {
+  const { value: list, problem } = useLoaded(
+    () => session.ask("Users", {}),
+    [session],
+    3 * refreshMs,
+  );
+  const [picked, pick] = useState<string>();
+  if (list === undefined) return <Problem text={problem} />;
+  const user = list.users.find(({ name }) => name === picked) ?? list.users[0];
+  return (
+    <>
+      <Problem text={problem} />
+      {!list.isEnabled && (
+        <p class="note">
+          Authentication is off: everybody may do everything, until <code>quorlet auth enable</code>
+          .
+        </p>
+      )}
+      <div class="tiles">
+        <Card title="Users" aside={!session.isRoot.value && "only root sees the others"}>
+          {user === undefined ? (
+            <Empty>
+              Add one with <code>quorlet user add</code>.
+            </Empty>
+          ) : (
+            <Table columns={["User", "Roles"]}>
+              {list.users.map(({ name, roles }) => (
+                <tr key={name}>
+                  <td>
+                    <button
+                      type="button"
+                      class="link"
+                      aria-pressed={name === user.name}
+                      onClick={() => pick(name)}
+                    >
+                      {name}
+                    </button>
+                  </td>
+                  <td>{roles.join(", ") || "none"}</td>
+                </tr>
+              ))}
+            </Table>
+          )}
+        </Card>
+        {user && (
+          <WhatMay name={user.name} rights={user.roles.flatMap((role) => rightsOf(list, role))} />
+        )}
+        <Card title="Roles">
+          {list.roles.length === 0 ? (
+            <Empty>
+              Add one with <code>quorlet role add</code>.
+            </Empty>
+          ) : (
+            <Table columns={["Role", "May"]}>
+              {list.roles.map(({ name }) => (
+                <tr key={name}>
+                  <td>{name}</td>
+                  <td>
+                    <Rights rights={rightsOf(list, name)} />
+                  </td>
+                </tr>
+              ))}
+            </Table>
+          )}
+        </Card>
+      </div>
+    </>
+  );
+}
+
+function WhatMay({ name, rights }: { readonly name: string; readonly rights: readonly Right[] }) {
+  const [key, setKey] = useState("");
+  const onKey = rights.filter(({ keys }) => contains(keys, typed(key)));
+  const verdict = (deed: string, right: Right | undefined) => (
+    <p class={`status ${right ? "good" : "bad"}`}>
+      {right ? `${name} may ${deed} it, by the role ${right.role}.` : `${name} may not ${deed} it.`}
+    </p>
+  );
+  return (
+    <Card title={`What may ${name} do?`}>
+      <Rights rights={rights} />
+      <Field label="Try a key" value={key} onInput={setKey} />
+      <div role="status">
+        {key !== "" &&
+          verdict(
+            "read",
+            onKey.find(({ mayRead }) => mayRead),
+          )}
+        {key !== "" &&
+          verdict(
+            "write",
+            onKey.find(({ mayWrite }) => mayWrite),
+          )}
+      </div>
+    </Card>
+  );
+}
+
+function Rights({ rights }: { readonly rights: readonly Right[] }) {
+  if (rights.length === 0) return <span class="muted">nothing</span>;
+  return (
+    <ul class="stack">
+      {rights.map(({ keys, mayRead, mayWrite }, i) => (
+        <li key={i} class="row">
+          {mayRead && <span class="tag good">read</span>}
+          {mayWrite && <span class="tag warn">write</span>}
+          <code>{shownInterval(keys)}</code>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function rightsOf({ roles }: UserList, role: string): readonly Right[] {
+  const grants = role === "root" ? [rootGrant] : roles.find(({ name }) => name === role)?.grants;
+  return grants?.map((grant) => ({ ...grant, role })) ?? [];
+}

@@ -1,0 +1,76 @@
+// The forms in which a value is read and edited. None of them changes a byte or rounds a number.
+import { utf8Bytes } from "../../base/bytes.ts";
+import { bytesOf, escaped, hexOf, latin1Of, typed, utf8Of } from "./byteText.ts";
+
+export type ValueForm = "JSON" | "Text" | "Bytes";
+
+export interface Draft {
+  readonly text: string;
+  /** Whether \xNN stands for a byte. */
+  readonly isEscaped: boolean;
+}
+
+const bytesPerLine = 16;
+/** Deeper JSON is indented no further, or its text would grow with the square of its size. */
+const indentsMax = 16;
+
+/** The forms that suit a value, the best first. */
+export function formsOf(bytes: Uint8Array): readonly ValueForm[] {
+  const text = utf8Of(bytes);
+  if (text === undefined || /[^\P{Cc}\t\r\n]/u.test(text)) return ["Bytes"];
+  return isJson(text) ? ["JSON", "Text", "Bytes"] : ["Text", "Bytes"];
+}
+
+export function textIn(form: ValueForm, bytes: Uint8Array): string {
+  if (form === "Bytes") return hexDump(bytes);
+  const text = utf8Of(bytes) ?? "";
+  return form === "JSON" && isJson(text) ? indented(text) : draftOf(bytes).text;
+}
+
+/** A text area would drop carriage returns, so they are escaped like other control characters. */
+export function draftOf(bytes: Uint8Array): Draft {
+  const text = utf8Of(bytes);
+  if (text !== undefined && !/[^\P{Cc}\t\n]/u.test(text)) return { text, isEscaped: false };
+  return { text: latin1Of(bytes).split("\n").map(escaped).join("\n"), isEscaped: true };
+}
+
+export const bytesOfDraft = ({ text, isEscaped }: Draft): Uint8Array =>
+  isEscaped ? bytesOf(typed(text)) : utf8Bytes(text);
+
+/** Whether the text is an object or an array in JSON. */
+export function isJson(text: string): boolean {
+  try {
+    return JSON.parse(text) instanceof Object;
+  } catch {
+    return false;
+  }
+}
+
+/** Moves only white space: parsing would round long numbers and drop repeated names. */
+function indented(json: string): string {
+  let depth = 0;
+  const newLine = (by: number): string => {
+    depth += by;
+    return `\n${"  ".repeat(Math.min(depth, indentsMax))}`;
+  };
+  return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:]|\s+/g, (token) => {
+    if (token === "{" || token === "[") return token + newLine(1);
+    if (token === "}" || token === "]") return newLine(-1) + token;
+    if (token === ",") return token + newLine(0);
+    return token === ":" ? ": " : token.trim();
+  });
+}
+
+function hexDump(bytes: Uint8Array): string {
+  const lines: string[] = [];
+  for (let at = 0; at < bytes.length; at += bytesPerLine) {
+    const part = bytes.subarray(at, at + bytesPerLine);
+    const hex = Array.from(part, hexOf)
+      .join(" ")
+      .padEnd(3 * bytesPerLine);
+    lines.push(
+      `${at.toString(16).padStart(6, "0")}  ${hex} ${latin1Of(part).replace(/[^ -~]/g, ".")}`,
+    );
+  }
+  return lines.join("\n");
+}

@@ -1,0 +1,178 @@
+// The views of keys, watches, leases, locks and users in a real browser.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { op } from "../../src/client/txn.ts";
+import { Cluster } from "../../src/cluster/cluster.ts";
+import { switchUsersOn } from "../../src/testing/users.ts";
+import { launch, skip, Tab } from "./browser.ts";
+
+test("the data of a cluster", { skip }, async (t) => {
+  await using cluster = await Cluster.start({ members: 1, ui: "write" });
+  const browser = await launch();
+  t.after(() => browser.close());
+  const client = cluster.client();
+  const url = `http://${cluster.endpoints[0]}/ui/#`;
+  await using tab = await Tab.open(browser, url);
+  const { page } = tab;
+  const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
+
+  await t.test("100,000 keys load while one moves through them, and are searched", async () => {
+    for (let from = 100_000; from < 200_000; from += 125) {
+      const puts = Array.from({ length: 125 }, (_, i) =>
+        op.put(`many/${from + i}`, `v${from + i}`),
+      );
+      await client
+        .txn()
+        .then(...puts)
+        .commit();
+    }
+    await tab.visit("Keys");
+    await row("many/ 100,000").waitFor();
+    const tree = page.getByRole("tree");
+    await tree.press("ArrowRight");
+    await row("100000").waitFor();
+    for (const key of ["ArrowDown", "ArrowDown", "Enter"]) await tree.press(key);
+    await tab.sees("v100001", "Value");
+    while ((await tree.getByText(/^101\d{3}$/).count()) === 0) await tree.press("End");
+    assert.ok((await page.getByRole("treeitem").count()) < 100);
+
+    await tab.field("Search").fill("199998");
+    await row("many/199998").waitFor();
+    await tab.field("Search").fill("v177777");
+    await tab.sees("No key matches.");
+    await tab.field("Search values too").check();
+    await row("many/177777").waitFor();
+    await tab.field("Search").fill("");
+  });
+
+  await t.test("an edit overwrites nothing unseen, and keeps the lease", async () => {
+    await using lease = await client.lease({ ttl: 600 });
+    await client.put("config", "first");
+    await page.goto(`${url}/keys/config`);
+    await tab.sees("first", "Value");
+    await tab.button("Edit").click();
+    await tab.field("New value").fill("mine");
+    await client.put("config", "theirs", { lease: lease.id });
+    // The page has read their change by itself, and must still compare with what the edit began on.
+    await tab.sees(lease.id.toString(16));
+    await tab.button("Save").click();
+    await tab.sees("theirs", "Their change");
+    assert.equal((await client.get("config"))?.text(), "theirs");
+    await tab.button("Save over their change").click();
+    await tab.sees("mine", "Value");
+    assert.equal((await client.get("config"))?.lease, lease.id);
+    await tab.button("Delete").click();
+    await tab.button("Really delete?").click();
+    await tab.sees("This key does not exist.");
+  });
+
+  await t.test("revisions are compared, and a deleted key is put back", async () => {
+    await tab.button(/version 2$/).click();
+    await page.locator("del", { hasText: "first" }).waitFor();
+    await page.locator("ins", { hasText: "theirs" }).waitFor();
+    await tab.button("Put back").click();
+    await tab.sees("theirs", "Value");
+  });
+
+  await t.test("keys and values full of script tags stay text, in a watch too", async () => {
+    const markup = `</pre><script>document.title="ran"</script><img src=x onerror="document.title='ran'">`;
+    await page.goto(`${url}/watch/%3c`);
+    await tab.sees("Waiting for a change…");
+    await client.put(markup, markup.repeat(50));
+    await tab.sees("<…", "Who watches");
+    await tab.card("Changes").getByRole("link", { name: markup }).click();
+    assert.equal(await tab.card("Value").textContent(), markup.repeat(50));
+    await tab.sees(markup, "Difference");
+    assert.equal(await page.locator("main script, main img").count(), 0);
+    assert.equal(await page.title(), "Keys · Quorlet");
+    await tab.button("Bytes").click();
+    await tab.sees("3c 2f 70 72 65 3e", "Value");
+  });
+
+  await t.test("an export is imported again, byte for byte", async () => {
+    const bytes = Buffer.from("out/\xff\0\r\n", "latin1");
+    await client.put(bytes, bytes);
+    await client.put("out/text", "old");
+    await tab.visit("Keys");
+    await tab.field("Prefix").fill("out/");
+    const [download] = await Promise.all([
+      page.waitForEvent("download"),
+      tab.button("Export").click(),
+    ]);
+    await client.delete(bytes);
+    await client.put("out/text", "new");
+    await tab.field("File of an export").setInputFiles(await download.path());
+    await tab.button("Import 2 keys").click();
+    await tab.sees("1 written, 1 left as they were.");
+    assert.deepEqual(Buffer.from((await client.get(bytes))?.value ?? []), bytes);
+    await tab.field("Overwrite keys that exist").check();
+    await tab.button("Import 2 keys").click();
+    await tab.sees("2 written");
+    assert.equal((await client.get("out/text"))?.text(), "old");
+  });
+
+  await t.test(
+    "a lock shows its queue, and passes on when its holder's lease is revoked",
+    async () => {
+      await client.lock("job", { ttl: 90 });
+      const waiter = client.lock("job", { ttl: 100 });
+      await client.election("chief").campaign("node-a");
+      await tab.visit("Locks");
+      await tab.sees("lock · 1 waiting", "job");
+      await tab.sees(/leads\s*node-a/, "chief");
+      await tab.visit("Leases");
+      await page
+        .getByRole("row", { name: /\d+ s of 90 s job\// })
+        .getByRole("button")
+        .click();
+      await tab.button("Really revoke?").click();
+      await waiter;
+    },
+  );
+
+  const logIn = async (user: string, password: string): Promise<void> => {
+    await tab.field("User").fill(user);
+    await tab.field("Password").fill(password);
+    await tab.button("Log in").click();
+  };
+
+  await t.test(
+    "once there are users the open page asks for one, and a reader without rights sees no key",
+    async () => {
+      const users = {
+        root: { password: "r" },
+        ann: { password: "a", read: ["out/"] },
+        bob: { password: "b" },
+      };
+      await cluster.asOwner((channel) => switchUsersOn(channel, users));
+      await logIn("bob", "wrong");
+      await tab.sees("The user or the password is wrong.");
+      await logIn("bob", "b");
+      await page.goto(`${url}/keys/config`);
+      await tab.sees("There are no keys that you may read.");
+      await tab.sees("permission denied", "config");
+      await tab.visit("Cluster");
+      await tab.sees("Keys appear here as they are written.");
+      assert.equal(await tab.button("Kill").count(), 0);
+      await tab.button("Log out bob").click();
+    },
+  );
+
+  await t.test("a reader sees its own keys and rights, and cannot write", async () => {
+    await logIn("ann", "a");
+    await page.goto(`${url}/keys/out/text`);
+    await row("text").waitFor();
+    assert.deepEqual(await page.getByRole("treeitem").allTextContents(), [
+      "out/2",
+      "text",
+      "\\xff\\x00\\x0d\\x0a",
+    ]);
+    await tab.button("Edit").click();
+    await tab.button("Save").click();
+    await tab.sees("permission denied");
+    await tab.visit("Users");
+    await tab.field("Try a key").fill("out/x");
+    await tab.sees("ann may read it, by the role ann.");
+    await tab.sees("ann may not write it.");
+  });
+});

@@ -1,0 +1,72 @@
+// The page never changes a byte that it shows, edits or imports.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { KeyTree } from "../../src/ui/keys/keyTree.ts";
+import { parseLines } from "../../src/ui/keys/transfer.ts";
+import { bytesOf, escaped, latin1Of, typed } from "../../src/ui/text/byteText.ts";
+import { bytesOfDraft, draftOf, textIn } from "../../src/ui/text/valueText.ts";
+
+test("keys and drafts turn back into their bytes", () => {
+  const parts = [
+    "\\",
+    "x",
+    "41",
+    "\r",
+    "\n",
+    "\0",
+    "\xff",
+    "\xc3\xa4",
+    "\xef\xbb\xbf",
+    "\xe2\x80\xae",
+  ];
+  const property = fc.property(fc.string({ unit: fc.constantFrom(...parts) }), (latin1) => {
+    assert.equal(typed(escaped(latin1)), latin1);
+    assert.doesNotMatch(escaped(latin1), /\p{C}/u);
+    const draft = draftOf(bytesOf(latin1));
+    assert.equal(latin1Of(bytesOfDraft(draft)), latin1);
+    assert.doesNotMatch(draft.text, /\r/);
+  });
+  fc.assert(property, { numRuns: 3_000 });
+});
+
+test("JSON is indented and keeps its numbers", () => {
+  const indented = (json: string): string => textIn("JSON", Buffer.from(json));
+  const property = fc.property(fc.array(fc.jsonValue({ maxDepth: 4 })), (value) => {
+    assert.equal(indented(JSON.stringify(value)), JSON.stringify(value, undefined, 2));
+  });
+  fc.assert(property);
+  assert.equal(indented("[ 9007199254740993,1.0]"), "[\n  9007199254740993,\n  1.0\n]");
+  assert.ok(indented("[".repeat(10_000) + "]".repeat(10_000)).length < 1_000_000);
+});
+
+test("an import names the first line that is no pair", () => {
+  for (const line of [
+    "{",
+    "null",
+    '{"key":"a"}',
+    '{"key":"","value":""}',
+    '{"key":"a","valueBase64":"%"}',
+  ]) {
+    assert.throws(() => parseLines(`{"key":"a","value":""}\n\n${line}`), /Line 3 /, line);
+  }
+});
+
+test("a tree that is read again leaves no gap", async () => {
+  let keys = [..."aceg"];
+  const tree = new KeyTree(async ({ from }) => {
+    const rest = keys.filter((key) => key >= from);
+    return { items: rest.slice(0, 2).map((key) => ({ kind: "key", key })), next: rest[2] };
+  });
+  async function rowsAfter(from: string): Promise<string> {
+    await tree.load({ prefix: "", from }, new AbortController().signal);
+    return tree.rows.value.map(({ entry }) => entry?.key ?? "…").join("");
+  }
+  assert.equal(await rowsAfter(""), "ac…");
+  assert.equal(await rowsAfter("e"), "aceg");
+  keys = [..."bceg"];
+  assert.equal(await rowsAfter(""), "bceg");
+  keys = [..."bcdeg"];
+  assert.equal(await rowsAfter(""), "bc…");
+  assert.equal(await rowsAfter("g"), "bc…");
+});
