@@ -169,11 +169,16 @@ async function bundlePage() {
     ],
     loader: { ".html": "copy", ".svg": "copy" },
   });
+  const simulator = await bundle({
+    ...common,
+    entryPoints: { simulator: "workers/pageSimulator.ts" },
+    inject: ["test/sim/browserBuffer.ts"],
+  });
   for (const file of readdirSync(outdir).map((name) => join(outdir, name))) {
     writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));
     rmSync(file);
   }
-  return page;
+  return [...page, ...simulator];
 }
 
 /** @returns the licenses of the packages within, by name. */

@@ -12,6 +12,7 @@ import { UsersView } from "./lists/usersView.tsx";
 import { WatchView } from "./lists/watchView.tsx";
 import { Session, type ViewProps } from "./live/session.ts";
 import { Login } from "./login.tsx";
+import { SimulatorView } from "./simulator/simulatorView.tsx";
 import { Banners, Status } from "./status.tsx";
 
 interface View {
@@ -29,6 +30,7 @@ const views: readonly [View, ...View[]] = [
   { name: "leases", title: "Leases", Body: LeasesView },
   { name: "locks", title: "Locks", Body: LocksView },
   { name: "users", title: "Users", Body: UsersView },
+  { name: "simulator", title: "Simulator", Body: SimulatorView, standsAlone: true },
 ];
 
 export function App() {

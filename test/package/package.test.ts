@@ -88,6 +88,7 @@ test("the package holds what runs and its types", () => {
     ".build/bundle/ui/index.html.gz",
     ".build/bundle/ui/page.css.gz",
     ".build/bundle/ui/page.js.gz",
+    ".build/bundle/ui/simulator.js.gz",
   ]);
 });
 

@@ -48,7 +48,7 @@ export class SimCluster {
   readonly operator: Operator;
   readonly odds: Odds;
   readonly #world: World;
-  readonly #network: Network;
+  readonly network: Network;
   /** Those that were or may become members too. */
   readonly #all: ReadonlyMap<MemberId, SimMember>;
   /** Were members at some time. */
@@ -75,7 +75,7 @@ export class SimCluster {
       onMembership: (changed) => this.#onMembership(changed),
       onLeader: (id) => this.faults.onLeader(id),
     });
-    this.#network = new Network(
+    this.network = new Network(
       {
         queue,
         random,
@@ -115,7 +115,7 @@ export class SimCluster {
       { length: odds.load.userClients },
       (_, id) => new UserClient(world, { id, members, judge: judges.rights }),
     );
-    this.faults = new Faults(world, this.members, this.#network);
+    this.faults = new Faults(world, this.members, this.network);
     this.operator = new Operator(world, {
       members,
       membership: () => judges.membership,
@@ -184,7 +184,7 @@ export class SimCluster {
       this.#named.add(named);
       if (this.#healed) this.#startNamed(named);
     };
-    const parts = { id, disk, judges, onCrash, onNamed, given, network: this.#network };
+    const parts = { id, disk, judges, onCrash, onNamed, given, network: this.network };
     const member = new SimMember(world, parts);
     return member;
   }

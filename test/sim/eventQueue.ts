@@ -23,6 +23,8 @@ const isBefore = (a: Event, b: Event): boolean =>
   a.atUs < b.atUs || (a.atUs === b.atUs && a.number < b.number);
 
 export class EventQueue {
+  /** For a recorder. It must change nothing. */
+  afterEach: (() => void) | undefined = undefined;
   /** A binary heap, soonest first. */
   readonly #heap: Event[] = [];
   #nowUs = 0;
@@ -75,6 +77,7 @@ export class EventQueue {
     }
     if (owner === undefined) run();
     else owner.onDue(life, run);
+    this.afterEach?.();
   }
 
   #push(event: Event): void {

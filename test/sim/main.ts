@@ -88,6 +88,7 @@ function report({ seed, violation, odds }: Verdict): void {
   const at = (violation.atUs / 1e6).toFixed(6);
   console.log(`seed ${seed} fails at ${at} s: ${violation.checker}: ${violation.message}`);
   console.log(`  commit ${commit()}; npm run sim -- --seed ${seed} --trace`);
+  console.log(`  to watch it: npm start, then http://127.0.0.1:2379/ui/#/simulator/${seed}`);
   for (const line of odds) console.log(`  ${line}`);
   console.log(violation.stack.replace(/^/gm, "    "));
 }

@@ -82,6 +82,10 @@ export class Network {
     if (lane !== undefined) lane.slowUs = us;
   }
 
+  isCut(from: MemberId, to: MemberId): boolean {
+    return this.#lanes.get(from)?.get(to)?.cut === true;
+  }
+
   mend(): void {
     for (const lanes of this.#lanes.values()) {
       for (const lane of lanes.values()) {

@@ -13,6 +13,8 @@ export interface SeedOptions {
   /** Changes what the seed drew. */
   readonly odds?: (drawn: Odds) => Odds;
   readonly traceSink?: TraceSink | undefined;
+  /** Called before anything happens. */
+  readonly onCluster?: (cluster: SimCluster) => void;
 }
 
 /** Plain values: it may cross threads. */
@@ -41,6 +43,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): Verdict {
   const odds = options.odds?.(drawn) ?? drawn;
   const { doubles = {}, traceSink } = options;
   const cluster = new SimCluster({ random, odds, doubles, traceSink });
+  options.onCluster?.(cluster);
   const violation = failureOf(cluster, () => {
     cluster.begin();
     cluster.run(odds.faultsUs);

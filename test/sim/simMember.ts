@@ -94,6 +94,10 @@ export class SimMember implements EventOwner {
     return this.#life !== undefined;
   }
 
+  get isPaused(): boolean {
+    return this.#pausedUntilUs > this.#world.queue.nowUs;
+  }
+
   /** Ticks that it was given, in all of its lives. */
   get ticks(): number {
     return this.#ticks;

@@ -277,7 +277,8 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   "ui/cluster": ["inspect/protocol", "inspect/scene", "ui/drawing", "ui/kit", "ui/live", "ui/text"],
   "ui/keys": ["base", "client", "inspect/protocol", "ui/kit", "ui/live", "ui/text"],
   "ui/lists": ["client", "inspect/intervals", "inspect/protocol", "ui/kit", "ui/live", "ui/text"],
-  workers: ["base", "base/system", "host", "cluster/protocol", "client", "logs"],
+  "ui/simulator": ["inspect/scene", "ui/drawing", "ui/kit", "ui/text"],
+  workers: ["inspect/scene", "base", "base/system", "host", "cluster/protocol", "client", "logs"],
 };
 
 /** Rooms, subfolders and files whose every input is an argument: no clock, no chance, no disk, no waiting. */

@@ -77,14 +77,12 @@ async function readQueues(session: Session, count: number, signal: AbortSignal) 
     serializable: true,
     signal,
   } as const;
-  const read = names
-    .slice(0, count)
-    .map(
-      async (name): Promise<Queue> => ({
-        name,
-        ...(await session.client.getAll({ prefix: bytesOf(`${name}/`) }, oldestFirst)),
-      }),
-    );
+  const read = names.slice(0, count).map(
+    async (name): Promise<Queue> => ({
+      name,
+      ...(await session.client.getAll({ prefix: bytesOf(`${name}/`) }, oldestFirst)),
+    }),
+  );
   const queues = (await Promise.all(read)).filter(({ pairs }) => pairs.length > 0);
   return { queues, hasMore: next !== undefined || names.length > count };
 }

@@ -1,0 +1,32 @@
+// Runs the simulator in a worker of the browser. Its code is loaded only now, and no member computes.
+import type { Recording, RunName } from "../../inspect/scene.ts";
+
+interface ScriptPolicy {
+  createScriptURL(ignored: string): string;
+}
+
+declare global {
+  interface Window {
+    readonly trustedTypes?: { createPolicy(name: string, rules: ScriptPolicy): ScriptPolicy };
+  }
+}
+
+/** The content policy lets the page start this one script and no other. */
+const rules: ScriptPolicy = { createScriptURL: () => "simulator.js" };
+const policy = window.trustedTypes?.createPolicy("simulator", rules) ?? rules;
+
+export function record(name: RunName, signal: AbortSignal): Promise<Recording> {
+  const worker = new Worker(policy.createScriptURL(""), { type: "module" });
+  return new Promise<Recording>((resolve, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason));
+    worker.onmessage = ({ data }) => resolve(data);
+    worker.onerror = ({ message }) =>
+      reject(
+        new Error(
+          message ||
+            "The simulator cannot be loaded: the member that served this page does not answer.",
+        ),
+      );
+    worker.postMessage(name);
+  }).finally(() => worker.terminate());
+}

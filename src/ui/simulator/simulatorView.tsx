@@ -1,0 +1,54 @@
+// Opens the guided tour, or the run of a seed.
+import { useState } from "preact/hooks";
+import type { RunName } from "../../inspect/scene.ts";
+import { Field, Form } from "../kit/inputs.tsx";
+import { Empty, Problem } from "../kit/parts.tsx";
+import { hrefOf } from "../kit/route.ts";
+import { useLoaded } from "../kit/tasks.ts";
+import { Player } from "./player.tsx";
+import { record } from "./record.ts";
+
+export function SimulatorView({ subject }: { readonly subject: string }) {
+  const { value, problem, reload } = useLoaded(
+    async (signal) => record(runNamed(subject), signal),
+    [subject],
+  );
+  const [seed, setSeed] = useState("");
+  return (
+    <>
+      <Form class="row runs" onSubmit={() => location.assign(hrefOf("simulator", seed.trim()))}>
+        <p class="muted">
+          The code of real members runs in your browser, on a simulated network.{" "}
+          {subject !== "" && <a href={hrefOf("simulator", "")}>Take the tour</a>}
+        </p>
+        <Field
+          label="Seed"
+          class="inline"
+          placeholder="17"
+          value={seed}
+          onInput={setSeed}
+          required
+        />
+        <button type="submit">Run</button>
+      </Form>
+      <Problem text={problem} />
+      {problem && (
+        <p>
+          <button type="button" onClick={reload}>
+            Try again
+          </button>
+        </p>
+      )}
+      {!value && !problem && <Empty>Simulating…</Empty>}
+      {value && (
+        <Player title={subject === "" ? "A tour of Raft" : `Seed ${subject}`} recording={value} />
+      )}
+    </>
+  );
+}
+
+function runNamed(subject: string): RunName {
+  if (subject === "") return "tour";
+  if (/^\d+$/.test(subject) && Number.isSafeInteger(Number(subject))) return Number(subject);
+  throw new RangeError("A seed is a whole number.");
+}

@@ -1,0 +1,107 @@
+// The page plays the runs of the real simulator.
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { test } from "node:test";
+import { Cluster } from "../../src/cluster/cluster.ts";
+import type { Doubles } from "../sim/doubles.ts";
+import { Recorder, recordSeed } from "../sim/recorder.ts";
+import { runSeed } from "../sim/runSeed.ts";
+import { recordTour } from "../sim/tour.ts";
+import { launch, skip, Tab } from "./browser.ts";
+
+/** QUORLET_PAGE_SEEDS=200 compares more of them. */
+const seeds = Array.from({ length: Number(process.env.QUORLET_PAGE_SEEDS ?? 3) }, (_, i) => i + 1);
+
+/** Runs before the page's own script, and keeps what its workers answer. */
+const keepRecordings = `Worker = class extends Worker {
+  constructor(...args) {
+    super(...args);
+    this.addEventListener("message", ({ data }) => { window.recording = data; });
+  }
+}`;
+
+const digestOf = (text: string): string => createHash("sha256").update(text).digest("hex");
+
+/** Members fail at the hundredth frame. */
+function failingLinks(): Doubles {
+  let frames = 0;
+  return {
+    link: (link) => ({
+      ...link,
+      send(to, frame) {
+        if (++frames === 100) throw new Error("planted");
+        link.send(to, frame);
+      },
+    }),
+  };
+}
+
+const failedRun = (recorder?: Recorder) =>
+  recordSeed(1, { doubles: failingLinks(), odds: (odds) => ({ ...odds, members: 3 }) }, recorder);
+
+test("a recording that is too long keeps its end", () => {
+  const [whole, cut] = [failedRun(), failedRun(new Recorder(20))];
+  assert.ok(cut.steps.length <= 20 && cut.droppedSteps > 0);
+  assert.deepEqual(cut.steps, whole.steps.slice(cut.droppedSteps));
+});
+
+test("the tour shows what it tells", () => {
+  const { steps, chapters } = recordTour();
+  const [, , split = [], healed = []] = chapters.map(({ last }) => steps[last]?.members);
+  assert.equal(split.filter(({ raft }) => raft && raft.last > raft.commit).length, 1);
+  assert.equal(new Set(healed.map(({ raft }) => `${raft?.tail} ${raft?.commit}`)).size, 1);
+});
+
+test("the simulator in the page", { skip }, async (t) => {
+  await using cluster = await Cluster.start({ members: 1, ui: "read" });
+  const browser = await launch();
+  t.after(() => browser.close());
+  await using tab = await Tab.open(browser, "about:blank");
+  const { page } = tab;
+  await page.addInitScript(keepRecordings);
+  await page.goto(`http://${cluster.endpoints[0]}/ui/#/simulator`);
+
+  async function run(seed: number | string): Promise<void> {
+    await tab.field("Seed").fill(`${seed}`);
+    await tab.field("Seed").press("Enter");
+  }
+
+  await t.test("the tour steps both ways, and plays a chapter", async () => {
+    await tab.button("Step").click();
+    await tab.sees("Step 2 of");
+    await tab.field("Time").press("ArrowLeft");
+    await tab.sees("Step 1 of");
+    await tab.field("Speed").selectOption({ label: "3×" });
+    await tab.button("2. A lost leader").click();
+    await tab.sees("its heartbeats stop");
+    await tab.sees(/m\d is down/, "Events");
+    await tab.card("Events").getByText("leads in term").nth(1).waitFor();
+  });
+
+  await t.test("a seed runs as it does in Node, line for line", async () => {
+    for (const seed of seeds) {
+      await run(seed);
+      const lines: string[] = [];
+      runSeed(seed, { traceSink: (line) => lines.push(line) });
+      await tab.card(`Seed ${seed}`).waitFor();
+      assert.equal(await page.evaluate("recording.failure"), undefined, `seed ${seed}`);
+      const trace = await page.evaluate<string>(
+        "recording.steps.flatMap(({ lines }) => lines).join()",
+      );
+      assert.equal(digestOf(trace), digestOf(lines.join()), `seed ${seed}`);
+    }
+    await run("x");
+    await tab.sees("A seed is a whole number.");
+  });
+
+  await t.test("a run that fails opens at its failure", async () => {
+    // No seed of the true code fails, so the worker answers with a run that had a planted fault.
+    const body = `postMessage(${JSON.stringify(failedRun())})`;
+    await page.route("**/simulator.js", (route) =>
+      route.fulfill({ contentType: "text/javascript", body }),
+    );
+    await run(1);
+    await tab.sees(/Fails at .* throws Error: planted/);
+    await tab.sees(/Step (\d+) of \1 /);
+  });
+});

@@ -1,0 +1,11 @@
+// Entry of the browser's worker that runs the simulator for the live page.
+import type { Recording, RunName } from "../src/inspect/scene.ts";
+import { recordSeed } from "../test/sim/recorder.ts";
+import { recordTour } from "../test/sim/tour.ts";
+
+declare const self: {
+  onmessage: (event: { readonly data: RunName }) => void;
+  postMessage(recording: Recording): void;
+};
+
+self.onmessage = ({ data }) => self.postMessage(data === "tour" ? recordTour() : recordSeed(data));
