@@ -5,7 +5,6 @@ import { type ByteSpan, emptyBytes } from "../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../base/errors.ts";
 import { DeadRows } from "./deadRows.ts";
 import { noKey } from "./keyTable.ts";
-import type { Revisions } from "./revisions.ts";
 import type { StoreState } from "./state.ts";
 
 /**
@@ -15,10 +14,9 @@ import type { StoreState } from "./state.ts";
  */
 export const deletionsMax = 2_000;
 
-/** Dropped revisions of one key, in [next, end). */
+/** Dropped revisions of one key, as pairs of main and sub, from `next` on. */
 interface Dropped {
-  readonly revisions: Revisions;
-  readonly end: number;
+  readonly pairs: Float64Array;
   next: number;
 }
 
@@ -98,10 +96,10 @@ export class Compaction {
     for (; count < max; count++) {
       const dropped = this.#dropped.at(-1);
       if (dropped === undefined) break;
-      const { revisions, next } = dropped;
-      this.#dead.add(revisions.main(next), revisions.sub(next));
-      dropped.next++;
-      if (dropped.next >= dropped.end) this.#dropped.pop();
+      const { pairs, next } = dropped;
+      this.#dead.add(pairs[next] ?? 0, pairs[next + 1] ?? 0);
+      dropped.next += 2;
+      if (dropped.next >= pairs.length) this.#dropped.pop();
     }
     return count;
   }
@@ -122,13 +120,15 @@ export class Compaction {
   #visitKeys(max: number, revision: number): number {
     const { index } = this.#state;
     const gone: number[] = [];
-    const drop = (revisions: Revisions, end: number): void => {
-      this.#dropped.push({ revisions, end, next: 0 });
+    let dropped = 0;
+    const drop = (pairs: Float64Array): void => {
+      this.#dropped.push({ pairs, next: 0 });
+      dropped += pairs.length / 2;
     };
     let visited = 0;
     let last = noKey;
     index.visit({ from: this.#cursor, to: undefined }, (slot) => {
-      if (visited === max || this.#dropped.length > 0) return false;
+      if (visited + dropped >= max) return false;
       visited++;
       last = slot;
       if (index.hasHistory(slot) && index.compact(slot, revision, drop)) gone.push(slot);

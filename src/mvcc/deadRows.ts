@@ -1,23 +1,28 @@
 // Revisions whose rows are no longer visible, until they are deleted. They are found key by key,
 // but deleted in the order of revisions: neighbouring rows are then deleted together, and the
-// engine copies each page once instead of once per row. Each main revision has one bit, in pages.
+// engine copies each page once instead of once per row. Each row has one bit, in pages.
 
-const pageBits = 16;
+const pageBits = 14;
 const pageRevisions = 1 << pageBits;
 const two32 = 2 ** 32;
 
 interface Page {
   /** Bits of main revisions whose sub revision 0 is dead. */
   readonly bits: Int32Array;
-  /** The other rows, each as: offset of the main revision in the page × 2^32 + sub. */
-  others: number[];
+  /**
+   * Bits of the other rows, 32 sub revisions to a word. A word is named by its first row: offset of
+   * the main revision in the page × 2^32 + sub.
+   */
+  readonly others: Map<number, number>;
 }
 
 /** The page whose rows are being taken. */
 interface OpenPage {
   readonly number: number;
   readonly page: Page;
-  /** Position in the bits, and in the other rows. */
+  /** Names of the words of its other rows, ascending. */
+  readonly names: Float64Array;
+  /** Position in the bits, and in the names. */
   place: number;
   next: number;
 }
@@ -25,7 +30,6 @@ interface OpenPage {
 export class DeadRows {
   readonly #pages = new Map<number, Page>();
   #count = 0;
-  /** Its other rows are in ascending order. */
   #open: OpenPage | undefined;
 
   get count(): number {
@@ -38,11 +42,14 @@ export class DeadRows {
     const place = main - number * pageRevisions;
     let page = this.#pages.get(number);
     if (page === undefined) {
-      page = { bits: new Int32Array(pageRevisions / 32), others: [] };
+      page = { bits: new Int32Array(pageRevisions / 32), others: new Map() };
       this.#pages.set(number, page);
     }
     if (sub === 0) page.bits[place >>> 5] = (page.bits[place >>> 5] ?? 0) | (1 << (place & 31));
-    else page.others.push(place * two32 + sub);
+    else {
+      const name = place * two32 + sub - (sub & 31);
+      page.others.set(name, (page.others.get(name) ?? 0) | (1 << (sub & 31)));
+    }
     this.#count++;
   }
 
@@ -65,14 +72,13 @@ export class DeadRows {
         continue;
       }
       const word = page.bits[place >>> 5] ?? 0;
-      const other = page.others[open.next];
+      const other = open.names[open.next];
       if ((word & (1 << (place & 31))) !== 0) {
         page.bits[place >>> 5] = word & ~(1 << (place & 31));
         give(open.number * pageRevisions + place, 0);
         count++;
       } else if (other !== undefined && Math.floor(other / two32) === place) {
-        open.next++;
-        give(open.number * pageRevisions + place, other % two32);
+        give(open.number * pageRevisions + place, takeSub(open, other));
         count++;
       } else open.place = word === 0 && other === undefined ? (place | 31) + 1 : place + 1;
     }
@@ -91,8 +97,17 @@ export class DeadRows {
     const number = Math.min(...this.#pages.keys());
     const page = this.#pages.get(number);
     if (page === undefined) return undefined;
-    page.others.sort((a, b) => a - b);
-    this.#open = { number, page, place: 0, next: 0 };
+    const names = new Float64Array(page.others.keys()).sort();
+    this.#open = { number, page, names, place: 0, next: 0 };
     return this.#open;
   }
+}
+
+/** Removes the lowest row of the next word. @returns its sub revision. */
+function takeSub(open: OpenPage, name: number): number {
+  const word = open.page.others.get(name) ?? 0;
+  const lowest = word & -word;
+  if (word === lowest) open.next++;
+  else open.page.others.set(name, word ^ lowest);
+  return (name % two32) + 31 - Math.clz32(lowest);
 }

@@ -57,7 +57,7 @@ export class DeletedRows {
     let bytes = 0;
     for (; unread.next < end && bytes < bytesMax; unread.next++) {
       const tombstone = { main, sub: sub + unread.next };
-      const version = state.index.endedBy(slots[unread.next] ?? 0, tombstone);
+      const version = state.index.before(slots[unread.next] ?? 0, tombstone);
       if (version === undefined) continue;
       const row = state.rows.read(version.modified, version.sub);
       bytes += row.length;

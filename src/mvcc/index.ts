@@ -5,10 +5,9 @@ import { assert } from "../base/assert.ts";
 import { Revision } from "../base/brand.ts";
 import { type ByteSpan, fromLatin1, spanOf } from "../base/bytes.ts";
 import type { HashSeed } from "./keyHash.ts";
-import { type Drop, KeyHistory, type KeyVersion, type LastChange } from "./keyHistory.ts";
+import { type Drop, KeyHistories, type KeyVersion } from "./keyHistory.ts";
 import { KeyTable, noKey } from "./keyTable.ts";
 import { LongDeletes } from "./longDeletes.ts";
-import { NumberRuns } from "./numberRuns.ts";
 import { sortByKey } from "./sortByKey.ts";
 import { type KeyBounds, SortedKeys } from "./sortedKeys.ts";
 
@@ -17,15 +16,17 @@ interface RevisionOf {
   readonly sub: number;
 }
 
+interface Put extends RevisionOf {
+  readonly created: number;
+  readonly version: number;
+}
+
 const noSeed: HashSeed = { low: 0, high: 0 };
 
 export class Index {
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
-  /** Histories; the table stores the position of each key's history. Position 0 stays unused. */
-  readonly #histories: (KeyHistory | undefined)[] = [undefined];
-  readonly #freeHistories: number[] = [];
-  readonly #runs = new NumberRuns();
+  readonly #histories: KeyHistories;
   /**
    * Long deletions that are not entered completely. The table still contains the previous state of
    * their slots.
@@ -35,6 +36,7 @@ export class Index {
   /** @param seed for the hashes; it has no visible effect. */
   constructor(seed: HashSeed = noSeed) {
     this.#table = new KeyTable(seed);
+    this.#histories = new KeyHistories(this.#table);
     this.#sorted = new SortedKeys(this.#table, (slot) => this.isAlive(slot));
   }
 
@@ -62,14 +64,12 @@ export class Index {
     const found = table.find(key);
     if (found === noKey) return this.#create(key, main, sub);
     this.#settle(found);
+    this.#histories.remember(found, "put");
     const version = table.version(found);
     if (version === 0) {
       this.#sorted.noteDead(found, -1);
       table.setLife(found, main, 1);
-    } else {
-      this.#historyOf(found).remember(table.main(found), table.sub(found));
-      table.setVersion(found, version + 1);
-    }
+    } else table.setVersion(found, version + 1);
     table.setChange(found, main, sub);
     return found;
   }
@@ -127,7 +127,7 @@ export class Index {
   remove(slot: number): void {
     assert(!this.isAlive(slot), "only dead keys leave the index");
     this.#sorted.remove(slot);
-    this.#forgetHistory(slot);
+    this.#histories.forget(slot);
     this.#table.remove(slot);
   }
 
@@ -187,19 +187,19 @@ export class Index {
   at(slot: number, revision: number): KeyVersion | undefined {
     this.#settle(slot);
     if (revision >= this.#table.main(slot)) return this.current(slot);
-    return this.#histories[this.#table.history(slot)]?.at(revision, this.#last(slot));
+    return this.#histories.at(slot, revision);
   }
 
-  /** The version that was deleted by the tombstone with this revision. */
-  endedBy(slot: number, tombstone: RevisionOf): KeyVersion | undefined {
+  /** The version visible just before a change, which may be one of another key. */
+  before(slot: number, { main, sub }: RevisionOf): KeyVersion | undefined {
     this.#settle(slot);
-    return this.#histories[this.#table.history(slot)]?.endedBy(tombstone);
+    return this.#histories.before(slot, main, sub);
   }
 
   /** Revision of the key's last tombstone up to a revision. */
   lastDeletion(slot: number, upTo: number): number | undefined {
     this.#settle(slot);
-    return this.#histories[this.#table.history(slot)]?.lastDeletion(upTo);
+    return this.#histories.lastDeletion(slot, upTo);
   }
 
   /** The current version; undefined for a deleted key. */
@@ -216,7 +216,7 @@ export class Index {
 
   /** Whether `compact` can change anything, at any revision. */
   hasHistory(slot: number): boolean {
-    return this.#table.history(slot) !== 0;
+    return this.#table.history(slot) !== 0 || this.#table.version(slot) === 0;
   }
 
   /**
@@ -228,12 +228,7 @@ export class Index {
    * @returns true if nothing is left of the key, so that it can be removed.
    */
   compact(slot: number, revision: number, drop: Drop): boolean {
-    const history = this.#histories[this.#table.history(slot)];
-    if (history === undefined) return false;
-    history.compact(revision, this.#table.main(slot), drop);
-    if (!history.isEmpty) return false;
-    this.#forgetHistory(slot);
-    return !this.isAlive(slot);
+    return this.#histories.compact(slot, revision, drop);
   }
 
   /**
@@ -254,11 +249,9 @@ export class Index {
   }
 
   /** Records a put from its row; earlier puts of the same life may have been compacted. */
-  restorePut(slot: number, { main, sub, created, version }: LastChange): void {
+  restorePut(slot: number, { main, sub, created, version }: Put): void {
     const table = this.#table;
-    if (table.version(slot) > 0) {
-      this.#historyOf(slot).remember(table.main(slot), table.sub(slot));
-    }
+    if (table.main(slot) > 0) this.#histories.remember(slot, "put");
     table.setChange(slot, main, sub);
     table.setLife(slot, created, version);
   }
@@ -292,37 +285,9 @@ export class Index {
   }
 
   #endLife(slot: number, main: number, sub: number): void {
-    const last = this.isAlive(slot) ? this.#last(slot) : undefined;
-    this.#historyOf(slot).bury(last, main, sub);
+    // At boot, a tombstone may be the first change of its key.
+    if (this.#table.main(slot) > 0) this.#histories.remember(slot, "tombstone");
     this.#table.setChange(slot, main, sub);
     this.#table.setLife(slot, 0, 0);
-  }
-
-  #last(slot: number): LastChange {
-    const table = this.#table;
-    return {
-      main: table.main(slot),
-      sub: table.sub(slot),
-      created: table.created(slot),
-      version: table.version(slot),
-    };
-  }
-
-  #historyOf(slot: number): KeyHistory {
-    const known = this.#histories[this.#table.history(slot)];
-    if (known !== undefined) return known;
-    const history = new KeyHistory(this.#runs);
-    const place = this.#freeHistories.pop() ?? this.#histories.length;
-    this.#histories[place] = history;
-    this.#table.setHistory(slot, place);
-    return history;
-  }
-
-  #forgetHistory(slot: number): void {
-    const place = this.#table.history(slot);
-    if (place === 0) return;
-    this.#histories[place] = undefined;
-    this.#freeHistories.push(place);
-    this.#table.setHistory(slot, 0);
   }
 }

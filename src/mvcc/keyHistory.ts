@@ -1,13 +1,17 @@
-// The earlier versions of a key. A life starts with the put that creates the key and ends with its
-// tombstone (etcd calls it a generation):
+// The changes of each key, in the order of revisions. A life starts with the put that creates the
+// key and ends with its tombstone (etcd calls it a generation):
 //
 //   put 2.0  put 4.0  delete 6.0   put 8.0
 //   |------- a past life ------|   |-- the current life: created 8, version 1
 //
-// Most keys have a single revision, and then no history object.
+// The last change is in the key's record; most keys have no other. The earlier ones are a run of
+// plain numbers, so millions of deleted keys give the garbage collector nothing to do:
+//
+//   run:    | count | width | change | change | ...
+//   change: | main | sub | created | version |      the first `width` of these; version 0: tombstone
 import { Revision } from "../base/brand.ts";
-import type { NumberRuns } from "./numberRuns.ts";
-import { RevisionList, type Revisions } from "./revisions.ts";
+import type { KeyTable } from "./keyTable.ts";
+import { NumberRuns, placeOf, runBitsMin } from "./numberRuns.ts";
 
 /** The version of a key that is visible at some revision. */
 export interface KeyVersion {
@@ -19,149 +23,211 @@ export interface KeyVersion {
   readonly version: number;
 }
 
-/** The last change of a key; `version` is 0 if it was a tombstone. */
-export interface LastChange {
-  readonly main: number;
-  readonly sub: number;
-  readonly created: number;
-  readonly version: number;
-}
+/** Receives revisions that are no longer visible, ascending, as pairs of main and sub. */
+export type Drop = (pairs: Float64Array) => void;
 
-/** Receives revisions that are no longer visible: [0, end) of `revisions`, ascending. */
-export type Drop = (revisions: Revisions, end: number) => void;
+/** A run is as narrow as its changes allow. */
+const Width = {
+  /** Puts of the current life, each with sub revision 0. */
+  mains: 1,
+  /** Puts of the current life. */
+  subs: 2,
+  lives: 4,
+} as const;
+const Head = { count: 0, width: 1 } as const;
+const headPlaces = 2;
+const Field = { main: 0, sub: 1, created: 2, version: 3 } as const;
+const noRun = 0;
+/** Below this length, a loop is faster than creating a view and calling the runtime. */
+const loopPlacesMax = 64;
 
-/** A life that has ended; the last one of `revisions` is its tombstone. */
-interface Life {
-  readonly created: number;
-  /** Number of puts in this life, including compacted ones. */
-  readonly version: number;
-  revisions: RevisionList;
-}
+export class KeyHistories {
+  readonly #table: KeyTable;
+  readonly #runs = new NumberRuns();
+  /** The key that `#open` chose. Its positions [0, count) are in the run, `count` is the record. */
+  #slot = 0;
+  #count = 0;
+  #width: number = Width.mains;
+  #page: Float64Array = new Float64Array(0);
+  #from = 0;
 
-export class KeyHistory {
-  readonly #runs: NumberRuns;
-  /** Earlier puts of the current life. */
-  #past: RevisionList | undefined = undefined;
-  /** Earlier lives, oldest first. */
-  #lives: Life[] | undefined = undefined;
-
-  /** @param runs storage for the revisions of all histories in a store. */
-  constructor(runs: NumberRuns) {
-    this.#runs = runs;
+  constructor(table: KeyTable) {
+    this.#table = table;
   }
 
-  /** Adds a put that was overwritten in the same life. */
-  remember(main: number, sub: number): void {
-    this.#past ??= new RevisionList(this.#runs);
-    this.#past.push(main, sub);
-  }
-
-  /** Adds the tombstone that ended a life, and the life's last put if it is known. */
-  bury(last: LastChange | undefined, main: number, sub: number): void {
-    if (last !== undefined) this.remember(last.main, last.sub);
-    this.remember(main, sub);
-    const revisions = this.#past;
-    this.#past = undefined;
-    if (revisions === undefined) return;
-    const life = { created: last?.created ?? 0, version: last?.version ?? 0, revisions };
-    if (this.#lives === undefined) this.#lives = [life];
-    else this.#lives.push(life);
-  }
-
-  get isEmpty(): boolean {
-    return this.#past === undefined && this.#lives === undefined;
-  }
-
-  /** The version visible at a revision below that of `last`; undefined if there was none. */
-  at(revision: number, last: LastChange): KeyVersion | undefined {
-    const past = this.#past;
-    if (past !== undefined && past.main(0) <= revision) {
-      const put = past.lastAtOrBelow(revision);
-      return versionOf(past, put, {
-        created: last.created,
-        version: last.version - (past.count - put),
-      });
+  /** Keeps the last change of a key. Call it before the next one overwrites the record. */
+  remember(slot: number, next: "put" | "tombstone"): void {
+    const table = this.#table;
+    this.#open(slot);
+    const count = this.#count;
+    const isOneLife = next === "put" && table.version(slot) > 0;
+    const narrow = table.sub(slot) === 0 ? Width.mains : Width.subs;
+    const width = Math.max(this.#width, isOneLife ? narrow : Width.lives);
+    if (count === 0 || width > this.#width || bitsOf(count + 1, width) > bitsOf(count, width)) {
+      this.#move({ from: 0, to: count + 1, width });
+      return;
     }
-    return this.#inPastLives(revision);
+    this.#copy(count, this.#page, this.#from + count * width, width);
+    this.#page[this.#from - headPlaces + Head.count] = count + 1;
   }
 
-  /**
-   * The version that was deleted by the tombstone with this revision; undefined if it is compacted.
-   */
-  endedBy({ main, sub }: { readonly main: number; readonly sub: number }): KeyVersion | undefined {
-    for (const { revisions, created, version } of this.#lives ?? []) {
-      const last = revisions.count - 1;
-      if (revisions.main(last) !== main || revisions.sub(last) !== sub) continue;
-      return last === 0 ? undefined : versionOf(revisions, last - 1, { created, version });
-    }
-    return undefined;
+  /** The version visible at a revision; undefined if there was none. */
+  at(slot: number, revision: number): KeyVersion | undefined {
+    this.#open(slot);
+    return this.#versionAt(this.#lastAtOrBelow(revision));
+  }
+
+  /** The version visible just before the change `main.sub`; undefined if there was none. */
+  before(slot: number, main: number, sub: number): KeyVersion | undefined {
+    this.#open(slot);
+    let position = this.#lastAtOrBelow(main);
+    while (position >= 0 && this.#main(position) === main && this.#sub(position) >= sub) position--;
+    return this.#versionAt(position);
   }
 
   /** Revision of the last tombstone up to a revision. */
-  lastDeletion(upTo: number): number | undefined {
-    const endOf = ({ revisions }: Life): number => revisions.main(revisions.count - 1);
-    const life = this.#lives?.findLast((each) => endOf(each) <= upTo);
-    return life && endOf(life);
+  lastDeletion(slot: number, upTo: number): number | undefined {
+    this.#open(slot);
+    const visible = this.#lastAtOrBelow(upTo);
+    // A version is the number of puts since the tombstone.
+    const tombstone = visible < 0 ? visible : visible - this.#version(visible);
+    return tombstone < 0 ? undefined : this.#main(tombstone);
   }
 
-  /**
-   * See Index.compact.
-   * @param lastMain revision of the last change.
-   */
-  compact(revision: number, lastMain: number, drop: Drop): void {
-    if (this.#lives !== undefined) this.#lives = livesFrom(this.#lives, revision, drop);
-    const past = this.#past;
-    if (past === undefined) return;
-    this.#past = past.cut(lastMain <= revision ? past.count : past.lastAtOrBelow(revision), drop);
+  /** See Index.compact. */
+  compact(slot: number, revision: number, drop: Drop): boolean {
+    this.#open(slot);
+    const count = this.#count;
+    const kept = this.#firstKept(revision);
+    if (kept <= 0) return false;
+    const pairs = new Float64Array(Width.subs * kept);
+    for (let i = 0; i < kept; i++) this.#copy(i, pairs, Width.subs * i, Width.subs);
+    if (kept < count) this.#move({ from: kept, to: count, width: this.#widthFrom(kept) });
+    else this.#replaceRun(noRun);
+    drop(pairs);
+    return kept > count;
   }
 
-  #inPastLives(revision: number): KeyVersion | undefined {
-    const lives = this.#lives;
-    if (lives === undefined) return undefined;
-    for (let i = lives.length - 1; i >= 0; i--) {
-      const life = lives[i];
-      if (life === undefined || life.revisions.main(0) > revision) continue;
-      const { revisions } = life;
-      const put = revisions.lastAtOrBelow(revision);
-      const tombstone = revisions.count - 1;
-      if (put === tombstone) return undefined;
-      return versionOf(revisions, put, {
-        created: life.created,
-        version: life.version - (tombstone - 1 - put),
-      });
+  /** Frees the run of a key that leaves the table. */
+  forget(slot: number): void {
+    this.#open(slot);
+    this.#replaceRun(noRun);
+  }
+
+  #firstKept(revision: number): number {
+    const visible = this.#lastAtOrBelow(revision);
+    if (visible < 0) return 0;
+    let kept = this.#version(visible) === 0 ? visible + 1 : visible;
+    for (let i = visible; i >= 0 && this.#main(i) === revision; i--) {
+      if (this.#version(i) === 0) kept = i;
     }
-    return undefined;
+    return kept;
+  }
+
+  /** A run becomes narrower when its past lives are compacted. */
+  #widthFrom(position: number): number {
+    const isOneLife = this.#table.version(this.#slot) > this.#count - position;
+    return isOneLife ? Math.min(this.#width, Width.subs) : this.#width;
+  }
+
+  #open(slot: number): void {
+    const address = this.#table.history(slot);
+    this.#slot = slot;
+    if (address === noRun) {
+      this.#count = 0;
+      this.#width = Width.mains;
+      return;
+    }
+    const place = placeOf(address);
+    this.#page = this.#runs.page(address);
+    this.#count = (this.#page[place + Head.count] ?? 0) | 0;
+    this.#width = (this.#page[place + Head.width] ?? 0) | 0;
+    this.#from = place + headPlaces;
+  }
+
+  /** Replaces the run by one with the changes [from, to). The key must be opened again after it. */
+  #move({ from, to, width }: { from: number; to: number; width: number }): void {
+    const address = this.#runs.take(bitsOf(to - from, width));
+    const page = this.#runs.page(address);
+    const place = placeOf(address);
+    page[place + Head.count] = to - from;
+    page[place + Head.width] = width;
+    const start = place + headPlaces;
+    let next = from;
+    if (width === this.#width && (to - from) * width > loopPlacesMax) {
+      next = this.#count;
+      page.set(this.#page.subarray(this.#from + from * width, this.#from + next * width), start);
+    }
+    for (; next < to; next++) this.#copy(next, page, start + (next - from) * width, width);
+    this.#replaceRun(address);
+  }
+
+  #replaceRun(address: number): void {
+    if (this.#count > 0) this.#runs.free(this.#table.history(this.#slot));
+    this.#table.setHistory(this.#slot, address);
+  }
+
+  #copy(position: number, target: Float64Array, at: number, width: number): void {
+    target[at + Field.main] = this.#main(position);
+    if (width === Width.mains) return;
+    target[at + Field.sub] = this.#sub(position);
+    if (width === Width.subs) return;
+    target[at + Field.created] = this.#created(position);
+    target[at + Field.version] = this.#version(position);
+  }
+
+  /** Position of the last change whose main revision is at most `revision`; -1 if there is none. */
+  #lastAtOrBelow(revision: number): number {
+    let low = 0;
+    let high = this.#count + 1;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#main(middle) <= revision) low = middle + 1;
+      else high = middle;
+    }
+    return low - 1;
+  }
+
+  #versionAt(position: number): KeyVersion | undefined {
+    const version = position < 0 ? 0 : this.#version(position);
+    if (version === 0) return undefined;
+    return {
+      created: Revision(this.#created(position)),
+      modified: Revision(this.#main(position)),
+      sub: this.#sub(position),
+      version,
+    };
+  }
+
+  #main(position: number): number {
+    if (position === this.#count) return this.#table.main(this.#slot);
+    return this.#field(position, Field.main);
+  }
+
+  #sub(position: number): number {
+    if (position === this.#count) return this.#table.sub(this.#slot);
+    return this.#width === Width.mains ? 0 : this.#field(position, Field.sub);
+  }
+
+  #created(position: number): number {
+    if (this.#hasLife(position)) return this.#field(position, Field.created);
+    return this.#table.created(this.#slot);
+  }
+
+  #version(position: number): number {
+    if (this.#hasLife(position)) return this.#field(position, Field.version);
+    return this.#table.version(this.#slot) - (this.#count - position);
+  }
+
+  #hasLife(position: number): boolean {
+    return this.#width === Width.lives && position < this.#count;
+  }
+
+  #field(position: number, field: number): number {
+    return this.#page[this.#from + position * this.#width + field] ?? 0;
   }
 }
 
-function versionOf(
-  revisions: Revisions,
-  put: number,
-  life: { created: number; version: number },
-): KeyVersion {
-  return {
-    created: Revision(life.created),
-    modified: Revision(revisions.main(put)),
-    sub: revisions.sub(put),
-    version: life.version,
-  };
-}
-
-/** The past lives that remain after compaction. */
-function livesFrom(lives: Life[], revision: number, drop: Drop): Life[] | undefined {
-  let first = 0;
-  for (; first < lives.length; first++) {
-    const revisions = lives[first]?.revisions;
-    if (revisions === undefined || revisions.main(revisions.count - 1) >= revision) break;
-    revisions.cut(revisions.count, drop);
-  }
-  if (first === lives.length) return undefined;
-  const kept = first === 0 ? lives : lives.slice(first);
-  const [oldest] = kept;
-  if (oldest !== undefined) {
-    const { revisions } = oldest;
-    // The tombstone is always kept here, so the list is never empty.
-    oldest.revisions = revisions.cut(revisions.lastAtOrBelow(revision), drop) ?? revisions;
-  }
-  return kept;
-}
+/** Size of the run for this many changes. */
+const bitsOf = (count: number, width: number): number =>
+  Math.max(runBitsMin, 32 - Math.clz32(headPlaces + count * width - 1));

@@ -1,29 +1,36 @@
 // Storage for growing lists of numbers, in pages of plain numbers. The garbage collector need not
-// visit them, and a growing list leaves no garbage. A run has space for a power of two of numbers:
+// visit them, and a growing list leaves no garbage. A run has space for a power of two of numbers.
+// All runs of a page have the same size, and a page is released with its last run.
 //
-//   address: | number of the page | place in it u16 |
-import { assert } from "../base/assert.ts";
+//   address, 31 bits, never 0: | number of the page | place in it, in units of the shortest run |
+import { assert, unreachable } from "../base/assert.ts";
 
-const pagePlacesMax = 65_536;
-/** Size of the first page: small, since most stores stay small. */
-const pagePlacesMin = 512;
-/** Runs have space for at least 4 numbers, since most histories are short. */
+/** Runs have space for at least 4 numbers. */
 export const runBitsMin = 2;
-const pageBits = 16;
+/** A page has 16 KiB; a longer run has a page of its own. */
+const pageBits = 11;
+const unitBits = pageBits - runBitsMin;
+const pagesMax = 2 ** (31 - unitBits);
+const noPlace = -1;
 const none = new Float64Array(0);
 
+interface PageUse {
+  readonly number: number;
+  readonly bits: number;
+  /** Number of runs in use. */
+  taken: number;
+  /** Place of the first free run; each free run starts with the place of the next. */
+  free: number;
+  /** Position among the open pages of its size, while it has a free run. */
+  openAt: number;
+}
+
 export class NumberRuns {
-  readonly #pages: Float64Array[] = [];
-  /** Addresses of freed runs, by size. Runs with their own page are not included. */
-  readonly #freed: number[][] = [];
+  readonly #pages: Float64Array[] = [none];
+  readonly #uses: (PageUse | undefined)[] = [undefined];
+  /** Pages with a free run, by the size of their runs. */
+  readonly #open: PageUse[][] = [];
   readonly #freedPages: number[] = [];
-  /**
-   * Number of the page with free space (-1: none yet), where that starts, and the size of the next
-   * page.
-   */
-  #open = -1;
-  #from = 0;
-  #nextPlaces = pagePlacesMin;
 
   /** Total size of all pages, in numbers. */
   get places(): number {
@@ -32,60 +39,62 @@ export class NumberRuns {
 
   /** @returns the address of 2^bits places with undefined content. */
   take(bits: number): number {
-    if (bits > pageBits) return this.#addPage(2 ** bits) * pagePlacesMax;
-    const freed = this.#freed[bits]?.pop();
-    if (freed !== undefined) return freed;
-    const places = 1 << bits;
-    if (this.#from + places > this.page(this.#open * pagePlacesMax).length) this.#openNext(places);
-    const from = this.#from;
-    this.#from += places;
-    return this.#open * pagePlacesMax + from;
+    const use = this.#openOf(bits).at(-1) ?? this.#addPage(bits);
+    const address = (use.number << unitBits) | (use.free >>> runBitsMin);
+    use.free = (this.page(address)[use.free] ?? noPlace) | 0;
+    use.taken++;
+    if (use.free === noPlace) this.#close(use);
+    return address;
   }
 
   /** Frees a run that is no longer read. */
-  free(address: number, bits: number): void {
-    if (bits > pageBits) {
-      const number = address / pagePlacesMax;
-      this.#pages[number] = none;
-      this.#freedPages.push(number);
-    } else {
-      this.#freed[bits] ??= [];
-      this.#freed[bits].push(address);
-    }
+  free(address: number): void {
+    const use = this.#uses[address >>> unitBits] ?? unreachable("a run is freed once");
+    const open = this.#openOf(use.bits);
+    if (use.free === noPlace) use.openAt = open.push(use) - 1;
+    this.page(address)[placeOf(address)] = use.free;
+    use.free = placeOf(address);
+    use.taken--;
+    // One empty page stays, so that a list that comes and goes allocates nothing.
+    if (use.taken > 0 || (open.length === 1 && use.bits <= pageBits)) return;
+    this.#close(use);
+    this.#pages[use.number] = none;
+    this.#uses[use.number] = undefined;
+    this.#freedPages.push(use.number);
   }
 
   /** The page that contains a run, starting at `placeOf`; valid until the run is freed. */
   page(address: number): Float64Array {
-    return this.#pages[Math.floor(address / pagePlacesMax)] ?? none;
+    return this.#pages[address >>> unitBits] ?? none;
   }
 
-  placeOf(address: number): number {
-    return address % pagePlacesMax;
+  #openOf(bits: number): PageUse[] {
+    this.#open[bits] ??= [];
+    return this.#open[bits];
   }
 
-  #openNext(placesMin: number): void {
-    this.#freeRest();
-    while (this.#nextPlaces < placesMin) this.#nextPlaces *= 2;
-    this.#open = this.#addPage(this.#nextPlaces);
-    this.#from = 0;
-    this.#nextPlaces = Math.min(2 * this.#nextPlaces, pagePlacesMax);
+  #close(use: PageUse): void {
+    const open = this.#openOf(use.bits);
+    const last = open.pop();
+    if (last === undefined || last === use) return;
+    open[use.openAt] = last;
+    last.openAt = use.openAt;
   }
 
-  // Frees the unused rest of the open page, as runs of the largest possible sizes.
-  #freeRest(): void {
-    let left = this.page(this.#open * pagePlacesMax).length - this.#from;
-    for (let bits = pageBits; bits >= runBitsMin; bits--) {
-      if (left < 1 << bits) continue;
-      left -= 1 << bits;
-      this.free(this.#open * pagePlacesMax + this.#from, bits);
-      this.#from += 1 << bits;
-    }
-    assert(left === 0, "runs fill a page");
-  }
-
-  #addPage(places: number): number {
+  #addPage(bits: number): PageUse {
     const number = this.#freedPages.pop() ?? this.#pages.length;
-    this.#pages[number] = new Float64Array(places);
-    return number;
+    assert(number < pagesMax, "the histories fit into memory");
+    const page = new Float64Array(2 ** Math.max(bits, pageBits));
+    const places = 2 ** bits;
+    for (let place = 0; place < page.length; place += places) page[place] = place + places;
+    page[page.length - places] = noPlace;
+    const open = this.#openOf(bits);
+    const use = { number, bits, taken: 0, free: 0, openAt: open.length };
+    open.push(use);
+    this.#pages[number] = page;
+    this.#uses[number] = use;
+    return use;
   }
 }
+
+export const placeOf = (address: number): number => (address & ((1 << unitBits) - 1)) << runBitsMin;

@@ -41,8 +41,8 @@ class KeyIndex {
   /** What it drops, and whether nothing is left. */
   compact(revision: number): { drops: string; gone: boolean } {
     const drops: string[] = [];
-    const gone = this.#index.compact(this.#slot, revision, (dropped, end) => {
-      for (let i = 0; i < end; i++) drops.push(`${dropped.main(i)}.${dropped.sub(i)}`);
+    const gone = this.#index.compact(this.#slot, revision, (pairs) => {
+      for (let i = 0; i < pairs.length; i += 2) drops.push(`${pairs[i]}.${pairs[i + 1]}`);
     });
     return { drops: drops.join(" "), gone };
   }
@@ -170,4 +170,17 @@ test("any history, compacted anywhere, answers as a list of all states does", ()
       }
     }),
   );
+});
+
+test("a long history keeps its versions when it gets sub revisions, ends, and is compacted", () => {
+  const first = 2 ** 32;
+  const index = new KeyIndex();
+  for (let i = 0; i < 20_000; i++) index.put(first + i, i === 15_000 ? 3 : 0);
+  index.tombstone(first + 20_000, 0);
+  for (let i = 20_001; i < 21_000; i++) index.put(first + i, 0);
+  index.compact(first + 9_000);
+  assert.deepEqual(seen(index, first + 9_000), [first, first + 9_000, 0, 9_001]);
+  assert.deepEqual(seen(index, first + 15_000), [first, first + 15_000, 3, 15_001]);
+  index.compact(first + 20_001);
+  assert.deepEqual(seen(index, first + 20_500), [first + 20_001, first + 20_500, 0, 500]);
 });
