@@ -6,7 +6,7 @@ import { Revision } from "../base/brand.ts";
 import { type ByteSpan, fromLatin1, spanOf } from "../base/bytes.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type Drop, KeyHistories, type KeyVersion } from "./keyHistory.ts";
-import { KeyTable, noKey } from "./keyTable.ts";
+import { KeyTable, noKey, type SoughtKey } from "./keyTable.ts";
 import { LongDeletes } from "./longDeletes.ts";
 import { sortByKey } from "./sortByKey.ts";
 import { type KeyBounds, SortedKeys } from "./sortedKeys.ts";
@@ -240,12 +240,11 @@ export class Index {
   }
 
   /**
-   * Returns the slot for a row that is read at boot. Until `seal`, only `find` and the next two
+   * Sets the slots of rows that are read at boot. Until `seal`, only `find` and the next two
    * methods may be used.
    */
-  restore(key: ByteSpan): number {
-    const found = this.#table.find(key);
-    return found === noKey ? this.#table.add(key) : found;
+  restore(rows: readonly SoughtKey[]): void {
+    this.#table.findOrAddAll(rows);
   }
 
   /** Records a put from its row; earlier puts of the same life may have been compacted. */

@@ -24,12 +24,19 @@ const words = 2 * doubles;
 const Double = { main: 0, created: 1, version: 2 } as const;
 /** Offsets in a record, in 32-bit words. */
 const Word = { sub: 6, hash: 7, next: 8, address: 9, length: 10, history: 11 } as const;
-/** Most buckets that `reserve` creates: 4 MiB, in case they are not needed. */
-const reservedMax = 2 ** 20;
+const headPageBits = 13;
+const headPageMask = (1 << headPageBits) - 1;
+/** Most buckets that `reserve` creates: 128 MiB, in case they are not needed. */
+const reservedMax = 2 ** 25;
 /** Marks a free record. */
 const freeLength = -1;
 const noDoubles = new Float64Array(0);
 const noWords = new Int32Array(0);
+
+export interface SoughtKey {
+  readonly key: ByteSpan;
+  slot: number;
+}
 
 export class KeyTable {
   readonly #seed: HashSeed;
@@ -50,6 +57,9 @@ export class KeyTable {
   #freed = noKey;
   /** Length of the common prefix found by the last `compare`. */
   #shared = 0;
+  /** For `findOrAddAll`: the hash of each key, and a record of its bucket. */
+  #hashes = noWords;
+  #fetched = noWords;
 
   constructor(seed: HashSeed) {
     this.#seed = seed;
@@ -67,6 +77,9 @@ export class KeyTable {
   /** Prepares an empty table for this many keys, so that records do not move as it grows. */
   reserve(keys: number): void {
     while (this.#round < Math.min(keys, reservedMax)) this.#round *= 2;
+    while (this.#heads.length < this.#round >>> headPageBits) {
+      this.#heads.push(new Int32Array(headPageMask + 1));
+    }
   }
 
   /** All slots in use, unordered. */
@@ -80,8 +93,47 @@ export class KeyTable {
   }
 
   /** @returns the slot of a key, or `noKey`. */
-  find({ bytes, from, to }: ByteSpan): number {
-    const hash = keyHash(this.#seed, bytes, from, to);
+  find(key: ByteSpan): number {
+    return this.#find(key, this.#hashOf(key));
+  }
+
+  /**
+   * Adds a key that is not in the table.
+   * @returns its slot; all other fields of the record are 0.
+   */
+  add(key: ByteSpan): number {
+    return this.#add(key, this.#hashOf(key));
+  }
+
+  /** Sets the slot of each key, and adds those that are missing. */
+  findOrAddAll(sought: readonly SoughtKey[]): void {
+    const count = sought.length;
+    if (this.#hashes.length < count) {
+      this.#hashes = new Int32Array(count);
+      this.#fetched = new Int32Array(count);
+    }
+    const hashes = this.#hashes;
+    const fetched = this.#fetched;
+    let next = 0;
+    for (const { key } of sought) hashes[next++] = this.#hashOf(key);
+    // In a large table, each bucket and each record is a cache miss. These loops only fetch them:
+    // the processor overlaps the misses of a short loop, but not those of whole look-ups.
+    for (let i = 0; i < count; i++) fetched[i] = this.#head(hashes[i] ?? 0);
+    for (let i = 0; i < count; i++) fetched[i] = this.#word(fetched[i] ?? noKey, Word.next);
+    for (let i = 0; i < count; i++) fetched[i] = this.#word(fetched[i] ?? noKey, Word.next);
+    next = 0;
+    for (const each of sought) {
+      const hash = hashes[next++] ?? 0;
+      const found = this.#find(each.key, hash);
+      each.slot = found === noKey ? this.#add(each.key, hash) : found;
+    }
+  }
+
+  #hashOf({ bytes, from, to }: ByteSpan): number {
+    return keyHash(this.#seed, bytes, from, to);
+  }
+
+  #find({ bytes, from, to }: ByteSpan, hash: number): number {
     const length = to - from;
     let slot = this.#head(hash);
     while (slot !== noKey) {
@@ -100,16 +152,11 @@ export class KeyTable {
     return noKey;
   }
 
-  /**
-   * Adds a key that is not in the table.
-   * @returns its slot; all other fields of the record are 0.
-   */
-  add(key: ByteSpan): number {
+  #add(key: ByteSpan, hash: number): number {
     const slot = this.#freeSlot();
-    const hash = keyHash(this.#seed, key.bytes, key.from, key.to);
     const page = this.#words[slot >>> pageBits] ?? noWords;
     const at = words * (slot & pageMask);
-    for (let i = 0; i < doubles; i++) this.#setDouble(slot, i, 0);
+    for (let i = 0; i < words; i++) page[at + i] = 0;
     page[at + Word.hash] = hash;
     page[at + Word.address] = this.#bytes.add(key);
     page[at + Word.length] = key.to - key.from;
@@ -253,17 +300,17 @@ export class KeyTable {
   }
 
   #headOf(bucket: number): number {
-    return this.#heads[bucket >>> pageBits]?.[bucket & pageMask] ?? noKey;
+    return this.#heads[bucket >>> headPageBits]?.[bucket & headPageMask] ?? noKey;
   }
 
   #setHead(bucket: number, slot: number): void {
-    const number = bucket >>> pageBits;
+    const number = bucket >>> headPageBits;
     let page = this.#heads[number];
     if (page === undefined) {
-      page = new Int32Array(pageMask + 1);
+      page = new Int32Array(headPageMask + 1);
       this.#heads[number] = page;
     }
-    page[bucket & pageMask] = slot;
+    page[bucket & headPageMask] = slot;
   }
 
   #link(slot: number, bucket: number): void {

@@ -9,6 +9,8 @@ import { isTombstone, StoredHead } from "./row.ts";
 
 /** Rows between two reports of progress. */
 const reportedRows = 4_096;
+/** Rows whose keys are looked up together (KeyTable.findOrAddAll). */
+const groupRows = 128;
 
 /**
  * Fills an empty index, and attaches keys to the leases in their last rows.
@@ -26,9 +28,10 @@ export function restoreIndex(
   const ahead: number[] = [];
   const leaseOf = new Map<number, LeaseId>();
   const from = Buffer.alloc(revisionKeyBytes);
-  const head = new StoredHead();
+  const group: ReadRow[] = [];
   const rowCount = engine.rowCount(Table.key);
   let rows = 0;
+  let waiting = 0;
   index.reserve(rowCount);
   engine.scan({ table: Table.key, from }, (revision, stored) => {
     if (rows % reportedRows === 0) onProgress?.(rows, rowCount);
@@ -36,20 +39,51 @@ export function restoreIndex(
     const main = mainOfKey(revision);
     const sub = subOfKey(revision);
     if (main > last) return ahead.push(main, sub) > 0;
-    head.read(stored);
-    const slot = index.restore(head.key);
-    if (isTombstone(stored)) {
-      index.restoreTombstone(slot, main, sub);
-      leaseOf.delete(slot);
-      return true;
-    }
-    const { created, version } = head;
-    index.restorePut(slot, { main, sub, created, version });
-    if (head.lease !== noLease) leaseOf.set(slot, head.lease);
-    else if (leaseOf.size > 0) leaseOf.delete(slot);
+    if (waiting === group.length) group.push(new ReadRow());
+    group[waiting++]?.read(stored, main, sub);
+    if (waiting < groupRows) return true;
+    enter(index, group, leaseOf);
+    waiting = 0;
     return true;
   });
+  enter(index, group.slice(0, waiting), leaseOf);
   index.seal();
   for (const [slot, lease] of leaseOf) leases.attach(lease, slot);
   return ahead;
+}
+
+function enter(index: Index, rows: readonly ReadRow[], leaseOf: Map<number, LeaseId>): void {
+  index.restore(rows);
+  for (const { slot, main, sub, head, isDeleted } of rows) {
+    if (isDeleted) {
+      index.restoreTombstone(slot, main, sub);
+      leaseOf.delete(slot);
+      continue;
+    }
+    index.restorePut(slot, { main, sub, created: head.created, version: head.version });
+    if (head.lease !== noLease) leaseOf.set(slot, head.lease);
+    else if (leaseOf.size > 0) leaseOf.delete(slot);
+  }
+}
+
+/** What the index needs of a row, with a copy of its key. One object serves for many rows. */
+class ReadRow {
+  readonly head = new StoredHead();
+  readonly key = { bytes: new Uint8Array(0), from: 0, to: 0 };
+  main = 0;
+  sub = 0;
+  isDeleted = false;
+  slot = 0;
+
+  read(stored: Uint8Array, main: number, sub: number): void {
+    this.head.read(stored);
+    this.main = main;
+    this.sub = sub;
+    this.isDeleted = isTombstone(stored);
+    const { from, to } = this.head.key;
+    if (this.key.bytes.length < to - from) this.key.bytes = new Uint8Array(to - from);
+    const { bytes } = this.key;
+    for (let at = from; at < to; at++) bytes[at - from] = stored[at] ?? 0;
+    this.key.to = to - from;
+  }
 }

@@ -9,7 +9,7 @@ import { keyHash } from "../../src/mvcc/keyHash.ts";
 import { KeyTable, noKey } from "../../src/mvcc/keyTable.ts";
 import { sortByKey } from "../../src/mvcc/sortByKey.ts";
 import { chunkSlotsMax } from "../../src/mvcc/sortedKeys.ts";
-import { bytes } from "./support.ts";
+import { bytes, restoredSlot } from "./support.ts";
 
 const span = (key: string) => spanOf(bytes(key));
 const range = (from: string, to: string | undefined) => ({
@@ -101,11 +101,11 @@ test("a restored index equals the one that grew", () => {
   for (let i = 0; i < 1000; i++) {
     const key = String((i * 389) % 1000);
     const slot = grown.put(span(key), i + 2, 0);
-    const same = restored.restore(span(key));
+    const same = restoredSlot(restored, span(key));
     restored.restorePut(same, { main: i + 2, sub: 0, created: i + 2, version: 1 });
     if (i % 3 !== 0) continue;
     grown.tombstone(slot, i + 2, 1);
-    restored.restoreTombstone(restored.restore(span(key)), i + 2, 1);
+    restored.restoreTombstone(restoredSlot(restored, span(key)), i + 2, 1);
   }
   restored.seal();
   assert.deepEqual(keysIn(restored, "", undefined), keysIn(grown, "", undefined));

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { spanOf } from "../../src/base/bytes.ts";
 import { Index } from "../../src/mvcc/index.ts";
-import { bytes } from "./support.ts";
+import { bytes, restoredSlot } from "./support.ts";
 
 /** An index of one key. */
 class KeyIndex {
@@ -25,12 +25,12 @@ class KeyIndex {
   }
 
   restorePut(main: number, sub: number, life: { created: number; version: number }): void {
-    this.#slot = this.#index.restore(this.#key);
+    this.#slot = restoredSlot(this.#index, this.#key);
     this.#index.restorePut(this.#slot, { main, sub, ...life });
   }
 
   restoreTombstone(main: number, sub: number): void {
-    this.#slot = this.#index.restore(this.#key);
+    this.#slot = restoredSlot(this.#index, this.#key);
     this.#index.restoreTombstone(this.#slot, main, sub);
   }
 

@@ -1,6 +1,9 @@
 // A store over a memory engine whose batches complete when the test says so.
+
 import { LogIndex, noLease, Term } from "../../src/base/brand.ts";
+import type { ByteSpan } from "../../src/base/bytes.ts";
 import { toLatin1 } from "../../src/base/bytes.ts";
+import type { Index } from "../../src/mvcc/index.ts";
 import type { RangeQuery } from "../../src/mvcc/rangeQuery.ts";
 import { Store, type StoreOptions } from "../../src/mvcc/store.ts";
 import { pairOf, rowKeyText } from "../../src/proto/row.ts";
@@ -124,3 +127,10 @@ export const keysOf = (rows: readonly Uint8Array[]): string =>
   rows.map((row) => rowKeyText(row)).join(" ");
 
 export const textOf = (row: Uint8Array): string => toLatin1(row);
+
+/** The slot that a key gets at boot. */
+export function restoredSlot(index: Index, key: ByteSpan): number {
+  const row = { key, slot: 0 };
+  index.restore([row]);
+  return row.slot;
+}

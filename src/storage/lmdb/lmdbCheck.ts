@@ -5,6 +5,8 @@ import fs from "node:fs";
 import { crc32c } from "../../base/crc.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import { ownerTableName, rowHeadBytes, tableNames } from "../tables.ts";
+import { PageChecksums } from "./lmdbChecksums.ts";
+import { compareKeys, type Node, type NodeKey, NodePage } from "./lmdbNodes.ts";
 import {
   type Database,
   databaseBytes,
@@ -12,7 +14,6 @@ import {
   integerKeys,
   type Meta,
   NodeFlag,
-  nodeHeadBytes,
   noRoot,
   PageFlag,
   type PageForm,
@@ -62,16 +63,8 @@ class Damage extends Error {
 
 /** The keys of a page are in [from, to); undefined means no limit. */
 interface Bounds {
-  readonly from: Buffer | undefined;
-  readonly to: Buffer | undefined;
-}
-
-interface Node {
-  readonly flags: number;
-  readonly key: Buffer;
-  /** In a branch: page of the child. In a leaf: length of the data. */
-  readonly number: number;
-  readonly dataAt: number;
+  readonly from: NodeKey | undefined;
+  readonly to: NodeKey | undefined;
 }
 
 interface Table {
@@ -86,7 +79,7 @@ interface Counts {
   rows: number;
 }
 
-type OnRow = (node: Node, page: { readonly number: number; readonly bytes: Buffer }) => void;
+type OnLeaf = (page: NodePage) => void;
 
 class Check {
   readonly #reader: PageReader;
@@ -102,7 +95,8 @@ class Check {
   readonly #onProgress: OnProgress | undefined;
   #pagesRead = 0;
   /** Page buffers by level of the tree, leaves first. */
-  readonly #levels: Buffer[] = [];
+  readonly #levels: NodePage[] = [];
+  readonly #checksums: PageChecksums;
   #counts: Counts = { branchPages: 0, leafPages: 0, overflowPages: 0, rows: 0 };
 
   constructor(fd: number, onProgress: OnProgress | undefined) {
@@ -112,6 +106,7 @@ class Check {
     this.#meta = this.#newestMeta();
     this.#form = this.#meta.form;
     this.#pageBytes = this.#meta.pageBytes;
+    this.#checksums = new PageChecksums(this.#pageBytes);
     this.#filePages = Math.floor(fs.fstatSync(fd).size / this.#pageBytes);
     this.#seen = new Uint8Array((this.#filePages >>> 3) + 1);
     this.#free = new Uint8Array(this.#seen.length);
@@ -119,23 +114,27 @@ class Check {
 
   run(): void {
     const { free, names } = this.#meta;
-    this.#walk(free, freePages, (node, page) => this.#takeFree(node, page));
+    this.#walk(free, freePages, (page) => {
+      for (const node of page.nodes()) this.#takeFree(node, page);
+    });
     // The file may be shorter than its meta page says if only free pages are missing at the end.
     if (this.#meta.lastPage + 1 > this.#filePages + this.#freeBeyond) {
       this.#fail(this.#filePages, "the file ends before its last page");
     }
     const tables: Table[] = [];
-    this.#walk(names, "names", (node, page) => {
-      const isRecord = node.flags === NodeFlag.database && node.number === databaseBytes;
-      if (!isRecord) this.#fail(page.number, "invalid record of a table");
-      tables.push({
-        name: tableNameOf(node.key, this.#form),
-        record: readDatabase(page.bytes, node.dataAt),
-      });
+    this.#walk(names, "names", (page) => {
+      for (const node of page.nodes()) {
+        const isRecord = node.flags === NodeFlag.database && node.dataBytes === databaseBytes;
+        if (!isRecord) this.#fail(page.number, "invalid record of a table");
+        tables.push({
+          name: tableNameOf(node.key, this.#form),
+          record: readDatabase(page.bytes, node.dataAt),
+        });
+      }
     });
     this.#checkNames(tables);
     for (const { name, record } of tables) {
-      this.#walk(record, `table ${name}`, (node, page) => this.#checkRow(node, page));
+      this.#walk(record, `table ${name}`, (page) => this.#checkRows(page));
     }
   }
 
@@ -167,7 +166,7 @@ class Check {
     return second.transaction > first.transaction ? second : first;
   }
 
-  #walk(database: Database, name: string, onRow: OnRow): void {
+  #walk(database: Database, name: string, onLeaf: OnLeaf): void {
     this.#counts = { branchPages: 0, leafPages: 0, overflowPages: 0, rows: 0 };
     const { root, depth, flags } = database;
     const isIndexed = name === freePages;
@@ -179,7 +178,7 @@ class Check {
       this.#page(
         root,
         { level: depth, isIndexed, bounds: { from: undefined, to: undefined } },
-        onRow,
+        onLeaf,
       );
     }
     const { branchPages, leafPages, overflowPages, rows } = this.#counts;
@@ -195,87 +194,44 @@ class Check {
   #page(
     number: number,
     at: { level: number; isIndexed: boolean; bounds: Bounds },
-    onRow: OnRow,
+    onLeaf: OnLeaf,
   ): void {
-    const bytes = this.#kept(at.level, this.#take(number, 1));
-    const flags = bytes.readUInt16LE(this.#form.flagsAt);
-    const isLeaf = at.level === 1;
-    if (flags !== (isLeaf ? PageFlag.leaf : PageFlag.branch))
-      this.#fail(number, "wrong type of page");
-    const nodes = this.#nodes(number, bytes, isLeaf);
-    this.#checkOrder(number, nodes, { ...at, isLeaf });
+    const { level, isIndexed } = at;
+    this.#levels[level] ??= new NodePage(this.#form, this.#pageBytes);
+    const page = this.#levels[level];
+    const isLeaf = level === 1;
+    const damage = page.load(number, this.#take(number, 1), isLeaf);
+    if (damage !== undefined) this.#fail(number, damage);
+    // The first key of a branch is ignored: that child holds everything below the second key.
+    this.#checkOrder(page, isLeaf ? 0 : 1, at);
     if (isLeaf) {
       this.#counts.leafPages++;
-      this.#counts.rows += nodes.length;
-      for (const node of nodes) onRow(node, { number, bytes });
+      this.#counts.rows += page.count;
+      onLeaf(page);
       return;
     }
     this.#counts.branchPages++;
-    for (const [i, node] of nodes.entries()) {
-      const bounds = {
-        from: i === 0 ? at.bounds.from : node.key,
-        to: nodes[i + 1]?.key ?? at.bounds.to,
-      };
-      this.#page(node.number, { ...at, level: at.level - 1, bounds }, onRow);
+    let { from } = at.bounds;
+    for (let i = 0; i < page.count; i++) {
+      const to = i + 1 < page.count ? page.key(i + 1) : at.bounds.to;
+      this.#page(page.child(i), { level: level - 1, isIndexed, bounds: { from, to } }, onLeaf);
+      from = to;
     }
   }
 
-  /** A copy that stays valid while lower pages are read. */
-  #kept(level: number, page: Buffer): Buffer {
-    const kept = this.#levels[level] ?? Buffer.alloc(this.#pageBytes);
-    this.#levels[level] = kept;
-    page.copy(kept);
-    return kept;
-  }
-
-  #nodes(number: number, bytes: Buffer, isLeaf: boolean): readonly Node[] {
-    const { headBytes, flagsAt, offsetsFrom, longBytes } = this.#form;
-    const lower = bytes.readUInt16LE(flagsAt + 2) + offsetsFrom;
-    const upper = bytes.readUInt16LE(flagsAt + 4) + offsetsFrom;
-    const count = (lower - headBytes) / 2;
-    const isSound = lower > headBytes && lower % 2 === 0 && lower <= upper;
-    if (!isSound || upper > this.#pageBytes) this.#fail(number, "invalid node area");
-    const nodes: Node[] = [];
-    let length = 0;
-    for (let i = 0; i < count; i++) {
-      const at = readU16(bytes, headBytes + 2 * i) + offsetsFrom;
-      if (at < upper || at % 2 !== 0 || at + nodeHeadBytes > this.#pageBytes) {
-        this.#fail(number, "invalid position of a row");
-      }
-      const flags = readU16(bytes, at + 4);
-      const dataAt = at + nodeHeadBytes + readU16(bytes, at + 6);
-      const low = readU16(bytes, at) + readU16(bytes, at + 2) * 65_536;
-      const inline = isLeaf ? ((flags & NodeFlag.big) !== 0 ? longBytes : low) : 0;
-      if (dataAt + inline > this.#pageBytes) this.#fail(number, "a row exceeds its page");
-      length += evenOf(dataAt + inline - at);
-      const keyFrom = bytes.byteOffset + at + nodeHeadBytes;
-      const key = Buffer.from(bytes.buffer, keyFrom, dataAt - at - nodeHeadBytes);
-      nodes.push({ flags, key, number: isLeaf ? low : low + flags * 2 ** 32, dataAt });
-    }
-    // Nodes fill their area without gaps, so a wrong sum means that two overlap.
-    if (length !== this.#pageBytes - upper) this.#fail(number, "rows overlap");
-    return nodes;
-  }
-
-  #checkOrder(
-    number: number,
-    nodes: readonly Node[],
-    at: { isLeaf: boolean; isIndexed: boolean; bounds: Bounds },
-  ): void {
+  #checkOrder(page: NodePage, first: number, at: { isIndexed: boolean; bounds: Bounds }): void {
     const { from, to } = at.bounds;
     const compare = at.isIndexed ? compareIndexes : compareKeys;
-    // The first key of a branch is ignored: that child holds everything below the second key.
     let previous = from;
-    for (let i = at.isLeaf ? 0 : 1; i < nodes.length; i++) {
-      const key = nodes[i]?.key ?? Buffer.alloc(0);
-      if (at.isIndexed && key.length !== 8) this.#fail(number, "invalid key");
-      const isFirst = i === 0;
+    for (let i = first; i < page.count; i++) {
+      const key = page.key(i);
+      if (at.isIndexed && key.to - key.from !== 8) this.#fail(page.number, "invalid key");
       const order = previous === undefined ? 1 : compare(key, previous);
-      if (order < 0 || (order === 0 && !isFirst)) this.#fail(number, "keys out of order");
+      if (order < 0 || (order === 0 && i > 0)) this.#fail(page.number, "keys out of order");
       previous = key;
     }
-    if (to !== undefined && previous !== undefined && nodes.length > 0 && previous !== from) {
-      if (compare(previous, to) >= 0) this.#fail(number, "keys out of order");
+    if (to !== undefined && previous !== undefined && previous !== from) {
+      if (compare(previous, to) >= 0) this.#fail(page.number, "keys out of order");
     }
   }
 
@@ -283,7 +239,7 @@ class Check {
    * A list of page numbers: the count, then each number. In version 2, a negative number -n means
    * that n pages follow each other, starting at the next number; zeros are unused slots.
    */
-  #takeFree(node: Node, page: { readonly number: number; readonly bytes: Buffer }): void {
+  #takeFree(node: Node, page: NodePage): void {
     // The keys are the transactions that freed the pages.
     if (readNumber(node.key, 0) > this.#meta.transaction) this.#fail(page.number, "invalid key");
     const list = this.#dataOf(node, page);
@@ -308,13 +264,24 @@ class Check {
     }
   }
 
-  #checkRow(node: Node, page: { readonly number: number; readonly bytes: Buffer }): void {
-    const isInline = this.#isInline(node, page.number);
-    // Do not create a view for each of a million rows.
-    const isWhole = isInline
-      ? isWholeRow(node.key, page.bytes, { from: node.dataAt, to: node.dataAt + node.number })
-      : isWholeRow(node.key, this.#dataOf(node, page), { from: 0, to: node.number });
-    if (isWhole) return;
+  #checkRows(page: NodePage): void {
+    if (this.#passesAtOnce(page)) return;
+    for (const node of page.nodes()) this.#checkRow(node, page);
+  }
+
+  /** @returns false if a row is damaged, or has pages of its own. */
+  #passesAtOnce(page: NodePage): boolean {
+    this.#checksums.begin(page.bytes);
+    for (let i = 0; i < page.count; i++) {
+      if (!page.isPlainRow(i)) return false;
+      const from = page.dataAt(i);
+      this.#checksums.add(page.nodeAt(i), from, from + page.dataBytes(i));
+    }
+    return this.#checksums.passes(page.nodesFrom);
+  }
+
+  #checkRow(node: Node, page: NodePage): void {
+    if (isWholeRow(node.key, this.#dataOf(node, page))) return;
     const key = node.key.subarray(0, 32).toString("hex");
     this.#fail(page.number, `row ${key} fails its checksum`);
   }
@@ -325,8 +292,8 @@ class Check {
     return flags === 0;
   }
 
-  #dataOf(node: Node, page: { readonly number: number; readonly bytes: Buffer }): Buffer {
-    const { number: length, dataAt } = node;
+  #dataOf(node: Node, page: NodePage): Buffer {
+    const { dataBytes: length, dataAt } = node;
     if (this.#isInline(node, page.number)) return page.bytes.subarray(dataAt, dataAt + length);
     const first = readNumber(page.bytes, dataAt);
     const { headBytes, flagsAt } = this.#form;
@@ -394,34 +361,14 @@ class Check {
   }
 }
 
-/** Whether bytes [from, to) frame a row with this key and a correct checksum. */
-function isWholeRow(
-  key: Buffer,
-  bytes: Buffer,
-  { from, to }: { readonly from: number; readonly to: number },
-): boolean {
-  const keyFrom = from + rowHeadBytes;
-  if (to < keyFrom + key.length || readU16(bytes, from + 4) !== key.length) return false;
-  for (let i = 0; i < key.length; i++) if (bytes[keyFrom + i] !== key[i]) return false;
-  const checksum = readU16(bytes, from) + readU16(bytes, from + 2) * 65_536;
-  return checksum === crc32c(bytes, from + 4, to);
+/** Whether the bytes frame a row with this key and a correct checksum. */
+function isWholeRow(key: Buffer, bytes: Buffer): boolean {
+  if (bytes.length < rowHeadBytes + key.length || bytes.readUInt16LE(4) !== key.length)
+    return false;
+  for (let i = 0; i < key.length; i++) if (bytes[rowHeadBytes + i] !== key[i]) return false;
+  return bytes.readUInt32LE(0) === crc32c(bytes, 4);
 }
 
-function compareKeys(a: Buffer, b: Buffer): number {
-  const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) {
-    const difference = (a[i] ?? 0) - (b[i] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return a.length - b.length;
-}
-
-// Costs a quarter of Buffer's own method, which checks its argument first.
-const readU16 = (bytes: Buffer, at: number): number =>
-  (bytes[at] ?? 0) + ((bytes[at + 1] ?? 0) << 8);
-
-const evenOf = (count: number): number => (count + 1) & ~1;
-
-function compareIndexes(a: Buffer, b: Buffer): number {
-  return readNumber(a, 0) - readNumber(b, 0);
+function compareIndexes(a: NodeKey, b: NodeKey): number {
+  return Number(a.view.getBigUint64(a.from, true) - b.view.getBigUint64(b.from, true));
 }

@@ -90,8 +90,8 @@ export class LmdbTrees {
     const { form, names, pageBytes } = this.#meta ?? fail(table);
     const nodes = new TreeNodes({ ...this.#parts(table, false), record: names });
     nodes.next((page, at) => {
-      const dataAt = at + nodeHeadBytes + page.readUInt16LE(at + 6);
-      const isRecord = page.readUInt16LE(at + 4) === NodeFlag.database;
+      const dataAt = at + nodeHeadBytes + readU16(page, at + 6);
+      const isRecord = readU16(page, at + 4) === NodeFlag.database;
       if (!isRecord || dataAt + databaseBytes > pageBytes) nodes.fail();
       const name = tableNameOf(page.subarray(at + nodeHeadBytes, dataAt), form);
       return visit(name, readDatabase(page, dataAt));
@@ -172,11 +172,11 @@ class TreeNodes {
       if (this.#level < depth) {
         this.#next[i] = next + 2;
         const at = this.#nodeAt(page, next);
-        this.#enter(page.readUInt32LE(at) + page.readUInt16LE(at + 4) * 2 ** 32);
+        this.#enter(page.readUInt32LE(at) + readU16(page, at + 4) * 2 ** 32);
         continue;
       }
       while (next < end) {
-        const at = page.readUInt16LE(next) + form.offsetsFrom;
+        const at = readU16(page, next) + form.offsetsFrom;
         if (at + nodeHeadBytes > pageBytes) this.fail();
         next += 2;
         this.#next[i] = next;
@@ -193,7 +193,7 @@ class TreeNodes {
 
   #nodeAt(page: Buffer, next: number): number {
     const { form, pageBytes } = this.#parts;
-    const at = page.readUInt16LE(next) + form.offsetsFrom;
+    const at = readU16(page, next) + form.offsetsFrom;
     return at + nodeHeadBytes > pageBytes ? this.fail() : at;
   }
 
@@ -203,11 +203,12 @@ class TreeNodes {
     const i = this.#level++;
     const page = this.#pages[i] ?? Buffer.alloc(pageBytes);
     this.#pages[i] = page;
-    const count = reader.read(number * pageBytes, pageBytes).copy(page);
-    if (count < pageBytes || readNumber(page, 0) !== number) this.fail();
-    const flags = page.readUInt16LE(form.flagsAt);
+    const read = reader.read(number * pageBytes, pageBytes);
+    page.set(read);
+    if (read.length < pageBytes || readNumber(page, 0) !== number) this.fail();
+    const flags = readU16(page, form.flagsAt);
     if (flags !== (this.#level === record.depth ? PageFlag.leaf : PageFlag.branch)) this.fail();
-    const end = page.readUInt16LE(form.flagsAt + 2) + form.offsetsFrom;
+    const end = readU16(page, form.flagsAt + 2) + form.offsetsFrom;
     if (end > pageBytes) this.fail();
     this.#next[i] = form.headBytes;
     this.#ends[i] = end;
@@ -220,6 +221,9 @@ export class TreeRows {
   /** Buffer for the data of the present row, if they have pages of their own. */
   #data = Buffer.alloc(0);
   #count = 0;
+  /** The bytes of the last row and their memory, since asking for that calls the runtime. */
+  #viewed: Buffer = this.#data;
+  #memory: ArrayBufferLike = this.#data.buffer;
 
   constructor(parts: TreeParts) {
     this.#parts = parts;
@@ -235,9 +239,9 @@ export class TreeRows {
   next(visit: VisitRow): boolean {
     const more = this.#nodes.next((page, at) => {
       this.#count++;
-      const dataAt = at + nodeHeadBytes + page.readUInt16LE(at + 6);
-      const length = page.readUInt32LE(at);
-      const flags = page.readUInt16LE(at + 4);
+      const dataAt = at + nodeHeadBytes + readU16(page, at + 6);
+      const length = readU16(page, at) + readU16(page, at + 2) * 65_536;
+      const flags = readU16(page, at + 4);
       if (flags !== 0 && flags !== NodeFlag.big) this.#nodes.fail();
       return flags === 0
         ? this.#row(page, { from: dataAt, to: dataAt + length }, visit)
@@ -272,19 +276,26 @@ export class TreeRows {
   #row(bytes: Buffer, { from, to }: { from: number; to: number }, visit: VisitRow): boolean {
     if (to > bytes.length || to - from < rowHeadBytes) this.#nodes.fail();
     const keyFrom = from + rowHeadBytes;
-    const keyTo = keyFrom + bytes.readUInt16LE(from + 4);
+    const keyTo = keyFrom + readU16(bytes, from + 4);
     const { isChecked } = this.#parts;
     const passes = isChecked || bytes.readUInt32LE(from) === crc32c(bytes, from + 4, to);
     if (keyTo > to || !passes) {
       this.#nodes.fail(bytes.subarray(keyFrom, Math.min(keyFrom + 16, to)));
     }
-    // Costs half as much as Buffer's subarray.
-    const { buffer, byteOffset } = bytes;
-    const key = new Uint8Array(buffer, byteOffset + keyFrom, keyTo - keyFrom);
-    return visit(key, new Uint8Array(buffer, byteOffset + keyTo, to - keyTo));
+    if (bytes !== this.#viewed) {
+      this.#viewed = bytes;
+      this.#memory = bytes.buffer;
+    }
+    // Pages and long data start their memory. These views cost half as much as Buffer's subarray.
+    const key = new Uint8Array(this.#memory, keyFrom, keyTo - keyFrom);
+    return visit(key, new Uint8Array(this.#memory, keyTo, to - keyTo));
   }
 }
 
 function fail(table: Table, key: Uint8Array = emptyBytes): never {
   throw new EngineFault({ kind: "damaged", table, key: copyBytes(key) });
 }
+
+// Costs a quarter of Buffer's own method, which checks its argument first.
+const readU16 = (bytes: Buffer, at: number): number =>
+  (bytes[at] ?? 0) + ((bytes[at + 1] ?? 0) << 8);

@@ -1,0 +1,127 @@
+// The nodes of a branch or leaf that may be damaged (drawn in lmdbPages.ts). Nodes are named by
+// their position in the order of keys, so that millions of rows need no views.
+import { rowHeadBytes } from "../tables.ts";
+import { NodeFlag, nodeHeadBytes, PageFlag, type PageForm } from "./lmdbPages.ts";
+
+/** A node of a leaf. */
+export interface Node {
+  readonly flags: number;
+  readonly key: Buffer;
+  readonly dataAt: number;
+  readonly dataBytes: number;
+}
+
+/** Bytes [from, to) of a page. */
+export interface NodeKey {
+  readonly view: DataView;
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Holds a copy of one page at a time. */
+export class NodePage {
+  readonly bytes: Buffer;
+  readonly #view: DataView;
+  readonly #form: PageForm;
+  readonly #offsets: Int32Array;
+  number = 0;
+  count = 0;
+  /** The nodes fill the page from here on. */
+  nodesFrom = 0;
+
+  constructor(form: PageForm, pageBytes: number) {
+    this.#form = form;
+    this.bytes = Buffer.alloc(pageBytes);
+    this.#view = new DataView(this.bytes.buffer);
+    this.#offsets = new Int32Array(pageBytes / 2);
+  }
+
+  /** @returns what is wrong with the page's layout; its nodes may be read only if nothing is. */
+  load(number: number, bytes: Uint8Array, isLeaf: boolean): string | undefined {
+    this.number = number;
+    this.bytes.set(bytes);
+    const { headBytes, flagsAt, offsetsFrom, longBytes } = this.#form;
+    const pageBytes = this.bytes.length;
+    if (this.#u16(flagsAt) !== (isLeaf ? PageFlag.leaf : PageFlag.branch))
+      return "wrong type of page";
+    const lower = this.#u16(flagsAt + 2) + offsetsFrom;
+    const upper = this.#u16(flagsAt + 4) + offsetsFrom;
+    const isSound = lower > headBytes && lower % 2 === 0 && lower <= upper;
+    if (!isSound || upper > pageBytes) return "invalid node area";
+    this.count = (lower - headBytes) >>> 1;
+    this.nodesFrom = upper;
+    let length = 0;
+    for (let i = 0; i < this.count; i++) {
+      const at = this.#u16(headBytes + 2 * i) + offsetsFrom;
+      if (at < upper || at % 2 !== 0 || at + nodeHeadBytes > pageBytes)
+        return "invalid position of a row";
+      this.#offsets[i] = at;
+      let end = this.dataAt(i);
+      if (isLeaf) end += (this.#flags(i) & NodeFlag.big) !== 0 ? longBytes : this.dataBytes(i);
+      if (end > pageBytes) return "a row exceeds its page";
+      length += (end - at + 1) & ~1;
+    }
+    // Nodes fill their area without gaps, so a wrong sum means that two overlap.
+    return length === pageBytes - upper ? undefined : "rows overlap";
+  }
+
+  nodeAt(i: number): number {
+    return this.#offsets[i] ?? 0;
+  }
+
+  key(i: number): NodeKey {
+    return { view: this.#view, from: this.nodeAt(i) + nodeHeadBytes, to: this.dataAt(i) };
+  }
+
+  dataAt(i: number): number {
+    const at = this.nodeAt(i);
+    return at + nodeHeadBytes + this.#u16(at + 6);
+  }
+
+  dataBytes(i: number): number {
+    return this.#view.getUint32(this.nodeAt(i), true);
+  }
+
+  /** In a branch: the page that the node leads to. */
+  child(i: number): number {
+    return this.dataBytes(i) + this.#flags(i) * 2 ** 32;
+  }
+
+  /** Whether the node's data lie in this page, and frame a row with the node's key. */
+  isPlainRow(i: number): boolean {
+    const key = this.key(i);
+    const length = key.to - key.from;
+    if (this.#flags(i) !== 0 || this.dataBytes(i) < rowHeadBytes + length) return false;
+    const from = key.to + rowHeadBytes;
+    const repeated = { view: this.#view, from, to: from + length };
+    return this.#u16(key.to + 4) === length && compareKeys(key, repeated) === 0;
+  }
+
+  nodes(): readonly Node[] {
+    return Array.from({ length: this.count }, (_, i) => {
+      const { from, to } = this.key(i);
+      const key = this.bytes.subarray(from, to);
+      return { flags: this.#flags(i), key, dataAt: to, dataBytes: this.dataBytes(i) };
+    });
+  }
+
+  #flags(i: number): number {
+    return this.#u16(this.nodeAt(i) + 4);
+  }
+
+  #u16(at: number): number {
+    return this.#view.getUint16(at, true);
+  }
+}
+
+/** Compares in byte order: negative, 0 or positive. */
+export function compareKeys(a: NodeKey, b: NodeKey): number {
+  const length = Math.min(a.to - a.from, b.to - b.from);
+  let i = 0;
+  while (i + 4 <= length && a.view.getInt32(a.from + i) === b.view.getInt32(b.from + i)) i += 4;
+  for (; i < length; i++) {
+    const difference = a.view.getUint8(a.from + i) - b.view.getUint8(b.from + i);
+    if (difference !== 0) return difference;
+  }
+  return a.to - a.from - (b.to - b.from);
+}
