@@ -1,5 +1,6 @@
 // The interface of a call for the methods of api/. Sockets implement it through http2/, embedded
 // callers by themselves.
+import { joinBytes } from "../base/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
 
 export interface CallMetadata {
@@ -68,12 +69,18 @@ export interface StreamCall extends CallMetadata {
    * @returns false if more bytes are unsent than the stream allows. Then stop until `onDrain`.
    */
   write(message: Uint8Array): boolean;
+  /** The same without a copy, if the door can: the parts of the message must never change. */
+  writeInParts?(parts: readonly Uint8Array[]): boolean;
   /** Bytes that are queued and not passed to the socket yet. */
   readonly backlogBytes: number;
   /** Ends the call with status OK. */
   end(): void;
   fail(error: EtcdError): void;
 }
+
+/** Queues one long message on any stream. @returns as `write`. */
+export const writeParts = (call: StreamCall, parts: readonly Uint8Array[]): boolean =>
+  call.writeInParts?.(parts) ?? call.write(joinBytes(parts));
 
 /** Receives the events of a stream; returned by its method. */
 export interface StreamHandler {

@@ -3,9 +3,16 @@
 // Each call creates only one small object.
 
 import { CommandKind } from "../apply/command.ts";
-import { type Outcome, type RefusedResult, rowBytesOf, unreadOf } from "../apply/outcome.ts";
+import {
+  type DeleteRangeOutcome,
+  type Outcome,
+  type RefusedResult,
+  rowBytesOf,
+  type TxnOutcome,
+  unreadOf,
+} from "../apply/outcome.ts";
 import { unreachable } from "../base/assert.ts";
-import { copyBytes } from "../base/bytes.ts";
+import { totalBytes } from "../base/bytes.ts";
 import {
   type EtcdError,
   errAnswerTooLarge,
@@ -30,6 +37,7 @@ import {
   encodeTxnResponse,
 } from "../proto/encodeResponses.ts";
 import type { RequestOp, TxnRequest } from "../proto/kv.ts";
+import { encodeWriteParts } from "../proto/rangeParts.ts";
 import { Malformed, nestedTooDeep } from "../proto/reader.ts";
 import type { Writer } from "../proto/writer.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
@@ -37,7 +45,7 @@ import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
 import { type Reading, readNow, refusalOf } from "./read.ts";
-import { UnreadOutcome } from "./unreadOutcome.ts";
+import { type TellRead, UnreadOutcome } from "./unreadOutcome.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
 
 export class KvService {
@@ -178,17 +186,24 @@ class Answers {
   }
 
   outcome(call: UnaryCall, outcome: Outcome): void {
-    if (unreadOf(outcome) === undefined) this.#whole(call, outcome);
-    else
-      this.#member.readOn(
-        new UnreadOutcome(call, outcome, (read, parts) => this.#read(call, read, parts)),
-      );
+    const hasRows = outcome.kind === "deleteRange" || outcome.kind === "txn";
+    if (hasRows && unreadOf(outcome) !== undefined) this.#inSteps(call, outcome);
+    else this.#whole(call, outcome);
   }
 
-  /** @param parts encoded rows of a deletion; empty if the outcome contains the rows. */
-  #read(call: UnaryCall, outcome: Outcome, parts: readonly Uint8Array[]): void {
-    if (outcome.kind !== "deleteRange") this.#whole(call, outcome);
-    else call.respondInParts([copyBytes(this.#encode(outcome)), ...parts]);
+  #inSteps(call: UnaryCall, outcome: DeleteRangeOutcome | TxnOutcome): void {
+    const tell: TellRead = (rows) => {
+      const parts = encodeWriteParts(
+        this.#writer,
+        this.#headers.at(outcome.revision),
+        outcome,
+        rows,
+      );
+      const bytes = totalBytes(parts);
+      if (bytes > call.answerBytesMax) throw errAnswerTooLarge(bytes, call.answerBytesMax);
+      call.respondInParts(parts);
+    };
+    this.#member.readOn(new UnreadOutcome(call, outcome, tell));
   }
 
   #whole(call: UnaryCall, outcome: Outcome): void {

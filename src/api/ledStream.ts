@@ -3,7 +3,7 @@
 import { noMember } from "../base/brand.ts";
 import { type EtcdError, errNoLeader } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
-import type { StreamCall, StreamHandler, StreamMethod } from "./call.ts";
+import { type StreamCall, type StreamHandler, type StreamMethod, writeParts } from "./call.ts";
 
 export function ledStream(member: MemberService, method: StreamMethod): StreamMethod {
   return (call) => {
@@ -47,6 +47,10 @@ class LedStream implements StreamCall, StreamHandler {
 
   write(message: Uint8Array): boolean {
     return !this.#over && this.#call.write(message);
+  }
+
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    return !this.#over && writeParts(this.#call, parts);
   }
 
   end(): void {

@@ -2,7 +2,14 @@
 // original calls.
 import { type EtcdError, errCanceled, StatusCode } from "../base/errors.ts";
 import { Reader } from "../proto/reader.ts";
-import type { CallMetadata, StreamCall, StreamHandler, StreamMethod, UnaryCall } from "./call.ts";
+import {
+  type CallMetadata,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  type UnaryCall,
+  writeParts,
+} from "./call.ts";
 
 /** A logged request. Only the first result counts. */
 export interface Asked {
@@ -125,6 +132,11 @@ export class ToldStream extends Told<StreamCall> implements StreamCall {
   write(message: Uint8Array): boolean {
     if (this.#asked.length > 0) this.#onAnswer(message);
     return this.call.write(message);
+  }
+
+  /** Only events come in parts, and they answer no request. */
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    return writeParts(this.call, parts);
   }
 
   end(): void {

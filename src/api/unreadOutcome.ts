@@ -1,9 +1,9 @@
-// The answer to a long deletion with `prev_kv`. The deleted rows are read in steps after the
-// deletion. Each step encodes its part, except in a transaction, which is encoded at the end.
-import { type Outcome, type Unread, unreadOf } from "../apply/outcome.ts";
+// The answer to a write with very many rows: a long deletion with `prev_kv`, or a txn with one or
+// with a long range. The rows are read and encoded in steps after the write.
+import { type OpOutcome, type Outcome, unreadOf } from "../apply/outcome.ts";
 import { type EtcdError, errAnswerTooLarge, errCanceled } from "../base/errors.ts";
 import type { ReadCompletion } from "../member/service.ts";
-import { encodeDeletedRows } from "../proto/rangeParts.ts";
+import { encodeDeletedRows, encodeRows, type RowParts } from "../proto/rangeParts.ts";
 import type { UnaryCall } from "./call.ts";
 import { refusalOf } from "./read.ts";
 
@@ -11,17 +11,14 @@ import { refusalOf } from "./read.ts";
 const rowsPerStep = 256;
 const bytesPerStep = 524_288;
 
-/**
- * Receives the outcome with the encoded rows of a deletion. For a transaction there are none, since
- * the outcome contains the rows.
- */
-export type TellRead = (outcome: Outcome, parts: readonly Uint8Array[]) => void;
+/** @throws {EtcdError} */
+export type TellRead = (rows: RowParts) => void;
 
 export class UnreadOutcome implements ReadCompletion {
   readonly #call: UnaryCall;
   readonly #outcome: Outcome;
   readonly #tell: TellRead;
-  readonly #parts: Uint8Array[] = [];
+  readonly #parts = new Map<OpOutcome, Uint8Array[]>();
   #bytes = 0;
   hasMore = false;
 
@@ -32,12 +29,11 @@ export class UnreadOutcome implements ReadCompletion {
   }
 
   onReady(): void {
-    const unread = unreadOf(this.#outcome);
     try {
       // Do not read if the caller has cancelled.
       if (this.#call.cancelled) throw errCanceled;
-      this.hasMore = unread !== undefined && this.#read(unread);
-      if (!this.hasMore) this.#tell(this.#outcome, this.#parts);
+      this.hasMore = this.#read();
+      if (!this.hasMore) this.#tell(this.#parts);
     } catch (error) {
       this.onRefused(refusalOf(error));
     }
@@ -45,18 +41,23 @@ export class UnreadOutcome implements ReadCompletion {
 
   onRefused(error: EtcdError): void {
     this.hasMore = false;
-    for (let unread = unreadOf(this.#outcome); unread; unread = unreadOf(this.#outcome))
-      unread.close();
+    for (let op = unreadOf(this.#outcome); op; op = unreadOf(this.#outcome)) op.unread?.close();
     this.#call.fail(error);
   }
 
   /** @returns whether there is more to read. */
-  #read(unread: Unread): boolean {
+  #read(): boolean {
+    const op = unreadOf(this.#outcome);
+    if (op?.unread === undefined) return false;
+    const { unread } = op;
     const { answerBytesMax } = this.#call;
     this.#bytes += unread.read(rowsPerStep, bytesPerStep);
     if (this.#bytes > answerBytesMax) throw errAnswerTooLarge(this.#bytes, answerBytesMax);
-    if (this.#outcome.kind === "deleteRange")
-      this.#parts.push(encodeDeletedRows(unread.rows.splice(0)));
+    const rows = unread.rows.splice(0);
+    const parts = this.#parts.get(op) ?? [];
+    if (rows.length > 0)
+      parts.push(op.kind === "range" ? encodeRows(rows) : encodeDeletedRows(rows));
+    this.#parts.set(op, parts);
     return unreadOf(this.#outcome) !== undefined;
   }
 }

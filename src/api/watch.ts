@@ -3,6 +3,7 @@
 // message differs.
 
 import type { Access } from "../auth/access.ts";
+import { copyBytes } from "../base/bytes.ts";
 import {
   EtcdError,
   errCompacted,
@@ -16,6 +17,7 @@ import {
 } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import type { WatchCalls } from "../member/watches.ts";
+import { withinSendLimit } from "../proto/rangeParts.ts";
 import { Malformed } from "../proto/reader.ts";
 import {
   type WatchCreateRequest,
@@ -28,7 +30,13 @@ import { Writer } from "../proto/writer.ts";
 import type { EventMessage } from "../watch/message.ts";
 import type { CreateRefusal, WatchSink } from "../watch/stream.ts";
 import type { WatchWants } from "../watch/wants.ts";
-import type { StreamCall, StreamHandler, StreamMethod } from "./call.ts";
+import {
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  wholeBytesMax,
+  writeParts,
+} from "./call.ts";
 import type { Headers } from "./header.ts";
 
 /** Watch id for messages about the whole stream. */
@@ -125,6 +133,8 @@ class WatchCall implements StreamHandler, WatchSink {
 
   onEvents(watchId: WatchId, message: EventMessage): boolean {
     try {
+      const isPacked = message.bytes > wholeBytesMax && message.parts !== message.events;
+      if (isPacked) return writeParts(this.#call, this.#answers.eventParts(watchId, message));
       return this.#call.write(this.#answers.events(watchId, message));
     } catch (error) {
       // The answer exceeds the send limit. End the call later, since the hub is still running.
@@ -241,13 +251,19 @@ class WatchAnswers {
     return this.#eventWriter.view();
   }
 
+  /** The same for a long message. These parts stay valid. */
+  eventParts(watchId: WatchId, { revision, fragment, parts }: EventMessage): readonly Uint8Array[] {
+    const head = this.at(revision, { ...plainHead, watchId, fragment });
+    return withinSendLimit([copyBytes(head), ...parts]);
+  }
+
   #writeEvents(message: EventMessage): void {
     // If this throws, the next watcher starts the message again.
     this.#message = undefined;
     this.#eventWriter.finish();
-    for (let i = message.events.length - 1; i >= 0; i--) {
-      const event = message.events[i];
-      if (event !== undefined) this.#eventWriter.raw(event);
+    for (let i = message.parts.length - 1; i >= 0; i--) {
+      const part = message.parts[i];
+      if (part !== undefined) this.#eventWriter.raw(part);
     }
     this.#eventsMark = this.#eventWriter.mark();
     this.#message = message;

@@ -432,7 +432,9 @@ export class Applier {
   #txn(request: TxnRequest | Malformed, wanted: boolean): Outcome | undefined {
     if (request instanceof Malformed) return refused(errMalformed(request.why));
     const error = this.#refusal({ kind: "txn", request });
-    return error === undefined ? txn(this.store, request, wanted) : refused(error);
+    return error === undefined
+      ? txn(this.store, request, wanted, this.#readBounds)
+      : refused(error);
   }
 
   #grant(request: LeaseGrantRequest | Malformed): Outcome {

@@ -83,9 +83,10 @@ function holds(store: Store, guard: Compare): boolean {
     const version = store.read.version(guard.key);
     return version === undefined ? holdsForNone(guard) : holdsFor(store, guard, version);
   }
-  const versions = store.read.versions(keyRange(guard.key, guard.rangeEnd));
-  if (versions.length === 0) return holdsForNone(guard);
-  return versions.every((version) => holdsFor(store, guard, version));
+  const range = keyRange(guard.key, guard.rangeEnd);
+  return (
+    store.read.every(range, (version) => holdsFor(store, guard, version)) ?? holdsForNone(guard)
+  );
 }
 
 /** Attributes of a missing key are 0. It has no value, so no compare with a value holds. */

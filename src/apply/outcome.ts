@@ -16,6 +16,8 @@ export interface RangeOutcome {
   readonly rows: readonly Uint8Array[];
   readonly more: boolean;
   readonly count: number;
+  /** In a txn that writes: the other fields are complete only after this was read. */
+  readonly unread?: Unread;
 }
 
 /** A range with very many keys. */
@@ -43,7 +45,7 @@ export interface PutOutcome {
   readonly prevRow: Uint8Array | undefined;
 }
 
-/** Rows of a long deletion, which are read in steps. */
+/** Rows of a long deletion or range, which are read in steps. */
 export type Unread = Pick<DeletedRows, "rows" | "isRead" | "read" | "close">;
 
 export interface DeleteRangeOutcome {
@@ -137,12 +139,14 @@ export type Outcome =
   | RefusedResult;
 
 /**
- * @returns the rows that must be read before the outcome can be encoded; undefined if there are
- * none.
+ * @returns the first operation whose rows must be read before the outcome can be encoded;
+ * undefined if there is none.
  */
-export function unreadOf(outcome: Outcome | OpOutcome): Unread | undefined {
-  if (outcome.kind === "deleteRange")
-    return outcome.unread?.isRead === false ? outcome.unread : undefined;
+export function unreadOf(
+  outcome: Outcome | OpOutcome,
+): RangeOutcome | DeleteRangeOutcome | undefined {
+  if (outcome.kind === "deleteRange" || outcome.kind === "range")
+    return outcome.unread?.isRead === false ? outcome : undefined;
   if (outcome.kind !== "txn") return undefined;
   for (const inner of outcome.results) {
     const unread = unreadOf(inner);

@@ -4,10 +4,13 @@ import { Revision } from "../base/brand.ts";
 import { type EtcdError, errCompacted, errFutureRevision } from "../base/errors.ts";
 import type { AnswerBytes } from "../mvcc/answerBytes.ts";
 import type { Store } from "../mvcc/store.ts";
-import type { RequestOp, TxnRequest } from "../proto/kv.ts";
+import type { RangeRequest, RequestOp, TxnRequest } from "../proto/kv.ts";
 import { allHold } from "./compare.ts";
+import { keysToLookAt } from "./longRange.ts";
 import type { OpOutcome, RefusedResult, TxnOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
+import type { ReadBounds } from "./readBounds.ts";
+import { UnreadRange } from "./unreadRange.ts";
 import { deleteRange, keyRefusal, leaseRefusal, put } from "./writes.ts";
 
 /** The chosen branch, and the plans of the nested txns in it. */
@@ -25,6 +28,8 @@ interface Wish {
    * a member's limits.
    */
   readonly answer?: AnswerBytes;
+  /** For txns from the log: longer ranges are read after the txn. */
+  readonly bounds?: ReadBounds;
 }
 
 /** As in etcd, headers of nested txns are empty. */
@@ -35,12 +40,13 @@ export function txn(
   store: Store,
   request: TxnRequest,
   wanted: boolean,
+  bounds: ReadBounds,
 ): TxnOutcome | RefusedResult | undefined {
   const plan = planOf(store, request);
   const error = putRefusal(store, plan) ?? rangeRefusal(store, plan);
   if (error !== undefined) return wanted ? { kind: "refused", error } : undefined;
   store.write.begin();
-  const results = execute(store, plan, { wanted });
+  const results = execute(store, plan, { wanted, bounds });
   const revision = store.write.end();
   if (!wanted) return undefined;
   return { kind: "txn", revision, succeeded: plan.succeeded, results };
@@ -114,10 +120,10 @@ function execute(store: Store, plan: Plan, wish: Wish): readonly OpOutcome[] {
 }
 
 function executeStep(store: Store, step: Step, wish: Wish): OpOutcome | undefined {
-  const { wanted, answer } = wish;
+  const { wanted } = wish;
   switch (step.kind) {
     case "range":
-      return wanted ? range(store, step.request, answer) : undefined;
+      return wanted ? rangeWithin(store, step.request, wish) : undefined;
     case "put":
       return put(store, step.request, wanted);
     case "deleteRange":
@@ -131,4 +137,12 @@ function executeStep(store: Store, step: Step, wish: Wish): OpOutcome | undefine
       // member alike.
       return undefined;
   }
+}
+
+function rangeWithin(store: Store, request: RangeRequest, { answer, bounds }: Wish): OpOutcome {
+  const mayWait = bounds !== undefined && request.rangeEnd.length > 0;
+  if (mayWait && keysToLookAt(store, request) >= bounds.keysAtOnce) {
+    return new UnreadRange(store, request, bounds.step.keys);
+  }
+  return range(store, request, answer);
 }

@@ -1,6 +1,7 @@
 // A streaming call: messages in both directions, with a limited backlog towards the client.
 
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
+import { totalBytes } from "../base/bytes.ts";
 import { type EtcdError, errDeadlineExceeded, StatusCode } from "../base/errors.ts";
 import { ErrorCode } from "../http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../http2/stream.ts";
@@ -60,13 +61,25 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
 
   write(message: Uint8Array): boolean {
     if (this.#ended) return false;
-    if (!this.#stream.write(messagePrefix(this.#call.context, message.length), message)) {
+    const prefix = messagePrefix(this.#call.context, message.length);
+    return this.#written(this.#stream.write(prefix, message), message.length);
+  }
+
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    if (this.#ended) return false;
+    const length = totalBytes(parts);
+    const prefix = messagePrefix(this.#call.context, length);
+    return this.#written(this.#stream.writeInParts(prefix, parts), length);
+  }
+
+  #written(isQueued: boolean, length: number): boolean {
+    if (!isQueued) {
       this.#breakOff(errAnswerBacklog);
       return false;
     }
     const { context, stats } = this.#call;
     stats.sent++;
-    context.stats.sentBytes += message.length;
+    context.stats.sentBytes += length;
     const limitBytes = this.#call.context.limits.streamBacklogBytesMax;
     if (this.#stream.backlogBytes <= limitBytes) return true;
     this.#backlogged = true;

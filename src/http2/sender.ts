@@ -87,7 +87,7 @@ export class Sender {
   }
 
   /** Always queued: the answer is too long for one turn. */
-  respondInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
+  writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
     const length = prefix.length + totalBytes(parts);
     if (!this.#answers.take(length)) return false;
     this.#sendHead(stream);
@@ -95,7 +95,7 @@ export class Sender {
     queue.push(prefix);
     for (const part of parts) queue.pushOwned(part);
     if (stream.schedule === Schedule.none) this.#schedule(stream);
-    this.end(stream, { kind: "usual" });
+    this.#host.onOutput();
     return true;
   }
 

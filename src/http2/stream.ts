@@ -54,7 +54,7 @@ export interface StreamHost {
   /** Limit for a queued answer. */
   readonly answerBytesMax: number;
   respond(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
-  respondInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean;
+  writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean;
   write(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
   begin(stream: Http2Stream, fields: Uint8Array): void;
   end(stream: Http2Stream, ending: Ending): void;
@@ -138,7 +138,14 @@ export class Http2Stream {
    * they are sent.
    */
   respondInParts(prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
-    return this.closed || this.#host.respondInParts(this, prefix, parts);
+    if (!this.writeInParts(prefix, parts)) return false;
+    this.end();
+    return true;
+  }
+
+  /** The same for one message of many. */
+  writeInParts(prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
+    return this.closed || this.#host.writeInParts(this, prefix, parts);
   }
 
   /** @returns true if the read must wait until clients have received more of their answers. */

@@ -53,6 +53,7 @@ import { Jobs } from "./turn/jobs.ts";
 import { LeaderLoss } from "./turn/leaderLoss.ts";
 import { Outbox } from "./turn/outbox.ts";
 import { answerAll, Pending } from "./turn/pending.ts";
+import { Pulse } from "./turn/pulse.ts";
 import { Pump } from "./turn/pump.ts";
 import { Reads } from "./turn/reads.ts";
 import type { RequestTimes } from "./turn/requestTimes.ts";
@@ -78,6 +79,7 @@ export class Member implements MemberService {
   readonly #pending: Pending;
   readonly #reads: Reads;
   readonly #outbox: Outbox;
+  readonly #pulse: Pulse;
   readonly #inbox: Inbox;
   readonly #pump: Pump;
   readonly #snapshots: SnapshotTransfers;
@@ -172,6 +174,9 @@ export class Member implements MemberService {
       },
     });
     this.#outbox = new Outbox(ports.link, (peer) => this.#snapshots.want(peer));
+    const heartbeatMs = config.timing.heartbeatTicks * config.timing.tickMs;
+    this.#pulse = new Pulse({ raft, outbox: this.#outbox, clock, heartbeatMs });
+    core.applier.store.whileWorking(this.#pulse.beat);
     this.#pump = new Pump({
       raft,
       log: ports.raftLog,
@@ -580,6 +585,7 @@ export class Member implements MemberService {
     this.#tally.onTick(clock.nowMs(), heard, this.#config.timing, log);
     this.#rounds.tick();
     this.#raft.tick();
+    this.#pulse.tick();
     this.#pending.tick(this.#propose);
     this.#reads.tick(this.#askReadIndex);
     this.#tally.onReadsTick(this.#reads.slowCount, this.#oddities);
@@ -640,6 +646,7 @@ export class Member implements MemberService {
     this.#jobs.rebind(this.#applier);
     this.#cluster.rebind(this.#applier);
     this.#hub.rebind(store);
+    store.whileWorking(this.#pulse.beat);
     this.#reads.onApplied(applied);
     this.#pump.resume();
     this.#ports.log.info("took over a snapshot", { index: applied, revision: store.revision });

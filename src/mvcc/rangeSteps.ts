@@ -24,6 +24,7 @@ export class RangeSteps {
   readonly #state: StoreState;
   readonly #query: RangeQuery;
   readonly #revision: number;
+  readonly #subEnd: number | undefined;
   readonly #range: KeyBounds;
   readonly #rowsMax: number;
   readonly #hasFilter: boolean;
@@ -42,12 +43,16 @@ export class RangeSteps {
   #rowsRead = 0;
   #bytesRead = 0;
 
-  /** @param revision must not be compacted or in the future. */
-  constructor(state: StoreState, query: RangeQuery, revision: number) {
+  /**
+   * @param revision must not be compacted or in the future.
+   * @param subEnd within a transaction: its changes from this sub revision on are not seen.
+   */
+  constructor(state: StoreState, query: RangeQuery, revision: number, subEnd?: number) {
     const { limit, sortOrder } = query;
     this.#state = state;
     this.#query = query;
     this.#revision = revision;
+    this.#subEnd = subEnd;
     this.#range = keyRange(query.key, query.rangeEnd);
     this.#next = this.#range.from;
     this.#rowsMax = query.countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
@@ -104,7 +109,10 @@ export class RangeSteps {
         return false;
       }
       seen++;
-      const version = index.at(slot, this.#revision);
+      const version =
+        this.#subEnd === undefined
+          ? index.at(slot, this.#revision)
+          : index.before(slot, { main: this.#revision, sub: this.#subEnd });
       if (version !== undefined) this.#take(version, rows, finds);
       return true;
     });

@@ -63,9 +63,10 @@ export class ReadView {
   /**
    * Reads a range in steps.
    * @param revision must not be compacted or in the future; the caller holds it.
+   * @param subEnd see RangeSteps.
    */
-  steps(query: RangeQuery, revision: number): RangeSteps {
-    return new RangeSteps(this.#state, query, revision);
+  steps(query: RangeQuery, revision: number, subEnd?: number): RangeSteps {
+    return new RangeSteps(this.#state, query, revision, subEnd);
   }
 
   /** Counts a range that is only read by `steps`. */
@@ -96,16 +97,17 @@ export class ReadView {
     return version === undefined ? undefined : this.rowOf(version);
   }
 
-  /** Current versions of the living keys in a range, in ascending order of keys. */
-  versions(range: KeyBounds): KeyVersion[] {
+  /** Whether all living keys in a range pass a test; undefined if there is none. */
+  every(range: KeyBounds, test: (version: KeyVersion) => boolean): boolean | undefined {
     const { index } = this.#state;
-    const found: KeyVersion[] = [];
+    let passed: boolean | undefined;
     index.visit(range, (slot) => {
+      this.#state.worked();
       const version = index.current(slot);
-      if (version !== undefined) found.push(version);
-      return true;
+      if (version !== undefined) passed = test(version);
+      return passed !== false;
     });
-    return found;
+    return passed;
   }
 
   /**
@@ -160,6 +162,7 @@ export class ReadView {
   }
 
   rowOf(version: KeyVersion): Uint8Array {
+    this.#state.worked();
     return this.#state.rows.read(version.modified, version.sub);
   }
 
@@ -194,6 +197,7 @@ export class ReadView {
       if (!index.isAlive(slot)) return true;
       more = rows.length === rowsMax;
       if (more) return false;
+      this.#state.worked();
       const row = source.read(index.main(slot), index.sub(slot));
       answer?.add(row);
       rows.push(row);

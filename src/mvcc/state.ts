@@ -60,6 +60,9 @@ export const defaultLongDeletes: LongDeleteBounds = {
 const sampledHeadBytes = 32;
 const sampledTailBytes = 16;
 
+/** Keys between two calls of `onWork`. */
+const toldKeys = 64;
+
 export class StoreState {
   readonly engine: Engine;
   readonly index: Index;
@@ -87,6 +90,8 @@ export class StoreState {
   dirty = false;
   /** Whether another store has replaced this one, whose engine is closed. */
   isReplaced = false;
+  onWork = (): void => {};
+  #workedKeys = 0;
 
   constructor(parts: {
     engine: Engine;
@@ -128,6 +133,12 @@ export class StoreState {
    */
   digestRun(run: { readonly main: number; readonly sub: number; readonly count: number }): void {
     this.digest = mixInteger(mixInteger(mixInteger(this.digest, run.main), run.sub), run.count);
+  }
+
+  /** Counts a key of work that cannot be cut into steps. */
+  worked(): void {
+    this.#workedKeys = (this.#workedKeys + 1) % toldKeys;
+    if (this.#workedKeys === 0) this.onWork();
   }
 
   /** Whether rows may be removed. They must be kept while a long deletion needs them. */

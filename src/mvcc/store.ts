@@ -230,6 +230,16 @@ export class Store {
     return !index.isSettled;
   }
 
+  /** Sets who is called again and again within a command that works through many keys. */
+  whileWorking(onWork: () => void): void {
+    this.#state.onWork = onWork;
+  }
+
+  /** Whether another store has replaced this one: its rows can no longer be read. */
+  get isReplaced(): boolean {
+    return this.#state.isReplaced;
+  }
+
   /** Called when another store replaces this one. */
   replaced(): void {
     this.#state.isReplaced = true;

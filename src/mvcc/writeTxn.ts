@@ -44,6 +44,10 @@ export class WriteTxn {
     return Revision(this.#state.revision);
   }
 
+  get nextSub(): number {
+    return this.#sub;
+  }
+
   get changed(): boolean {
     return this.#sub > 0;
   }
@@ -58,6 +62,7 @@ export class WriteTxn {
     const { key, value } = pair;
     const main = this.#before + 1;
     const sub = this.#sub++;
+    state.worked();
     state.counters.puts++;
     state.counters.putBytes += key.to - key.from + value.to - value.from;
     const slot = index.put(key, main, sub);
@@ -172,6 +177,7 @@ export class WriteTxn {
     deleted?.add(state.rows.read(index.main(slot), index.sub(slot)));
     const main = this.#before + 1;
     const sub = this.#sub++;
+    state.worked();
     index.tombstone(slot, main, sub);
     const place = state.writer.tombstone(index.key(slot), main);
     state.revision = main;

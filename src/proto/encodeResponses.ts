@@ -132,7 +132,7 @@ function writeRows(writer: Writer, tag: number, rows: readonly Uint8Array[]): vo
   }
 }
 
-function writeOp(writer: Writer, answer: OpAnswer): void {
+export function writeOp(writer: Writer, answer: OpAnswer): void {
   const mark = writer.mark();
   switch (answer.kind) {
     case "range":

@@ -7,10 +7,18 @@
 //   header, succeeded | lengths, header | rows | … | more, count | lengths, header | rows | …
 import { allocateBytes, copyBytes, totalBytes } from "../base/bytes.ts";
 import { errAnswerTooLarge } from "../base/errors.ts";
-import { writeHeader, writeNestedHeader } from "./encodeResponses.ts";
-import type { AnswerHeader, RangePartsAnswer, TxnPartsAnswer } from "./responses.ts";
+import { writeHeader, writeNestedHeader, writeOp } from "./encodeResponses.ts";
+import type {
+  AnswerHeader,
+  DeleteRangeAnswer,
+  OpAnswer,
+  RangePartsAnswer,
+  TxnAnswer,
+  TxnPartsAnswer,
+} from "./responses.ts";
 import { sendBytesMax, varintBytes, type Writer } from "./writer.ts";
 
+const opTag = 0x1a;
 const rowTag = 0x12;
 const deletedRowTag = 0x1a;
 /** A part ends with the row that reaches this size. */
@@ -48,7 +56,7 @@ export function encodeRangeParts(
 ): readonly Uint8Array[] {
   writeHeader(writer, header);
   const head = copyBytes(writer.finish());
-  return checked([head, ...answer.parts, tailOf(writer, answer)]);
+  return withinSendLimit([head, ...answer.parts, tailOf(writer, answer)]);
 }
 
 /** Like `encodeRangeParts`, for a txn of ranges. */
@@ -59,12 +67,65 @@ export function encodeTxnParts(
 ): readonly Uint8Array[] {
   writer.bool(0x10, succeeded);
   writeHeader(writer, header);
-  const parts = [copyBytes(writer.finish())];
-  for (const result of results) {
-    const tail = tailOf(writer, result);
-    parts.push(headWithin(writer, result, tail), ...result.parts, tail);
+  const head = copyBytes(writer.finish());
+  return withinSendLimit([head, ...results.flatMap((result) => rangeWithin(writer, result))]);
+}
+
+/** The encoded rows of those operations that were read in steps. */
+export type RowParts = ReadonlyMap<OpAnswer, readonly Uint8Array[]>;
+
+/** Like `encodeRangeParts`, for a deletion or any txn. */
+export function encodeWriteParts(
+  writer: Writer,
+  header: AnswerHeader,
+  answer: DeleteRangeAnswer | TxnAnswer,
+  rows: RowParts,
+): readonly Uint8Array[] {
+  const rest = beginWrite(writer, answer, rows);
+  writeHeader(writer, header);
+  return withinSendLimit([copyBytes(writer.finish()), ...rest]);
+}
+
+/** Writes the field after the header. @returns the parts that follow it. */
+function beginWrite(
+  writer: Writer,
+  answer: DeleteRangeAnswer | TxnAnswer,
+  rows: RowParts,
+): readonly Uint8Array[] {
+  if (answer.kind === "deleteRange") {
+    writer.integer(0x10, answer.deleted);
+    return rows.get(answer) ?? [encodeDeletedRows(answer.prevRows)];
   }
-  return checked(parts);
+  const rest = answer.results.flatMap((result) => opWithin(writer, result, rows));
+  writer.bool(0x10, answer.succeeded);
+  return rest;
+}
+
+function opWithin(writer: Writer, answer: OpAnswer, rows: RowParts): readonly Uint8Array[] {
+  switch (answer.kind) {
+    case "put":
+      writeOp(writer, answer);
+      writer.message(opTag, 0);
+      return [copyBytes(writer.finish())];
+    case "range": {
+      const { revision, more, count } = answer;
+      const parts = rows.get(answer) ?? [encodeRows(answer.rows)];
+      return rangeWithin(writer, { revision, more, count, parts });
+    }
+    case "deleteRange":
+      return within(
+        writer,
+        { tag: 0x1a, revision: answer.revision },
+        beginWrite(writer, answer, rows),
+      );
+    case "txn":
+      return within(writer, { tag: 0x22, revision: 0 }, beginWrite(writer, answer, rows));
+  }
+}
+
+function rangeWithin(writer: Writer, answer: RangePartsAnswer): readonly Uint8Array[] {
+  const rest = [...answer.parts, tailOf(writer, answer)];
+  return within(writer, { tag: 0x0a, revision: answer.revision }, rest);
 }
 
 function tailOf(writer: Writer, { more, count }: RangePartsAnswer): Uint8Array {
@@ -73,16 +134,21 @@ function tailOf(writer: Writer, { more, count }: RangePartsAnswer): Uint8Array {
   return copyBytes(writer.finish());
 }
 
-/** Start of a range within a txn: type, length and header. */
-function headWithin(writer: Writer, answer: RangePartsAnswer, tail: Uint8Array): Uint8Array {
-  const rest = totalBytes(answer.parts) + tail.length;
-  writeNestedHeader(writer, answer.revision);
-  writer.lengthOf(0x0a, writer.mark() + rest);
-  writer.lengthOf(0x1a, writer.mark() + rest);
-  return copyBytes(writer.finish());
+/** An operation within a txn: type, length and header, what the writer holds, then `rest`. */
+function within(
+  writer: Writer,
+  { tag, revision }: { readonly tag: number; readonly revision: number },
+  rest: readonly Uint8Array[],
+): readonly Uint8Array[] {
+  const restBytes = totalBytes(rest);
+  writeNestedHeader(writer, revision);
+  writer.lengthOf(tag, writer.mark() + restBytes);
+  writer.lengthOf(opTag, writer.mark() + restBytes);
+  return [copyBytes(writer.finish()), ...rest];
 }
 
-function checked(parts: readonly Uint8Array[]): readonly Uint8Array[] {
+/** @throws {EtcdError} if the message is too large. */
+export function withinSendLimit(parts: readonly Uint8Array[]): readonly Uint8Array[] {
   const length = totalBytes(parts);
   if (length > sendBytesMax) throw errAnswerTooLarge(length, sendBytesMax);
   return parts;

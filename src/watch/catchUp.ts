@@ -1,6 +1,6 @@
 // Watchers that are behind read the history together. A round reads one limited piece, from the
 // revision that the longest-waiting watcher needs, and serves all watchers whose position is in the
-// piece. A revision with very many changes takes several rounds.
+// piece. A revision with very many changes is a piece of its own, which takes several rounds.
 import type { RangeTree } from "../base/rangeTree.ts";
 import { isTombstone, rowOfStored } from "../mvcc/row.ts";
 import type { Store } from "../mvcc/store.ts";
@@ -13,8 +13,8 @@ import { Pace, type WatchedRange, type Watcher } from "./watcher.ts";
 /** A round ends with the revision in which it reaches one of these limits. */
 export const roundRowsMax = 8192;
 export const roundBytesMax = 1 << 20;
-/** Most rows of one revision that a round reads and encodes: a few milliseconds of work. */
-export const longRoundRowsMax = 2_048;
+/** A revision with more rows is long, and a round reads and encodes this many of them. */
+export const longRoundRowsMax = 512;
 /** Limit of events in a round, each counted once for every span that contains its key. */
 export const roundFindsMax = 65_536;
 /** Most bytes that a round sends to streams; the remaining watchers wait for the next one. */
@@ -43,8 +43,9 @@ class Piece {
   last: number;
   /** Position of the next row. */
   position: { readonly main: number; readonly sub: number };
-  /** Whether the last revision is too long for one round. */
+  /** Whether it is one revision that is too long for one round. */
   isLong = false;
+  isRead = false;
   revisions = 0;
   rows = 0;
   bytes = 0;
@@ -58,6 +59,15 @@ class Piece {
     this.end = store.hold(from);
     this.last = store.revision;
     this.position = { main: from, sub: 0 };
+  }
+
+  /** Leaves out a revision that turned out to be long; the piece consists of it if it is the first. */
+  meetLong(main: number): void {
+    for (const { found } of this.spans) {
+      while (found?.events.at(-1)?.revision === main) found.events.pop();
+    }
+    this.isLong = this.revisions === 1;
+    this.last = this.isLong ? main : main - 1;
   }
 
   /** Whether the piece must end with the current revision. */
@@ -104,9 +114,11 @@ export class CatchUp {
     const piece = this.#piece ?? this.#begin(store);
     if (piece === undefined) return false;
     this.#piece = piece;
-    if (!this.#readOn(piece)) return true;
-    this.#distribute(piece, store.revision);
-    this.#drop(piece);
+    if (!piece.isRead) piece.isRead = piece.isLong ? this.#readLong(piece) : this.#read(piece);
+    if (!piece.isRead) return true;
+    const isServed = this.#distribute(piece, store.revision);
+    // Keep a long piece for the remaining watchers, since reading it again takes many rounds.
+    if (isServed || !piece.isLong) this.#drop(piece);
     return this.#queue.size > 0;
   }
 
@@ -129,45 +141,54 @@ export class CatchUp {
     }
   }
 
-  /** @returns false if the next round must continue in the middle of a revision. */
-  #readOn(piece: Piece): boolean {
+  get #longRowsMax(): number {
+    return Math.min(this.#host.roundRowsMax, longRoundRowsMax);
+  }
+
+  /** @returns false if the piece starts with a long revision. */
+  #read(piece: Piece): boolean {
     if (piece.from > piece.last) return true;
-    const { roundRowsMax } = this.#host;
-    let current = piece.rows > 0 ? piece.position.main : 0;
-    let rows = 0;
-    let isWhole = true;
+    let current = 0;
     piece.store.history(piece.position, (main, sub, stored) => {
-      if (main > piece.last) return false;
       if (main !== current) {
-        if (piece.isFull(roundRowsMax)) {
+        if (piece.isFull(this.#host.roundRowsMax)) {
           piece.last = main - 1;
           return false;
         }
         current = main;
         piece.revisions++;
-      } else if (rows >= Math.min(roundRowsMax, longRoundRowsMax)) {
-        piece.position = { main, sub };
-        piece.isLong = true;
-        isWhole = false;
+      }
+      if (sub >= this.#longRowsMax) {
+        piece.meetLong(main);
         return false;
       }
-      rows++;
-      piece.rows++;
-      const found = this.#find(piece, main, stored);
-      if (found > 0) piece.bytes += stored.length;
-      piece.finds += found;
+      this.#find(piece, main, stored);
       return true;
+    });
+    return !piece.isLong;
+  }
+
+  /** @returns false if the next round must continue. */
+  #readLong(piece: Piece): boolean {
+    let isWhole = true;
+    piece.rows = piece.bytes = 0;
+    piece.store.history(piece.position, (main, sub, stored) => {
+      if (main > piece.last) return false;
+      isWhole = piece.rows < this.#longRowsMax && piece.bytes < roundBytesMax;
+      if (isWhole) this.#find(piece, main, stored);
+      else piece.position = { main, sub };
+      return isWhole;
     });
     return isWhole;
   }
 
-  /** @returns the number of spans that got the event. */
-  #find(piece: Piece, revision: number, stored: Uint8Array): number {
+  /** Gives the event of a row to the spans that contain its key. */
+  #find(piece: Piece, revision: number, stored: Uint8Array): void {
+    const { coding } = this.#host;
     const borrowed = rowOfStored(stored);
     const key = rowKeyText(borrowed);
     const kind = isTombstone(stored) ? "delete" : "put";
     let event: KeyEvent | undefined;
-    let count = 0;
     this.#host.tree.visit(key, (span) => {
       const [first] = span.behind;
       if (first === undefined) return;
@@ -177,14 +198,19 @@ export class CatchUp {
         span.found = new Backlog([event]);
         piece.spans.push(span);
       }
-      // Encode the events now. Otherwise all would be encoded at once at the end.
-      if (piece.isLong) event.encoded((first.wants & Want.prevKv) !== 0, this.#host.coding);
-      count++;
+      piece.finds++;
+      if (!piece.isLong) return;
+      // Encode now, since the previous pair counts for the size of the round.
+      piece.bytes += event.encoded((first.wants & Want.prevKv) !== 0, coding).length;
+      const isFull = span.found.events.length >= this.#longRowsMax || piece.bytes >= roundBytesMax;
+      if (isFull) span.found.pack(span.behind, coding);
     });
-    return count;
+    piece.rows++;
+    if (event !== undefined) piece.bytes += stored.length;
   }
 
-  #distribute({ from, last, late }: Piece, revision: number): void {
+  /** @returns false if some watchers have to wait for the next round. */
+  #distribute({ from, last, late }: Piece, revision: number): boolean {
     const ready: Watcher[] = [];
     for (const watcher of this.#queue) {
       const { next } = watcher;
@@ -193,9 +219,10 @@ export class CatchUp {
     }
     let sentBytes = 0;
     for (const watcher of ready) {
-      if (sentBytes >= roundSentBytesMax) return;
+      if (sentBytes >= roundSentBytesMax) return false;
       sentBytes += this.#advance(watcher, last, revision);
     }
+    return true;
   }
 
   #advance(watcher: Watcher, last: number, revision: number): number {

@@ -372,9 +372,9 @@ export class WatchHub implements WatchStreamHost {
         this.#fallBehind(watcher, message.first);
         return bytes;
       }
-      this.#eventCount += message.events.length;
+      this.#eventCount += message.count;
       if (!stream.sink.onEvents(watcher.id, message)) stream.stalled = true;
-      if (stream.stalled) stream.waitingEvents += message.events.length;
+      if (stream.stalled) stream.waitingEvents += message.count;
       watcher.spoke = true;
       within = message.fragment;
       bytes += message.bytes;

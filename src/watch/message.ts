@@ -1,7 +1,9 @@
 // Messages with events, shared by watchers with the same keys and options. A revision is never
 // split over two messages, unless the watcher allows fragments.
 
+import { unreachable } from "../base/assert.ts";
 import type { EventCoding, KeyEvent } from "./event.ts";
+import { LongMessage, type MessageBody } from "./longMessage.ts";
 import { sharedWants, Want } from "./wants.ts";
 
 /** Most revisions in one message (etcd's limit for watchers that catch up). */
@@ -13,15 +15,12 @@ export const eventMessageBytesMax = 1 << 20;
  * One answer for one or more watchers. Receivers can compare messages by identity to encode each
  * only once.
  */
-export interface EventMessage {
+export interface EventMessage extends MessageBody {
   /** Revision for the answer's header. */
   readonly revision: number;
   /** Revisions of its first and last event. */
   readonly first: number;
   readonly last: number;
-  /** Encoded events, including the tag of their field. */
-  readonly events: readonly Uint8Array[];
-  readonly bytes: number;
   /** The next message continues this one. */
   readonly fragment: boolean;
 }
@@ -37,9 +36,27 @@ export interface Wishes {
 export class Backlog {
   readonly events: KeyEvent[];
   readonly #shared = new Map<number, readonly EventMessage[]>();
+  /** What `pack` has encoded, by the wants of its watchers. */
+  #packed: { readonly revision: number; readonly byWants: Map<number, LongMessage> } | undefined;
 
   constructor(events: KeyEvent[]) {
     this.events = events;
+  }
+
+  /**
+   * Encodes the events so far and forgets them. All events must belong to one revision.
+   *
+   * @param watchers in the first call, everybody who may ask for the messages.
+   */
+  pack(watchers: readonly Wishes[], coding: EventCoding): void {
+    const events = this.events.splice(0);
+    const [first] = events;
+    if (first === undefined) return;
+    this.#packed ??= { revision: first.revision, byWants: longMessagesFor(watchers, coding) };
+    for (const [wants, message] of this.#packed.byWants) {
+      const prevKv = (wants & Want.prevKv) !== 0;
+      message.add(wanted(events, { wants, next: 0 }).map((each) => each.encoded(prevKv, coding)));
+    }
   }
 
   /** @param revision for the headers; undefined: the last revision of each message. */
@@ -48,6 +65,13 @@ export class Backlog {
     coding: EventCoding,
     revision: number | undefined,
   ): readonly EventMessage[] {
+    if (this.#packed !== undefined) {
+      const { revision: only, byWants } = this.#packed;
+      if (wishes.next > only) return [];
+      this.pack([], coding);
+      const long = byWants.get(wishes.wants & sharedWants) ?? unreachable("it was packed for all");
+      return messagesOf(long, { revision: revision ?? only, first: only, last: only });
+    }
     const [oldest] = this.events;
     // The watcher needs all events, or a part that other watchers at the same position need as
     // well.
@@ -102,6 +126,8 @@ function cut(
       first,
       last,
       events: encoded,
+      parts: encoded,
+      count: encoded.length,
       bytes,
       fragment: false,
     };
@@ -114,18 +140,33 @@ function cut(
 
 /** Splits a message into pieces below the limit; a longer event gets a piece of its own. */
 function fragments(whole: EventMessage, bytesMax: number): EventMessage[] {
-  const pieces: EventMessage[] = [];
-  let events: Uint8Array[] = [];
-  let bytes = 0;
-  for (const event of whole.events) {
-    if (events.length > 0 && bytes + event.length >= bytesMax) {
-      pieces.push({ ...whole, events, bytes, fragment: true });
-      events = [];
-      bytes = 0;
-    }
-    events.push(event);
-    bytes += event.length;
+  const long = new LongMessage(bytesMax);
+  long.add(whole.parts);
+  return messagesOf(long, whole);
+}
+
+function messagesOf(
+  long: LongMessage,
+  { revision, first, last }: Pick<EventMessage, "revision" | "first" | "last">,
+): EventMessage[] {
+  const bodies = long.end();
+  return bodies.map((body, i) => ({
+    revision,
+    first,
+    last,
+    ...body,
+    fragment: i + 1 < bodies.length,
+  }));
+}
+
+function longMessagesFor(
+  watchers: readonly Wishes[],
+  coding: EventCoding,
+): Map<number, LongMessage> {
+  const byWants = new Map<number, LongMessage>();
+  for (const wants of new Set(watchers.map(({ wants }) => wants & sharedWants))) {
+    const isCut = (wants & Want.fragment) !== 0;
+    byWants.set(wants, new LongMessage(isCut ? coding.fragmentBytesMax : Number.POSITIVE_INFINITY));
   }
-  pieces.push({ ...whole, events, bytes });
-  return pieces;
+  return byWants;
 }

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { Headers } from "../../src/api/header.ts";
 import { KvService } from "../../src/api/kv.ts";
 import type { Outcome } from "../../src/apply/outcome.ts";
+import { defaultReadBounds } from "../../src/apply/readBounds.ts";
 import { EtcdError, errCanceled, StatusCode } from "../../src/base/errors.ts";
 import { encodeDeleteRangeResponse, encodeTxnResponse } from "../../src/proto/encodeResponses.ts";
 import { Writer } from "../../src/proto/writer.ts";
@@ -16,7 +17,10 @@ const valueBytes = 2_000;
 
 /** A machine with many keys, and one that does not take the same deletion for a long one. */
 function machines(): readonly [Machine, Machine] {
-  const long = new Machine({ longDeletes: { keysMin: 10, stepKeys: 64, batchRowsMax: 64 } });
+  const long = new Machine({
+    longDeletes: { keysMin: 10, stepKeys: 64, batchRowsMax: 64 },
+    readBounds: { ...defaultReadBounds, keysAtOnce: 10 },
+  });
   const short = new Machine();
   for (const machine of [long, short]) {
     for (let i = 0; i < keyCount; i++) machine.apply(command.put(`k${i}`, "v".repeat(valueBytes)));
@@ -57,13 +61,27 @@ test("a long deletion tells what it deleted, in steps and parts", () => {
   assert.ok(steps > 3 && call.partBytesMax < answer.length / 2, `${steps} steps`);
 });
 
-test("so does one within a transaction, as one message", () => {
+test("so does a transaction, whose long ranges see the changes before them and no others", () => {
   const [long, short] = machines();
   const txn = command.txn(
     [],
-    [op.put("x"), op.delete("k", "k5", true), op.delete("k5", "l", true)],
+    [
+      op.range("k", "z", { keysOnly: true }),
+      op.put("x"),
+      op.delete("k1", "", true),
+      op.range("k", "z", { sortOrder: 2, limit: 20 }),
+      op.delete("k", "k5", true),
+      op.txn([], [op.range("k", "z"), op.range("x"), op.delete("k5", "l", true)]),
+      op.range("k", "z", { revision: 500, countOnly: true }),
+      op.put("y"),
+    ],
   );
   const { member, call, read } = served(long.do(txn));
+  long.apply(command.put("k7", "later"));
+  long.apply(command.compact(long.applier.revision));
+  while (long.applier.settle());
+  while (long.applier.unflushedRows > 0) long.flush();
+  while (long.applier.sweep(1_000));
   do read.onReady();
   while (read.hasMore === true);
   const want = short.do(txn);
@@ -71,6 +89,7 @@ test("so does one within a transaction, as one message", () => {
   const bytes = encodeTxnResponse(new Writer(), new Headers(member).at(want.revision), want);
   const [answer] = call.answers;
   assert.ok(answer instanceof Buffer && answer.equals(bytes));
+  assert.ok(call.partBytesMax < answer.length / 4);
 });
 
 test("nobody reads on for a caller who is gone, or cannot take it; then history may go", () => {

@@ -27,6 +27,7 @@ const longDeletes = [
   { keysMin: 2, stepKeys: 2, batchRowsMax: 3 },
 ];
 
+const readBounds = { keysAtOnce: 2, bytesAtOnce: 1_000, step: { keys: 2, rows: 1, bytes: 1_000 } };
 /** What happens to both. Revisions are chosen relative to the current one, so that they often fit. */
 type Act =
   | { readonly kind: "put"; readonly request: PutRequest }
@@ -134,7 +135,7 @@ test("any run of the applier answers as the model does", () => {
         const machine = new Machine({
           leases: leasesOf(...leaseIds),
           recentBytesMax,
-          ...(long && { longDeletes: long }),
+          ...(long && { longDeletes: long, readBounds }),
         });
         for (const [i, one] of acts.entries()) step(model, machine, one, `act ${i}, ${one.kind}`);
         checkHistory(model, machine);

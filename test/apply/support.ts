@@ -245,6 +245,7 @@ export function show(outcome: Outcome | OpOutcome): string {
       return `@${outcome.revision} deleted ${outcome.deleted}${rows}`;
     }
     case "range": {
+      while (outcome.unread?.isRead === false) outcome.unread.read(1, 1);
       const rows = outcome.rows.map(showRow).join(", ");
       return `@${outcome.revision} [${rows}] of ${outcome.count}${outcome.more ? " more" : ""}`;
     }

@@ -40,7 +40,7 @@ export function remove(member: Member, key: string): Result {
   return propose(member, CommandKind.deleteRange, encodeDeleteRangeRequest(new Writer(), request));
 }
 
-function propose(member: Member, kind: CommandKind, body: Uint8Array): Result {
+export function propose(member: Member, kind: CommandKind, body: Uint8Array): Result {
   const result: Result = { outcome: undefined, error: undefined };
   member.propose(kind, Buffer.from(body), {
     onOutcome: (outcome) => {

@@ -299,8 +299,8 @@ export class WatchClient {
   }
 }
 
-function decodeEvents({ events }: EventMessage): readonly WatchEventMessage[] {
-  const answer = decodeWatchResponse(Buffer.concat(events));
+function decodeEvents({ parts }: EventMessage): readonly WatchEventMessage[] {
+  const answer = decodeWatchResponse(Buffer.concat(parts));
   if (answer instanceof Malformed) throw new Violation(name, `no answer: ${answer.why}`);
   return answer.events;
 }

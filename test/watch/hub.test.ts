@@ -265,6 +265,29 @@ test("a large revision is cut for who allows it, and for nobody else", () => {
   assert.equal(texts(sink.events(0)), texts(sink.events(1)));
 });
 
+test("a long deletion is one message of few parts, or fragments, by what each watcher wants", () => {
+  const harness = new WatchHarness({ fragmentBytesMax: 100_000 });
+  const keys = Array.from({ length: 5_000 }, (_, i) => `k${10_000 + i}`);
+  harness.txn(keys.map((put) => ({ put, value: put })));
+  const { sink, stream } = harness.open();
+  for (const wants of [0, Want.prevKv | Want.fragment, Want.noDelete])
+    stream.create(spec("a..z", { wants }));
+  harness.deleteFrom("k");
+  harness.put("b");
+  assert.ok(harness.settle() > 5);
+  assert.deepEqual(
+    sink.record(0).messages.map(({ events }) => events.map(({ key }) => key)),
+    [keys, ["b"]],
+  );
+  assert.deepEqual(
+    sink.events(1).map(({ prev }) => prev),
+    [...keys, undefined],
+  );
+  assert.deepEqual(sink.record(1).fragments, [true, true, true, false, false]);
+  assert.equal(texts(sink.events(2)), "4+b");
+  assert.ok(sink.partsMax <= 10, `${sink.partsMax} parts`);
+});
+
 test("fragments are as long as requests may be", () => {
   const harness = new WatchHarness({ fragmentBytesMax: 400 });
   const { sink, stream } = harness.open();

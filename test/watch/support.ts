@@ -56,6 +56,7 @@ export class TestSink implements WatchSink {
   readonly denied: { readonly id: WatcherId; readonly why: string }[] = [];
   stopped = false;
   open = true;
+  partsMax = 0;
   onProgressHeard: (id: WatcherId | undefined, revision: number) => void = () => {};
 
   record(id: WatcherId): Record {
@@ -73,7 +74,11 @@ export class TestSink implements WatchSink {
 
   onEvents(id: WatcherId, message: EventMessage): boolean {
     const record = this.record(id);
-    record.messages.push({ revision: message.revision, events: message.events.map(eventOf) });
+    record.messages.push({
+      revision: message.revision,
+      events: Array.from(message.events, eventOf),
+    });
+    this.partsMax = Math.max(this.partsMax, message.parts.length);
     record.fragments.push(message.fragment);
     return this.open;
   }

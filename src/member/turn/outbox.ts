@@ -14,6 +14,7 @@ export class Outbox {
   readonly #link: PeerLink;
   readonly #writers: Writers = new Map();
   readonly #longWriters: Writers = new Map();
+  readonly #lastBeats = new Map<MemberId, Message>();
   readonly #wantSnapshot: (peer: MemberId) => void;
 
   /**
@@ -25,6 +26,11 @@ export class Outbox {
     this.#wantSnapshot = wantSnapshot;
   }
 
+  /** For each peer, the last heartbeat or answer to one. */
+  get lastBeats(): readonly Message[] {
+    return [...this.#lastBeats.values()];
+  }
+
   add(messages: readonly Message[]): void {
     this.observer?.onMessages(messages);
     for (const message of messages) {
@@ -32,6 +38,8 @@ export class Outbox {
         this.#wantSnapshot(message.to);
         continue;
       }
+      const isBeat = message.kind === "heartbeat" || message.kind === "heartbeatReply";
+      if (isBeat) this.#lastBeats.set(message.to, message);
       const isLong = message.kind === "append" || message.kind === "forward";
       const writers =
         isLong && this.#link.sendLong !== undefined ? this.#longWriters : this.#writers;

@@ -1,0 +1,40 @@
+// Tells peers that a busy member is not gone. Some commands cannot be cut into steps, such as a txn
+// that compares a million keys before it writes. While one advances, the member repeats its last
+// heartbeats, or its last answer to one. To raft these are duplicates, which a network may deliver
+// anyway: they confirm no new read and commit nothing new. A thread that stands still sends none.
+import type { MemberId, Term } from "../../base/brand.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { Outbox } from "./outbox.ts";
+
+interface PulseParts {
+  readonly raft: { readonly term: Term; readonly leader: MemberId };
+  readonly outbox: Outbox;
+  readonly clock: Clock;
+  readonly heartbeatMs: number;
+}
+
+export class Pulse {
+  readonly #parts: PulseParts;
+  #dueMs = 0;
+
+  constructor(parts: PulseParts) {
+    this.#parts = parts;
+  }
+
+  /** While ticks come, raft sends its own heartbeats. */
+  tick(): void {
+    this.#dueMs = this.#parts.clock.nowMs() + this.#parts.heartbeatMs;
+  }
+
+  /** Call it often within long work. */
+  readonly beat = (): void => {
+    const { raft, outbox, clock } = this.#parts;
+    if (clock.nowMs() <= this.#dueMs) return;
+    this.tick();
+    for (const beat of outbox.lastBeats) {
+      const leader = beat.kind === "heartbeat" ? beat.from : beat.to;
+      if (beat.term === raft.term && leader === raft.leader) outbox.add([beat]);
+    }
+    outbox.flush();
+  };
+}
