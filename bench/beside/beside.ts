@@ -12,7 +12,7 @@ import { Members, type Program, programsOf, type Shape } from "../targets/member
 import type { HeavyCall, HeavyDone } from "./heavyCall.ts";
 import { type Amounts, Preparation, steadyPut } from "./preparation.ts";
 import { SteadyPuts } from "./steadyPuts.ts";
-import { type Work, works } from "./works.ts";
+import { callOf, type Work, works } from "./works.ts";
 
 /** Few: more transactions under way than a slow machine does in seconds would time out. */
 const connections = 2;
@@ -107,9 +107,7 @@ async function measure(
       if (work === undefined) continue;
       for (let time = 0; time < options.times; time++) {
         if (await preparation.make(work.needs)) await pause(options.settle);
-        const message = work.message(await preparation.state());
-        const { door = "grpc", path } = work;
-        const call = { endpoint, door, path, message: message.slice() };
+        const call = callOf(work, await preparation.state(), endpoint);
         const found = await besideCall(putter, endpoints, options, () => pool.run(call));
         if (work.consumes) preparation.forget(work.needs);
         console.log(lineOf(name, work, found));

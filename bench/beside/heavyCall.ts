@@ -11,6 +11,8 @@ export interface HeavyCall {
   readonly path: string;
   /** JSON as text. */
   readonly message: Uint8Array;
+  /** Creates a watcher before the call. Its first events count as the answer. */
+  readonly watch: Uint8Array | undefined;
 }
 
 export interface HeavyDone {
@@ -26,7 +28,8 @@ export async function makeHeavyCall(
   if (task.door === "json") return await timed(() => post(task));
   const caller = await open(task);
   try {
-    return await timed(() => callOnce(caller, task));
+    const { watch } = task;
+    return await timed(() => (watch ? callWatched(caller, task, watch) : callOnce(caller, task)));
   } finally {
     caller.close();
   }
@@ -44,6 +47,21 @@ function callOnce(caller: Caller, { path, message }: HeavyCall): Promise<number>
       if (reply === undefined) reject(new Error(`${path}: ${why}`));
       else resolve(reply.length);
     });
+    caller.flush();
+  });
+}
+
+function callWatched(caller: Caller, task: HeavyCall, watch: Uint8Array): Promise<number> {
+  return new Promise((resolve, reject) => {
+    let call: Promise<unknown> | undefined;
+    const stream = caller.stream("/etcdserverpb.Watch/Watch", {
+      onMessage: ({ length }) => {
+        if (call === undefined) call = callOnce(caller, task).catch(reject);
+        else resolve(call.then(() => length));
+      },
+      onEnd: (why) => reject(new Error(`the watch ended: ${why}`)),
+    });
+    stream.send(watch);
     caller.flush();
   });
 }

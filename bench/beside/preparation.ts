@@ -6,9 +6,9 @@ import { Malformed } from "../../src/proto/reader.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
 import { callAll, putPath } from "../scale/callers.ts";
-import { encodeFill, encodeGrant, type Needs, type State } from "./works.ts";
+import { fillKeys } from "../scale/fill.ts";
+import { encodeGrant, type Needs, type State } from "./works.ts";
 
-const putsPerTxn = 100;
 /** Of the keys, one in so many has more than one revision. */
 const rewrittenShare = 10;
 const firstLease = 7_000_000n;
@@ -63,12 +63,7 @@ export class Preparation {
   }
 
   async #fill(keys: number, lease: LeaseId): Promise<void> {
-    const count = Math.ceil(keys / putsPerTxn);
-    const messageOf = (i: number) => {
-      const first = i * putsPerTxn;
-      return encodeFill({ first, count: Math.min(putsPerTxn, keys - first), lease });
-    };
-    await callAll(this.#callers, { path: "/etcdserverpb.KV/Txn", count, messageOf });
+    await fillKeys(this.#callers, { puts: keys, keys, lease });
   }
 
   async #grant(first: bigint, count: number): Promise<void> {

@@ -1,5 +1,5 @@
 // Heavy works that somebody may ask of a cluster while others put.
-import { type LeaseId, noLease } from "../../src/base/brand.ts";
+import type { LeaseId } from "../../src/base/brand.ts";
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
@@ -7,7 +7,9 @@ import {
   encodeTxnRequest,
 } from "../../src/proto/encodeRequests.ts";
 import {
-  type PutRequest,
+  type Compare,
+  CompareResult,
+  CompareTarget,
   type RangeRequest,
   type RequestOp,
   SortOrder,
@@ -18,8 +20,11 @@ import {
   encodeLeaseIdRequest,
   encodeLeaseTimeToLiveRequest,
 } from "../../src/proto/leaseCodec.ts";
+import { WatchFilter } from "../../src/proto/watch.ts";
+import { encodeWatchRequest } from "../../src/proto/watchCodec.ts";
 import { Writer } from "../../src/proto/writer.ts";
-import type { Door } from "./heavyCall.ts";
+import { allKeys, putOf } from "../load/manyKeys.ts";
+import type { Door, HeavyCall } from "./heavyCall.ts";
 
 /** What has to be there before a work begins. */
 export type Needs = "keys" | "leasedKeys" | "leases";
@@ -40,28 +45,15 @@ export interface Work {
   readonly door?: Door;
   readonly path: string;
   readonly message: (state: State) => Uint8Array;
+  /** See HeavyCall. */
+  readonly watch?: Uint8Array;
 }
 
-const firstKey = Buffer.from("beside/");
-const keysEnd = Buffer.from("beside0");
+const firstKey = Buffer.from(allKeys.key);
+const keysEnd = Buffer.from(allKeys.rangeEnd);
 const kv = "/etcdserverpb.KV/";
 const leasePath = "/etcdserverpb.Lease/";
 
-const allKeys: RangeRequest = {
-  key: firstKey,
-  rangeEnd: keysEnd,
-  limit: 0,
-  revision: 0,
-  sortOrder: SortOrder.none,
-  sortTarget: SortTarget.key,
-  serializable: false,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-};
 const byValue = { sortOrder: SortOrder.ascend, sortTarget: SortTarget.value };
 /** The typed client takes 64 MiB. */
 const many = { limit: 100_000 };
@@ -74,17 +66,50 @@ const range = (text: string, of: (state: State) => Partial<RangeRequest>): Work 
   message: (state) => encodeRangeRequest(new Writer(), { ...allKeys, ...of(state) }),
 });
 
-const txnOf = (text: string, request: Partial<RangeRequest>): Work => ({
+const txnOf = (
+  text: string,
+  success: readonly RequestOp[],
+  compare: readonly Compare[] = [],
+): Work => ({
   text,
   needs: "keys",
   path: `${kv}Txn`,
-  message: () =>
-    encodeTxnRequest(new Writer(), {
-      compare: [],
-      success: [{ kind: "range", request: { ...allKeys, ...request } }],
-      failure: [],
-    }),
+  message: () => encodeTxnRequest(new Writer(), { compare, success, failure: [] }),
 });
+
+const rangeOp = (request: Partial<RangeRequest>): RequestOp => ({
+  kind: "range",
+  request: { ...allKeys, ...request },
+});
+const putOp: RequestOp = { kind: "put", request: putOf(0) };
+const deleteOp: RequestOp = {
+  kind: "deleteRange",
+  request: { key: firstKey, rangeEnd: keysEnd, prevKv: true },
+};
+
+/** Holds for every key, so all are looked at. */
+const allAboveZero = (target: number): Compare => ({
+  key: firstKey,
+  rangeEnd: keysEnd,
+  target,
+  result: CompareResult.greater,
+  operand: undefined,
+});
+
+const watchOf = (prevKv: boolean): Uint8Array =>
+  encodeWatchRequest(new Writer(), {
+    kind: "create",
+    create: {
+      key: firstKey,
+      rangeEnd: keysEnd,
+      startRevision: 0,
+      progressNotify: false,
+      filters: [WatchFilter.noPut],
+      prevKv,
+      watchId: 0,
+      fragment: false,
+    },
+  });
 
 const deletion = (text: string, prevKv: boolean): Work => ({
   text,
@@ -134,8 +159,19 @@ export const works: Readonly<Record<string, Work>> = {
     countOnly: true,
     revision: oldRevision,
   })),
-  txn: txnOf("all keys in a txn", { keysOnly: true }),
-  "txn-sorted": txnOf("sorted by value, limit 10, in a txn", few),
+  txn: txnOf("all keys in a txn", [rangeOp({ keysOnly: true })]),
+  "txn-sorted": txnOf("sorted by value, limit 10, in a txn", [rangeOp(few)]),
+  "txn-write": txnOf("all keys in a txn that puts", [rangeOp({ keysOnly: true }), putOp]),
+  guard: txnOf(
+    "a put if all keys pass a compare of revisions",
+    [putOp],
+    [allAboveZero(CompareTarget.mod)],
+  ),
+  "guard-values": txnOf(
+    "a put if all keys pass a compare of values",
+    [putOp],
+    [allAboveZero(CompareTarget.value)],
+  ),
   json: {
     text: "all keys and values as JSON",
     needs: "keys",
@@ -185,43 +221,21 @@ export const works: Readonly<Record<string, Work>> = {
   },
   delete: deletion("all keys deleted", false),
   "delete-prev": deletion("all keys deleted, with prev_kv", true),
+  "delete-txn": { ...txnOf("all keys deleted in a txn, with prev_kv", [deleteOp]), consumes: true },
+  watched: { ...deletion("all keys deleted, told to a watcher", false), watch: watchOf(false) },
+  "watched-prev": {
+    ...deletion("all keys deleted, told to a watcher with prev_kv", false),
+    watch: watchOf(true),
+  },
 };
 
 export const encodeGrant = (id: LeaseId): Uint8Array =>
   encodeLeaseGrantRequest(new Writer(), { id, ttlSec: leaseTtlSec });
 
-/** `count` puts in a transaction, from key `first` on; keys of a lease are no part of `allKeys`. */
-export function encodeFill({ first, count, lease }: Fill): Uint8Array {
-  const success = Array.from(
-    { length: count },
-    (_, n): RequestOp => ({ kind: "put", request: putOf(first + n, lease) }),
-  );
-  return encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
-}
-
-interface Fill {
-  readonly first: number;
-  readonly count: number;
-  readonly lease: LeaseId;
-}
-
-const putOf = (i: number, lease: LeaseId): PutRequest => ({
-  key: Buffer.from(`${lease === noLease ? "beside" : "leased"}/${String(i).padStart(8, "0")}`),
-  value: valueAt(i),
-  lease,
-  prevKv: false,
-  ignoreValue: false,
-  ignoreLease: false,
-});
-
 /** Longer than any run. */
 const leaseTtlSec = 36_000;
-const valueBytes = 256;
-/** Odd, so that values sort in another order than keys. */
-const stride = 2_654_435_761;
 
-function valueAt(i: number): Buffer {
-  const value = Buffer.alloc(valueBytes, 7);
-  value.writeUInt32BE((i * stride) % 2 ** 32);
-  return value;
+export function callOf(work: Work, state: State, endpoint: string): HeavyCall {
+  const { door = "grpc", path, watch } = work;
+  return { endpoint, door, path, message: work.message(state).slice(), watch };
 }

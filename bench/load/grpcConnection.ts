@@ -29,8 +29,8 @@ interface Stream {
   readonly onReply: OnReply;
   /** The answer of a unary call, as it came: mostly one piece, which is then not copied. */
   readonly parts: Buffer[];
-  /** The beginning of a stream's next message. */
-  rest: Buffer | undefined;
+  /** Of a stream's next message, whose beginning is in `parts`. */
+  missingBytes: number;
   /** Since we last gave the server more room on this stream. */
   receivedBytes: number;
 }
@@ -111,7 +111,7 @@ export class GrpcConnection implements Caller {
     const id = this.#nextStream;
     this.#nextStream += 2;
     const onReply: OnReply = (_reply, why) => events.onEnd(why);
-    this.#streams.set(id, { events, onReply, parts: [], rest: undefined, receivedBytes: 0 });
+    this.#streams.set(id, { events, onReply, parts: [], missingBytes: 0, receivedBytes: 0 });
     this.#frame(FrameType.headers, Flag.endHeaders, id, this.#headers.of(path));
     return { send: (message) => this.#sendOn(id, message) };
   }
@@ -133,7 +133,7 @@ export class GrpcConnection implements Caller {
       events: undefined,
       onReply,
       parts: [],
-      rest: undefined,
+      missingBytes: 0,
       receivedBytes: 0,
     });
     this.#frame(FrameType.headers, Flag.endHeaders, stream, this.#headers.of(path));
@@ -242,10 +242,14 @@ export class GrpcConnection implements Caller {
   #onBody(id: number, payload: Buffer): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
-    if (stream.events === undefined) stream.parts.push(payload);
-    else {
-      const bytes = stream.rest ? Buffer.concat([stream.rest, payload]) : payload;
-      stream.rest = messagesOf(bytes, stream.events);
+    stream.parts.push(payload);
+    stream.missingBytes -= payload.length;
+    if (stream.events !== undefined && stream.missingBytes <= 0) {
+      const parts = stream.parts.splice(0);
+      const rest = messagesOf(parts.length === 1 ? payload : Buffer.concat(parts), stream.events);
+      if (rest !== undefined) stream.parts.push(rest);
+      const hasPrefix = rest !== undefined && rest.length >= grpcPrefixBytes;
+      stream.missingBytes = hasPrefix ? grpcPrefixBytes + rest.readUInt32BE(1) - rest.length : 0;
     }
     stream.receivedBytes += payload.length;
     if (stream.receivedBytes < receiveWindowBytes / 2) return;

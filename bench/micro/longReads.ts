@@ -9,27 +9,10 @@ import { Store } from "../../src/mvcc/store.ts";
 import { type RangeRequest, SortOrder, SortTarget } from "../../src/proto/kv.ts";
 import { pairOf } from "../../src/proto/row.ts";
 import { defaultMapBytes, LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
+import { allKeys, putOf } from "../load/manyKeys.ts";
 
 const keys = Number(process.argv[2] ?? 300_000);
 const rowsPerBatch = 20_000;
-/** Odd, so that values sort in another order than keys. */
-const stride = 2_654_435_761;
-
-const allKeys: RangeRequest = {
-  key: Buffer.from("key/"),
-  rangeEnd: Buffer.from("key0"),
-  limit: 0,
-  revision: 0,
-  sortOrder: SortOrder.none,
-  sortTarget: SortTarget.key,
-  serializable: false,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-};
 
 const directory = mkdtempSync(join(tmpdir(), "quorlet-long-reads-"));
 const engine = new LmdbEngine({ directory, mapBytes: defaultMapBytes });
@@ -62,10 +45,9 @@ try {
 
 async function fill(store: Store, count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
-    const value = Buffer.alloc(256, 7);
-    value.writeUInt32BE((i * stride) % 2 ** 32);
+    const { key, value } = putOf(i);
     store.write.begin();
-    store.write.put(pairOf(Buffer.from(`key/${String(i).padStart(8, "0")}`), value), noLease);
+    store.write.put(pairOf(key, value), noLease);
     store.write.end();
     if (i % rowsPerBatch === rowsPerBatch - 1) await flush(store);
   }

@@ -1,5 +1,4 @@
 // What the measurements of scale share: calls in windows, puts that go on beside, and what memory became.
-import { noLease } from "../../src/base/brand.ts";
 import type { Caller } from "../load/caller.ts";
 import { serverUsage, type Target } from "../targets/target.ts";
 
@@ -9,10 +8,18 @@ const windowMax = 256;
 /** Memory counts when it has not moved for so long: what was garbage has gone, or stays. */
 const restMs = 1_500;
 
+interface Calls {
+  readonly path: string;
+  readonly count: number;
+  readonly messageOf: (i: number) => Uint8Array;
+  /** Under way on one connection. */
+  readonly openMax?: number;
+}
+
 /** `count` calls over the callers. @throws for the first that fails. */
 export async function callAll(
   callers: readonly Caller[],
-  { path, count, messageOf }: { path: string; count: number; messageOf: (i: number) => Uint8Array },
+  { path, count, messageOf, openMax = windowMax }: Calls,
 ): Promise<void> {
   let next = 0;
   const run = (caller: Caller): Promise<void> =>
@@ -20,7 +27,7 @@ export async function callAll(
       let open = 0;
       const fill = (): void => {
         if (next >= count && open === 0) resolve();
-        while (open < windowMax && next < count) {
+        while (open < openMax && next < count) {
           open++;
           caller.call(path, messageOf(next++), (reply, why) => {
             open--;
@@ -135,13 +142,3 @@ export function signal(): { readonly told: Promise<void>; readonly tell: () => v
   });
   return { told, tell };
 }
-
-/** A put of key `i` with 256 bytes. */
-export const putOf = (i: number) => ({
-  key: Buffer.from(`scale/${String(i).padStart(8, "0")}`),
-  value: Buffer.alloc(256, 7),
-  lease: noLease,
-  prevKv: false,
-  ignoreValue: false,
-  ignoreLease: false,
-});

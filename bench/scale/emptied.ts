@@ -6,6 +6,8 @@ import {
 import { Writer } from "../../src/proto/writer.ts";
 import { revisionAfterPut } from "../beside/preparation.ts";
 import type { Caller } from "../load/caller.ts";
+import { allKeys } from "../load/manyKeys.ts";
+import { anonMiB } from "../measure/usage.ts";
 import { serverUsage, type Target } from "../targets/target.ts";
 import { callAll, pause } from "./callers.ts";
 import { fillKeys } from "./fill.ts";
@@ -21,14 +23,17 @@ export async function emptied(
 ): Promise<readonly string[]> {
   const [caller] = callers;
   if (caller === undefined) throw new Error("a connection is needed");
-  const residentText = (): string => `${(serverUsage(target)?.rssMiB ?? 0).toFixed(0)} MiB`;
+  const residentText = (): string => {
+    const anonymous = target.pids.reduce((sum, pid) => sum + anonMiB(pid), 0);
+    return `${(serverUsage(target)?.rssMiB ?? 0).toFixed(0)} MiB (${anonymous.toFixed(0)} anonymous)`;
+  };
   const before = residentText();
   await fillKeys(callers, { puts: count, keys: count });
   const filled = residentText();
   const writer = new Writer();
   const once = (path: string, message: Uint8Array) =>
     callAll([caller], { path, count: 1, messageOf: () => message });
-  const all = { key: Buffer.from("scale/"), rangeEnd: Buffer.from("scale0"), prevKv: false };
+  const all = { key: allKeys.key, rangeEnd: allKeys.rangeEnd, prevKv: false };
   await once("/etcdserverpb.KV/DeleteRange", encodeDeleteRangeRequest(writer, all));
   const revision = await revisionAfterPut(caller);
   const compaction = encodeCompactionRequest(writer, { revision, physical: true });

@@ -1,16 +1,21 @@
 // Many keys of 256 bytes in little time: a hundred puts in a transaction.
+
+import type { LeaseId } from "../../src/base/brand.ts";
 import { encodeTxnRequest } from "../../src/proto/encodeRequests.ts";
-import type { RangeRequest, RequestOp } from "../../src/proto/kv.ts";
+import type { RequestOp } from "../../src/proto/kv.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
-import { callAll, putOf } from "./callers.ts";
+import { putOf } from "../load/manyKeys.ts";
+import { callAll } from "./callers.ts";
 
 const putsPerTxn = 100;
+/** On one connection: more than a slow machine does in seconds would time out. */
+const openTxnsMax = 32;
 
 /** `puts` over keys 0 to `keys`, in order, from the first again after the last. */
 export async function fillKeys(
   callers: readonly Caller[],
-  { puts, keys }: { readonly puts: number; readonly keys: number },
+  { puts, keys, lease }: { readonly puts: number; readonly keys: number; readonly lease?: LeaseId },
 ): Promise<void> {
   const writer = new Writer();
   const messageOf = (i: number): Uint8Array => {
@@ -19,27 +24,10 @@ export async function fillKeys(
     const length = Math.min(putsPerTxn, puts - first, keys);
     const success = Array.from(
       { length },
-      (_, n): RequestOp => ({ kind: "put", request: putOf((first + n) % keys) }),
+      (_, n): RequestOp => ({ kind: "put", request: putOf((first + n) % keys, lease) }),
     );
     return encodeTxnRequest(writer, { compare: [], success, failure: [] });
   };
   const count = Math.ceil(puts / putsPerTxn);
-  await callAll(callers, { path: "/etcdserverpb.KV/Txn", count, messageOf });
+  await callAll(callers, { path: "/etcdserverpb.KV/Txn", count, messageOf, openMax: openTxnsMax });
 }
-
-/** A linearizable read of key `i`. */
-export const readOf = (i: number): RangeRequest => ({
-  key: putOf(i).key,
-  rangeEnd: Buffer.alloc(0),
-  limit: 0,
-  revision: 0,
-  sortOrder: 0,
-  sortTarget: 0,
-  serializable: false,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-});

@@ -1,11 +1,13 @@
 // scale-compaction: what puts lose while much history goes.
+
 import { decodePutResponse } from "../../src/proto/decodeResponses.ts";
 import { encodeCompactionRequest, encodePutRequest } from "../../src/proto/encodeRequests.ts";
 import { Malformed } from "../../src/proto/reader.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
+import { putOf } from "../load/manyKeys.ts";
 import type { Target } from "../targets/target.ts";
-import { callAll, Puts, pause, putOf, putPath, putRate, signal } from "./callers.ts";
+import { callAll, Puts, pause, putPath, putRate, signal } from "./callers.ts";
 import type { ScaleOptions } from "./scaleOptions.ts";
 
 const keySpace = 10_000;

@@ -1,18 +1,20 @@
 // scale-keys and scale-history: what puts and gets cost where there are many keys, or many revisions of few,
 // beside a cluster of few keys that is loaded in turn. Server CPU of an operation, as a shared machine lets
 // nothing else stand.
+
 import { type Command, Option } from "commander";
 import { Prng } from "../../src/base/prng.ts";
 import { encodePutRequest, encodeRangeRequest } from "../../src/proto/encodeRequests.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
+import { putOf, readOf } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { type BenchOptions, count, loadFlags } from "../options.ts";
 import { machineLine } from "../report/table.ts";
 import { openTarget } from "../targets/openTarget.ts";
 import { serverUsage, type Target } from "../targets/target.ts";
-import { pause, putOf, putPath, restingMiB } from "./callers.ts";
-import { fillKeys, readOf } from "./fill.ts";
+import { pause, putPath, restingMiB } from "./callers.ts";
+import { fillKeys } from "./fill.ts";
 
 const rangePath = "/etcdserverpb.KV/Range";
 /** A round's load is counted when rows have left for the store. */

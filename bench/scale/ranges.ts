@@ -1,14 +1,16 @@
 // scale-range: what others wait for while ranges over many keys are answered. Whoever takes the ranges does
 // so in a thread of its own: the one that times the puts beside them does nothing else.
+
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { Piscina } from "piscina";
 import { encodePutRequest, encodeRangeRequest } from "../../src/proto/encodeRequests.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
+import { putOf } from "../load/manyKeys.ts";
 import { countersOf } from "../measure/counters.ts";
 import type { Target } from "../targets/target.ts";
-import { callAll, pause, putOf, putPath } from "./callers.ts";
+import { callAll, pause, putPath } from "./callers.ts";
 import type { ScaleOptions } from "./scaleOptions.ts";
 
 const ranges = 5;

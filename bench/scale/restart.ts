@@ -1,16 +1,18 @@
 // scale-restart: members that hold many keys are killed, all at once, and start again: how long until each
 // answers a linearizable read, what CPU that took, and what memory it holds then.
+
 import { type Command, Option } from "commander";
 import { encodeRangeRequest } from "../../src/proto/encodeRequests.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
+import { readOf } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { anonMiB, usageOf } from "../measure/usage.ts";
 import { count } from "../options.ts";
 import { machineLine } from "../report/table.ts";
 import { Members, type Program, programsOf, type Shape } from "../targets/members.ts";
 import { pause } from "./callers.ts";
-import { fillKeys, readOf } from "./fill.ts";
+import { fillKeys } from "./fill.ts";
 
 /** Each with few transactions under way: a connection's window may hold no more. */
 const fillConnections = 8;

@@ -1,12 +1,14 @@
 // scale-watchers: what idle watchers of distinct keys cost in memory, and puts to other keys beside them.
+
 import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
 import { Malformed } from "../../src/proto/reader.ts";
 import { decodeWatchResponse, encodeWatchRequest } from "../../src/proto/watchCodec.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
+import { putOf } from "../load/manyKeys.ts";
 import type { Target } from "../targets/target.ts";
-import { putCost, putOf, putRate, restingMiB, signal } from "./callers.ts";
+import { putCost, putRate, restingMiB, signal } from "./callers.ts";
 import type { ScaleOptions } from "./scaleOptions.ts";
 
 const streamsPerConnection = 10;

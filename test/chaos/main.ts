@@ -1,5 +1,6 @@
 // Rounds of harm to real threads and files, from the command line. Needs a build.
 //   npm run chaos -- --rounds 200 --from 1
+//   npm run chaos -- --heavy 100000 --rounds 5
 //   npm run chaos -- --mutants [--only "part of a name"]
 import { parseArgs } from "node:util";
 import { chaosMutants, huntOnThreads, mutantRoundsMax } from "./mutants.ts";
@@ -14,19 +15,22 @@ async function main(): Promise<number> {
     options: {
       rounds: { type: "string", default: "50" },
       from: { type: "string", default: "1" },
+      heavy: { type: "string", default: "0" },
       mutants: { type: "boolean", default: false },
       only: { type: "string", default: "" },
     },
   });
   if (values.mutants) return await huntAll(values.only);
   const [rounds, from] = [Number(values.rounds), Number(values.from)];
-  if (![rounds, from].every((n) => Number.isSafeInteger(n) && n >= 0)) {
-    console.error("rounds and from are whole numbers");
+  const heavy = Number(values.heavy);
+  if (![rounds, from, heavy].every((n) => Number.isSafeInteger(n) && n >= 0)) {
+    console.error("rounds, from and heavy are whole numbers");
     return 2;
   }
   const result = await runRounds({
     from,
     rounds,
+    heavyKeys: heavy > 0 ? heavy : undefined,
     msMax: Number.POSITIVE_INFINITY,
     onRound: (report) => console.log(describeRound(report)),
   });

@@ -70,6 +70,15 @@ export class Probe {
     return Number((await this.#ask(at, path, message, "HashKVResponse")).hash ?? 0);
   }
 
+  /** The term of each member, as text. */
+  async terms(): Promise<string> {
+    const path = "/etcdserverpb.Maintenance/Status";
+    const asked = this.#cluster.names.map((_, at) =>
+      this.#ask(at, path, emptyBytes, "StatusResponse"),
+    );
+    return (await Promise.all(asked)).map(({ raftTerm }) => BigInt(`${raftTerm}`)).join();
+  }
+
   /** Everything in [from, to), linearizable. */
   async range(at: number, from: string, to: string): Promise<ReadonlyMap<string, SeenPair>> {
     const message = encodeMessage("RangeRequest", { key: bytesOf(from), range_end: bytesOf(to) });

@@ -7,6 +7,7 @@ import type { Members } from "./checkers/members.ts";
 import type { Settled } from "./checkers/settled.ts";
 import { checkWatch } from "./checkers/watches.ts";
 import type { ClusterHandle } from "./clusterHandle.ts";
+import { makeHeavyCalls } from "./heavy.ts";
 import { LeaseLoad } from "./leases.ts";
 import { Load } from "./load.ts";
 import { memberNames } from "./orders.ts";
@@ -17,6 +18,8 @@ import { Watcher } from "./watcher.ts";
 
 /** From the last write until all watchers have heard of it. */
 const watchMsMax = 30_000;
+/** A round of heavy calls is long, and its history must stay short enough to be judged. */
+const heavyThinkMsMax = 200;
 
 export interface RoundParts {
   readonly cluster: ClusterHandle;
@@ -25,6 +28,8 @@ export interface RoundParts {
   readonly members: Members;
   /** The kinds of harm; all of them if missing. */
   readonly only?: readonly Kind[] | undefined;
+  /** Heavy calls over this many keys take the place of all harm. */
+  readonly heavyKeys?: number | undefined;
 }
 
 export interface RoundReport {
@@ -91,11 +96,13 @@ class Round {
   }
 
   async #play(): Promise<void> {
-    const { cluster, probe } = this.#parts;
+    const { cluster, probe, heavyKeys } = this.#parts;
     const space = keySpace(this.#seed, keyCount);
     const floor = await probe.awaitAll();
+    const terms = heavyKeys === undefined ? "" : await probe.terms();
     const nowUs = (): number => Math.round(this.#nowMs() * 1000);
-    const load = new Load({ seed: this.#seed, floor, space, cluster, nowUs });
+    const pace = heavyKeys === undefined ? {} : { thinkMsMax: heavyThinkMsMax };
+    const load = new Load({ seed: this.#seed, floor, space, cluster, nowUs, ...pace });
     const leases = new LeaseLoad({ seed: this.#seed, cluster, nowUs });
     this.#load = load;
     this.#leases = leases;
@@ -104,13 +111,14 @@ class Round {
     leases.begin();
     const compaction = this.#compact(floor);
     const defragmenting = this.#defragment();
-    await this.#harm();
+    await (heavyKeys === undefined ? this.#harm() : this.#burden(heavyKeys));
     await this.#heal(load);
     await compaction;
     await defragmenting;
     await load.end();
     await leases.end();
     await this.#judge(load, floor);
+    if (heavyKeys !== undefined) await this.#judgeTerms(terms);
     await this.#shrink();
   }
 
@@ -172,6 +180,13 @@ class Round {
     await Promise.all(underWay);
   }
 
+  async #burden(keys: number): Promise<void> {
+    const { endpoints } = this.#parts.cluster;
+    await makeHeavyCalls({ seed: this.#seed, endpoints, keys }, (line) =>
+      this.#protocol.push(`${Math.round(this.#nowMs())} ms: ${line}`),
+    );
+  }
+
   async #act(step: Step): Promise<void> {
     const { cluster } = this.#parts;
     const { act } = step;
@@ -212,6 +227,11 @@ class Round {
       alsoJudge: (past) => this.#judgeWatches(keySpace(this.#seed, keyCount), past),
     });
     this.#revisions = last - floor;
+  }
+
+  async #judgeTerms(before: string): Promise<void> {
+    const after = await this.#parts.probe.terms();
+    check(after === before, "term", () => `terms went from ${before} to ${after} without a fault`);
   }
 
   async #judgeWatches({ keys }: KeySpace, past: Past): Promise<void> {

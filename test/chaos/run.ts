@@ -23,6 +23,8 @@ export interface RunOptions {
   readonly isOver?: () => boolean;
   /** The kinds of harm; all of them if missing. */
   readonly only?: readonly Kind[] | undefined;
+  /** See RoundParts. */
+  readonly heavyKeys?: number | undefined;
   /** Another build than that of this tree. */
   readonly build?: string;
 }
@@ -93,7 +95,7 @@ const added = (a: RunResult, b: RunResult): RunResult => ({
 });
 
 export async function runRounds(options: RunOptions): Promise<RunResult> {
-  const { from, rounds, msMax, onRound, only, build } = options;
+  const { from, rounds, msMax, onRound, only, heavyKeys, build } = options;
   const startMs = performance.now();
   await using cluster = await ClusterHandle.start(build);
   const probe = new Probe(cluster);
@@ -103,7 +105,7 @@ export async function runRounds(options: RunOptions): Promise<RunResult> {
   let failed: RoundReport | undefined;
   for (let seed = from; seed < from + rounds && failed === undefined; seed++) {
     if (performance.now() - startMs > msMax || options.isOver?.()) break;
-    const report = await runRound(seed, { cluster, probe, settled, members, only });
+    const report = await runRound(seed, { cluster, probe, settled, members, only, heavyKeys });
     total.rounds++;
     total.calls += report.calls.length;
     total.revisions += report.revisions;
