@@ -7,8 +7,8 @@ import { encodeDeletedRows, encodeRows, type RowParts } from "../proto/rangePart
 import type { UnaryCall } from "./call.ts";
 import { refusalOf } from "./read.ts";
 
-/** One or two milliseconds of work. */
-const rowsPerStep = 256;
+/** About a millisecond of work. */
+const rowsPerStep = 128;
 const bytesPerStep = 524_288;
 
 /** @throws {EtcdError} */

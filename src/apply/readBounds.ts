@@ -14,9 +14,9 @@ export interface ReadBounds {
   readonly step: StepBounds;
 }
 
-/** A step takes one or two milliseconds. */
+/** A step takes about a millisecond; a put beside it waits for one in each of its turns. */
 export const defaultReadBounds: ReadBounds = {
   keysAtOnce: 2_048,
   bytesAtOnce: 2 * partBytesMin,
-  step: { keys: 2_048, rows: 512, bytes: partBytesMin },
+  step: { keys: 1_024, rows: 128, bytes: partBytesMin },
 };

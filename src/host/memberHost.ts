@@ -45,6 +45,7 @@ import { AuthKeyError, authOptionsOf } from "./authOptions.ts";
 import { BindError } from "./bindError.ts";
 import { accessOf, bindClientDoor, http2LimitsOf } from "./clientDoor.ts";
 import { IdleMemory } from "./idleMemory.ts";
+import { KeysFile } from "./keysFile.ts";
 import { MemberNews } from "./memberNews.ts";
 import { MemberPages } from "./memberPages.ts";
 import { openStore } from "./openStore.ts";
@@ -86,6 +87,7 @@ export class MemberHost {
   #accessLog: AccessFile | undefined;
   #raftLog: RaftLog | undefined;
   #home: StoreHome | undefined;
+  #keysFile: KeysFile | undefined;
   #ticker: NodeJS.Timeout | undefined;
   #stopLooking = (): void => {};
   #turnRequested = false;
@@ -232,6 +234,8 @@ export class MemberHost {
     });
     this.#openMesh(message);
     const link = this.#pages.watchLink(this.#peers.link);
+    this.#keysFile = message.folders && new KeysFile(message.folders.store, this.#log, this.#gate);
+    const savedIndex = this.#keysFile?.open(this.#reports.of("index"));
     const member = bootMember(
       {
         clusterId,
@@ -276,7 +280,9 @@ export class MemberHost {
         onLinks: (members) => this.#onLinks(members),
         onRemoved: () => this.#onRemoved(),
       },
+      savedIndex?.read,
     );
+    savedIndex?.close();
     this.#member = member;
     link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
     const auth = authOptionsOf(this.#data.auth, (error) => this.crash(error));
@@ -452,6 +458,7 @@ export class MemberHost {
     this.#sockets.goAway();
     this.#ui?.close();
     await (closed?.done ?? this.#listener.close({ graceMs }));
+    if (this.#member && !this.#isOut) await this.#keysFile?.save(this.#member, () => this.#leaving);
     this.#leave(0);
   }
 

@@ -196,6 +196,10 @@ export class Lessor {
     if (lease !== undefined) this.#detachFrom(lease, slot);
   }
 
+  visitAttached(visit: (lease: LeaseId, slot: number) => void): void {
+    for (const [slot, { id }] of this.#leaseOf) visit(id, slot);
+  }
+
   #slotsOf(id: LeaseId): Iterable<number> {
     const slots = this.#leases.get(id)?.slots;
     return typeof slots === "number" ? [slots] : (slots ?? noSlots);

@@ -1,5 +1,7 @@
 // Builds a member from the data on its disk: first the state machine, then raft.
+
 import { Applier } from "../apply/applier.ts";
+import type { ReadBlock } from "../base/blocks.ts";
 import { type MemberId, Term } from "../base/brand.ts";
 import { encodeEvent } from "../proto/watchCodec.ts";
 import { RaftNode } from "../raft/node.ts";
@@ -24,9 +26,14 @@ export const uncommittedBytesMax = 64 << 20;
 /**
  * Builds a member on an opened log and engine. Its first turns apply the committed entries.
  *
+ * @param savedIndex see StoreOptions.
  * @throws {LogFault} if log and store do not match: then one of them has lost acknowledged data.
  */
-export function bootMember(config: MemberConfig, ports: MemberPorts): Member {
+export function bootMember(
+  config: MemberConfig,
+  ports: MemberPorts,
+  savedIndex?: ReadBlock,
+): Member {
   const { recentBytesMax, readBounds, longDeletes } = config;
   const tally = new MemberTally(config.slowMs?.request);
   const times = new RequestTimes(ports, tally, config.slowMs?.apply);
@@ -39,12 +46,12 @@ export function bootMember(config: MemberConfig, ports: MemberPorts): Member {
     times,
     ...(ports.onRowsRead && { onProgress: ports.onRowsRead }),
   };
-  const openApplier = (): Applier => {
-    const applier = Applier.open(ports.home.engine, options);
+  const openApplier = (blocks?: ReadBlock): Applier => {
+    const applier = Applier.open(ports.home.engine, { ...options, savedIndex: blocks });
     ports.onState?.(applier);
     return applier;
   };
-  const applier = openApplier();
+  const applier = openApplier(savedIndex);
   meet(config.id, ports.raftLog, applier);
   if (config.forceAlone === true) forceAlone(config.id, ports, bootRaft(config, ports, applier));
   const raft = bootRaft(config, ports, applier);

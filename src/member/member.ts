@@ -175,7 +175,8 @@ export class Member implements MemberService {
     });
     this.#outbox = new Outbox(ports.link, (peer) => this.#snapshots.want(peer));
     const heartbeatMs = config.timing.heartbeatTicks * config.timing.tickMs;
-    this.#pulse = new Pulse({ raft, outbox: this.#outbox, clock, heartbeatMs });
+    const onBeat = (): void => this.#leases.onBusy();
+    this.#pulse = new Pulse({ raft, outbox: this.#outbox, clock, heartbeatMs, onBeat });
     core.applier.store.whileWorking(this.#pulse.beat);
     this.#pump = new Pump({
       raft,
@@ -261,6 +262,11 @@ export class Member implements MemberService {
    */
   get openState(): StateReader {
     return this.#raft.isRefilling ? refusing(this.#applier) : this.#applier;
+  }
+
+  /** The index of keys, for saving it after a stop. */
+  get index(): Pick<Applier["store"], "keyCount" | "maySave" | "save"> {
+    return this.#applier.store;
   }
 
   get watches(): Watches {
@@ -373,11 +379,16 @@ export class Member implements MemberService {
     if (this.backups.turn(this.#storeWriter.isIdle)) this.#ports.requestTurn();
     // 15. Start no batch if the store is about to be replaced, since the replacement would have to
     //     wait for it.
-    if (!this.#pump.isHeld && !this.#defragment.holdsStore) this.#storeWriter.turn();
+    this.writeStore();
     // 16. Replace the store with its defragmented copy only while the writer is idle.
     this.#defragment.turn(this.#storeWriter.isIdle);
     // 17. Keep compacted rows while a defragmentation copies the store.
     if (this.#jobs.step(!this.#defragment.isUnderWay)) this.#ports.requestTurn();
+  }
+
+  /** Starts the next batch of the store, if one is due. It may be called after a stop. */
+  writeStore(): void {
+    if (!this.#pump.isHeld && !this.#defragment.holdsStore) this.#storeWriter.turn();
   }
 
   propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {

@@ -1,13 +1,16 @@
 // The index of keys: a table for single keys, sorted chunks for ranges, and separate histories.
 // Each key has a slot, a number that it keeps until it is removed. Overwriting a key does not
 // change the chunks; only creating, deleting, restoring or removing one does.
+
 import { assert } from "../base/assert.ts";
+import type { ReadBlock, WriteBlock } from "../base/blocks.ts";
 import { Revision } from "../base/brand.ts";
 import { type ByteSpan, fromLatin1, spanOf } from "../base/bytes.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type Drop, KeyHistories, type KeyVersion } from "./keyHistory.ts";
 import { KeyTable, noKey, type SoughtKey } from "./keyTable.ts";
 import { LongDeletes } from "./longDeletes.ts";
+import { NumberRuns } from "./numberRuns.ts";
 import { sortByKey } from "./sortByKey.ts";
 import { type KeyBounds, SortedKeys } from "./sortedKeys.ts";
 
@@ -27,6 +30,7 @@ export class Index {
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
   readonly #histories: KeyHistories;
+  readonly #runs = new NumberRuns();
   /**
    * Long deletions that are not entered completely. The table still contains the previous state of
    * their slots.
@@ -36,8 +40,20 @@ export class Index {
   /** @param seed for the hashes; it has no visible effect. */
   constructor(seed: HashSeed = noSeed) {
     this.#table = new KeyTable(seed);
-    this.#histories = new KeyHistories(this.#table);
+    this.#histories = new KeyHistories(this.#table, this.#runs);
     this.#sorted = new SortedKeys(this.#table, (slot) => this.isAlive(slot));
+  }
+
+  /** @throws {DamagedBlocks} */
+  static load(read: ReadBlock): Index {
+    const index = new Index();
+    for (const part of [index.#table, index.#runs, index.#sorted]) part.load(read);
+    return index;
+  }
+
+  /** Only while it is settled. See savedIndex.ts. */
+  save(write: WriteBlock): void {
+    for (const part of [this.#table, this.#runs, this.#sorted]) part.save(write);
   }
 
   /** Number of keys, including deleted ones with history. */

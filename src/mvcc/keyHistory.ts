@@ -11,7 +11,7 @@
 //   change: | main | sub | created | version |      the first `width` of these; version 0: tombstone
 import { Revision } from "../base/brand.ts";
 import type { KeyTable } from "./keyTable.ts";
-import { NumberRuns, placeOf, runBitsMin } from "./numberRuns.ts";
+import { type NumberRuns, placeOf, runBitsMin } from "./numberRuns.ts";
 
 /** The version of a key that is visible at some revision. */
 export interface KeyVersion {
@@ -43,7 +43,7 @@ const loopPlacesMax = 64;
 
 export class KeyHistories {
   readonly #table: KeyTable;
-  readonly #runs = new NumberRuns();
+  readonly #runs: NumberRuns;
   /** The key that `#open` chose. Its positions [0, count) are in the run, `count` is the record. */
   #slot = 0;
   #count = 0;
@@ -51,7 +51,8 @@ export class KeyHistories {
   #page: Float64Array = new Float64Array(0);
   #from = 0;
 
-  constructor(table: KeyTable) {
+  constructor(table: KeyTable, runs: NumberRuns) {
+    this.#runs = runs;
     this.#table = table;
   }
 

@@ -9,6 +9,14 @@
 //
 //   buckets   0 ... split ... size | ... size + split
 //             <-- split --><- not yet ->|<- other halves ->
+import {
+  type ReadBlock,
+  readNumbers,
+  readPages,
+  type WriteBlock,
+  writeNumbers,
+  writePages,
+} from "../base/blocks.ts";
 import { type ByteSpan, latin1Of } from "../base/bytes.ts";
 import { KeyBytes, offsetOf } from "./keyBytes.ts";
 import { type HashSeed, keyHash } from "./keyHash.ts";
@@ -39,7 +47,7 @@ export interface SoughtKey {
 }
 
 export class KeyTable {
-  readonly #seed: HashSeed;
+  #seed: HashSeed;
   readonly #bytes = new KeyBytes();
   readonly #doubles: Float64Array[] = [];
   readonly #words: Int32Array[] = [];
@@ -272,6 +280,25 @@ export class KeyTable {
     return this.#shared;
   }
 
+  save(write: WriteBlock): void {
+    writeNumbers(write, [this.#seed.low, this.#seed.high]);
+    writeNumbers(write, [this.#round, this.#split, this.#size, this.#used, this.#freed]);
+    writePages(write, this.#words);
+    writePages(write, this.#heads);
+    this.#bytes.save(write);
+  }
+
+  /** Only while it is empty. */
+  load(read: ReadBlock): void {
+    const [low = 0, high = 0] = readNumbers(read);
+    this.#seed = { low, high };
+    [this.#round = 0, this.#split = 0, this.#size = 0, this.#used = 0, this.#freed = 0] =
+      readNumbers(read);
+    for (const page of readPages(read)) this.#addPage(page);
+    for (const page of readPages(read)) this.#heads.push(new Int32Array(page));
+    this.#bytes.load(read);
+  }
+
   #freeSlot(): number {
     const slot = this.#freed;
     if (slot !== noKey) {
@@ -283,8 +310,7 @@ export class KeyTable {
     return this.#used;
   }
 
-  #addPage(): void {
-    const page = new ArrayBuffer(8 * doubles * (pageMask + 1));
+  #addPage(page = new ArrayBuffer(8 * doubles * (pageMask + 1))): void {
     this.#doubles.push(new Float64Array(page));
     this.#words.push(new Int32Array(page));
   }

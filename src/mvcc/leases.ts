@@ -19,6 +19,7 @@ export interface LeaseIndex {
   readonly attachedCount: number;
   /** Detaches the key of a slot. It may have no lease. */
   detach(slot: number): void;
+  visitAttached(visit: (lease: LeaseId, slot: number) => void): void;
 }
 
 /** For a store without leases: none exists, so nothing is ever attached. */
@@ -28,4 +29,5 @@ export const noLeases: LeaseIndex = {
   attachedCount: 0,
   attach() {},
   detach() {},
+  visitAttached() {},
 };

@@ -10,7 +10,7 @@ import { isTombstone, StoredHead } from "./row.ts";
 /** Rows between two reports of progress. */
 const reportedRows = 4_096;
 /** Rows whose keys are looked up together (KeyTable.findOrAddAll). */
-const groupRows = 128;
+const groupRows = 512;
 
 /**
  * Fills an empty index, and attaches keys to the leases in their last rows.

@@ -1,6 +1,7 @@
 // The store of one member: the history of keys in the engine, and the index and newest rows in
 // memory. Changes are visible at once. They reach the engine in batches that also contain the
 // applied index.
+import type { ReadBlock, WriteBlock } from "../base/blocks.ts";
 import { Revision } from "../base/brand.ts";
 import { toLatin1 } from "../base/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
@@ -20,6 +21,7 @@ import { restoreIndex } from "./restore.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
 import { RowWriter } from "./row.ts";
 import { Rows } from "./rows.ts";
+import { loadIndex, saveIndex, stampOf } from "./savedIndex.ts";
 import {
   type Applied,
   decodeSavedState,
@@ -42,6 +44,8 @@ export interface StoreOptions {
   readonly hashSeed?: HashSeed;
   /** Called with the number of rows read from the engine. */
   readonly onProgress?: OnProgress;
+  /** What `save` wrote. If it fits the engine, no row is read. */
+  readonly savedIndex?: ReadBlock | undefined;
 }
 
 /** A row of another table for the next batch; without a value it is deleted. */
@@ -100,16 +104,32 @@ export class Store {
     const bytes = engine.get(Table.meta, savedStateKey);
     const saved = bytes === undefined ? freshState : decodeSavedState(bytes);
     const leases = options.leases ?? noLeases;
-    const index = new Index(options.hashSeed);
+    const { savedIndex } = options;
+    const loaded =
+      savedIndex && loadIndex(savedIndex, stampOf(saved, engine.rowCount(Table.key)), leases);
+    const index = loaded ?? new Index(options.hashSeed);
     leases.bind(index);
     const { revision } = saved;
-    const leftovers = restoreIndex(engine, { index, leases, revision }, options.onProgress);
+    const leftovers = loaded
+      ? []
+      : restoreIndex(engine, { index, leases, revision }, options.onProgress);
     const recent = new RecentRows(saved.revision + 1, options.recentBytesMax ?? recentBytesMax);
     const rows = new Rows(engine, recent);
     const writer = new RowWriter();
     const { longDeletes = defaultLongDeletes } = options;
     const state = new StoreState({ engine, index, rows, writer, leases, saved, longDeletes });
     return new Store(state, saved, leftovers);
+  }
+
+  /** Whether the index describes exactly the rows of the engine. */
+  get maySave(): boolean {
+    const isWritten = this.pendingBytes === 0 && this.waitingRows === 0 && !this.#isAhead;
+    return isWritten && this.compactionSettled && this.#state.index.isSettled;
+  }
+
+  /** Saves the index for the next `open`; only if `maySave`. */
+  save(write: WriteBlock): void {
+    saveIndex(write, stampOf(this.#saved, this.#state.engine.rowCount(Table.key)), this.#state);
   }
 
   get revision(): Revision {
@@ -338,10 +358,11 @@ export class Store {
     const { recent } = this.#state.rows;
     const rowsMax = this.#batchRowsMax();
     const keys = Buffer.allocUnsafeSlow(Math.min(recent.waitingRows, rowsMax) * revisionKeyBytes);
+    const memory = keys.buffer;
     let at = 0;
     return recent.take(rowsMax, (main, sub, stored) => {
       writeKeyOf(keys, at, main, sub);
-      const key = new Uint8Array(keys.buffer, at, revisionKeyBytes);
+      const key = new Uint8Array(memory, at, revisionKeyBytes);
       puts.push({ table: Table.key, key, value: stored });
       at += revisionKeyBytes;
     });

@@ -14,7 +14,7 @@ import { Pace, type WatchedRange, type Watcher } from "./watcher.ts";
 export const roundRowsMax = 8192;
 export const roundBytesMax = 1 << 20;
 /** A revision with more rows is long, and a round reads and encodes this many of them. */
-export const longRoundRowsMax = 512;
+export const longRoundRowsMax = 256;
 /** Limit of events in a round, each counted once for every span that contains its key. */
 export const roundFindsMax = 65_536;
 /** Most bytes that a round sends to streams; the remaining watchers wait for the next one. */

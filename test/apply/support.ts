@@ -160,6 +160,7 @@ export const leasesOf = (...ids: readonly bigint[]): LeaseIndex => ({
   exists: (lease) => ids.includes(lease),
   attach() {},
   detach() {},
+  visitAttached() {},
 });
 
 export function batchOf(commands: readonly Command[], origin: BatchOrigin): Uint8Array {

@@ -21,8 +21,8 @@ class SlowEngine extends MemoryEngine {
   }
 }
 
-/** One member is slow in a txn that compares all values. @returns whether the term stayed. */
-function keepsTerm(who: "leader" | "follower", ticksAtRow: (row: number) => number): boolean {
+/** One member is slow in a txn that compares all values. It has just ended. */
+function afterLongTxn(who: "leader" | "follower", ticksAtRow: (row: number) => number) {
   const engines: SlowEngine[] = [];
   const cluster = new LocalCluster(who === "leader" ? 3 : 2, 1, {
     recentBytesMax: 0,
@@ -36,6 +36,9 @@ function keepsTerm(who: "leader" | "follower", ticksAtRow: (row: number) => numb
   const leader = cluster.leader();
   for (let i = 0; i < longTicks * rowsPerTick; i++) put(leader, `k${i}`, "v");
   cluster.tick(longTicks);
+  const grant = command.grant(7n, 2);
+  propose(leader, grant.kind, grant.body);
+  cluster.settle();
   const { term } = leader;
   const at = cluster.ids.findIndex((id) => (id === leader.id) === (who === "leader"));
   const [slow, engine] = [cluster.ids[at], engines[at]];
@@ -49,17 +52,39 @@ function keepsTerm(who: "leader" | "follower", ticksAtRow: (row: number) => numb
   const all = { end: "l", target: CompareTarget.value, result: CompareResult.greater };
   const { kind, body } = command.txn([compareOf("k", all)], [op.put("x")]);
   propose(leader, kind, body);
-  cluster.tick(longTicks);
+  cluster.tick(2);
   assert.equal(rows, longTicks * rowsPerTick);
+  return { cluster, term };
+}
+
+function keepsTerm(...how: Parameters<typeof afterLongTxn>): boolean {
+  const { cluster, term } = afterLongTxn(...how);
+  cluster.tick(longTicks);
   return cluster.leader().term === term;
 }
 
+const steadily = (row: number): number => (row % rowsPerTick === 0 ? 1 : 0);
+
 for (const who of ["leader", "follower"] as const) {
   test(`a ${who} that works for five election timeouts is not taken for gone`, () => {
-    assert.ok(keepsTerm(who, (row) => (row % rowsPerTick === 0 ? 1 : 0)));
+    assert.ok(keepsTerm(who, steadily));
   });
 
   test(`a ${who} that stands still for as long is`, () => {
     assert.ok(!keepsTerm(who, (row) => (row === 500 ? longTicks : 0)));
   });
 }
+
+test("a lease whose time ran out meanwhile gets an election timeout for its renewal", () => {
+  for (const [ticks, want] of [
+    [0, "leaseRevoke"],
+    [defaultTiming.electionTicks, "refused"],
+  ] as const) {
+    const { cluster } = afterLongTxn("leader", steadily);
+    cluster.tick(ticks);
+    const { kind, body } = command.revoke(7n);
+    const revoked = propose(cluster.leader(), kind, body);
+    cluster.settle();
+    assert.equal(revoked.outcome?.kind, want);
+  }
+});

@@ -285,7 +285,7 @@ test("a long deletion is one message of few parts, or fragments, by what each wa
   );
   assert.deepEqual(sink.record(1).fragments, [true, true, true, false, false]);
   assert.equal(texts(sink.events(2)), "4+b");
-  assert.ok(sink.partsMax <= 10, `${sink.partsMax} parts`);
+  assert.ok(sink.partsMax <= 20, `${sink.partsMax} parts`);
 });
 
 test("fragments are as long as requests may be", () => {

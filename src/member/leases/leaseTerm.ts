@@ -48,6 +48,11 @@ export class LeaseTerm implements LeaseSink {
   #retryTick = 0;
   #tick = 0;
   #ended = false;
+  /** Times of the ticks of the last election timeout, oldest first. */
+  readonly #ticksMs: number[] = [];
+  /** Ticks that the present command has taken, and the tick until which leases are spared for it. */
+  #busyTicks = 0;
+  #sparedTick = 0;
 
   /**
    * Restarts the time of every lease and adds an election timeout, since the renewals by the
@@ -113,8 +118,21 @@ export class LeaseTerm implements LeaseSink {
     this.#checkpoints.forget(id);
   }
 
+  /**
+   * Called once per heartbeat within a long command, during which renewals wait unread. They get an
+   * election timeout after it, as they would from a new leader.
+   */
+  onBusy(): void {
+    const { heartbeatTicks, electionTicks, tickMs } = this.#parts.timing;
+    this.#busyTicks += heartbeatTicks;
+    if (this.#busyTicks * tickMs > this.#graceMs / 2) this.#sparedTick = this.#tick + electionTicks;
+  }
+
   tick(): void {
+    const { clock, timing } = this.#parts;
     this.#tick++;
+    this.#busyTicks = 0;
+    if (this.#ticksMs.push(clock.nowMs()) > timing.electionTicks) this.#ticksMs.shift();
     this.expireDue();
     this.#checkpoints.tick();
   }
@@ -144,7 +162,10 @@ export class LeaseTerm implements LeaseSink {
   }
 
   #takeDue(): readonly LeaseId[] {
-    const due = this.#deadlines.takeDue(this.#parts.clock.nowMs() - this.#graceMs, expiryLeasesMax);
+    // Spared leases are judged by an earlier tick, so they end even if long commands never do.
+    const nowMs =
+      this.#tick < this.#sparedTick ? (this.#ticksMs[0] ?? 0) : this.#parts.clock.nowMs();
+    const due = this.#deadlines.takeDue(nowMs - this.#graceMs, expiryLeasesMax);
     let keys = 0;
     for (const [i, id] of due.entries()) {
       keys += this.lessor.keyCountOf(id);

@@ -201,6 +201,11 @@ export class Leases implements LeaseRequests {
     this.#parked = this.#withoutLate(this.#parked);
   }
 
+  /** @see LeaseTerm.onBusy */
+  onBusy(): void {
+    this.#ledTerm?.onBusy();
+  }
+
   onTimePassed(): void {
     this.#leadership()?.expireDue();
   }

@@ -11,6 +11,7 @@ interface PulseParts {
   readonly outbox: Outbox;
   readonly clock: Clock;
   readonly heartbeatMs: number;
+  readonly onBeat: () => void;
 }
 
 export class Pulse {
@@ -36,5 +37,6 @@ export class Pulse {
       if (beat.term === raft.term && leader === raft.leader) outbox.add([beat]);
     }
     outbox.flush();
+    this.#parts.onBeat();
   };
 }

@@ -1,5 +1,4 @@
 // The frame of rows in LMDB (drawn in tables.ts): written for a batch, checked on reading.
-import { equalBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import type { EngineBatch, EngineRow, Table } from "../engine.ts";
 import { EngineFault } from "../engineFault.ts";
@@ -18,6 +17,8 @@ export function framedBytes(batch: EngineBatch): number {
 /** Frames the values of a batch one after the other in reused memory. */
 export class RowFramer {
   #arena = Buffer.allocUnsafeSlow(64 * 1024);
+  /** The arena's memory, since asking for it calls the runtime. */
+  #memory = this.#arena.buffer;
   #length = 0;
 
   /** Invalidates all values framed before. */
@@ -28,6 +29,7 @@ export class RowFramer {
     let want = 64 * 1024;
     while (want < bytes) want *= 2;
     this.#arena = Buffer.allocUnsafeSlow(want);
+    this.#memory = this.#arena.buffer;
   }
 
   frame(row: EngineRow): Uint8Array {
@@ -42,7 +44,7 @@ export class RowFramer {
     arena.writeUInt32LE(crc32c(arena, at + 4, to), at);
     this.#length = to;
     // Costs half as much as Buffer's subarray.
-    return new Uint8Array(arena.buffer, arena.byteOffset + at, to - at);
+    return new Uint8Array(this.#memory, at, to - at);
   }
 }
 
@@ -53,7 +55,7 @@ export class RowFramer {
  */
 export function unframeValue(table: Table, key: Uint8Array, framed: Buffer): Uint8Array {
   const keyTo = keyEnd(framed);
-  if (keyTo === undefined || !equalBytes(framed.subarray(rowHeadBytes, keyTo), key)) {
+  if (keyTo === undefined || !hasKey(framed, keyTo, key)) {
     throw new EngineFault({ kind: "damaged", table, key });
   }
   return framed.subarray(keyTo);
@@ -79,4 +81,10 @@ function keyEnd(framed: Buffer): number | undefined {
   const keyTo = rowHeadBytes + framed.readUInt16LE(4);
   const passes = keyTo <= framed.length && framed.readUInt32LE(0) === crc32c(framed, 4);
   return passes ? keyTo : undefined;
+}
+
+// A loop over the 12 bytes of a revision costs less than a view and a call of the runtime.
+function hasKey(framed: Buffer, keyTo: number, key: Uint8Array): boolean {
+  for (let i = 0; i < key.length; i++) if (framed[rowHeadBytes + i] !== key[i]) return false;
+  return keyTo === rowHeadBytes + key.length;
 }
