@@ -84,6 +84,13 @@ test("SyncMode keeps to the pool on a disk of medium speed, and probes seldom", 
   assert.ok(probes >= 39 && probes <= 40, `${probes} inline`);
 });
 
+test("SyncMode stays inline on a fast disk behind busy processors, unless syncs block for long", () => {
+  const inlineOf = (lateMs: number): number =>
+    run(new SyncMode("auto"), 1_000, (inline) => (inline % 8 === 0 ? 0.2 : lateMs));
+  assert.equal(inlineOf(3), 1_000);
+  assert.ok(inlineOf(12) < 20);
+});
+
 test("SyncMode is not drawn back by one fast probe, but by several", () => {
   const mode = new SyncMode("auto");
   run(mode, 100, () => 3);

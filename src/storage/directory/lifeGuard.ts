@@ -9,6 +9,7 @@ import { DataDirError } from "./dataDirError.ts";
 
 export class LifeGuard {
   readonly #directory: string;
+  readonly #file: string;
   readonly #incarnation: number;
   /** The file as it was last read. It is replaced, never changed in place. */
   #seen = { ino: 0, mtimeMs: 0 };
@@ -16,12 +17,13 @@ export class LifeGuard {
   /** @param directory the member's folder. */
   constructor(directory: string, incarnation: number) {
     this.#directory = directory;
+    this.#file = path.join(directory, identityName);
     this.#incarnation = incarnation;
   }
 
   /** @throws {DataDirError} inUse, once the member was started elsewhere. */
   check(): void {
-    const file = path.join(this.#directory, identityName);
+    const file = this.#file;
     const { ino, mtimeMs } = fs.statSync(file);
     if (ino === this.#seen.ino && mtimeMs === this.#seen.mtimeMs) return;
     const identity: { readonly incarnation?: unknown } = JSON.parse(fs.readFileSync(file, "utf8"));

@@ -1,33 +1,34 @@
 // Chooses where to sync: on the event loop if the disk is fast, on libuv's pool if it is slow.
+// On busy processors a thread that has synced waits for its next time slice, so a fast disk has slow
+// syncs too. The pool would add two changes of threads to each. Fast syncs in between tell such a
+// disk from a slow one.
 
 /** `auto` measures; the others are fixed. */
 export type SyncChoice = "auto" | "inline" | "pooled";
 
-/** If the moving average of inline syncs exceeds this, they move to the pool. */
-const slowMs = 1.5;
-/** If the average of the probes falls below this, they move back. */
+/** A sync below this shows that the disk is fast. */
 const fastMs = 0.7;
-/**
- * While the pool syncs, one in this many is done inline as a probe. The duration of pooled syncs
- * says little: on busy processors a blocking thread is scheduled late, and the pool is faster on
- * the same disk (medians of 2.5 and 0.4 ms at a load of nine per core).
- */
+/** Syncs move to the pool if their average exceeds this and none of the recent ones was fast ... */
+const slowMs = 1.5;
+const recentSyncs = 32;
+/** ... or if it exceeds this, whatever the reason. */
+const blockingMs = 5;
+/** While the pool syncs, one in this many is done inline as a probe. */
 const probeEvery = 256;
+/** Syncs move back after this many fast probes in a row. */
+const fastProbesMin = 2;
 /** Weight of the newest inline sync in the average: roughly the last sixteen count. */
 const weight = 1 / 16;
-/**
- * Weight of the newest probe: roughly the last four count, so that one fast sync decides nothing.
- */
-const probeWeight = 1 / 4;
 /** Longer durations count as this, since one stall says little about the next sync. */
 const stallMs = 20;
 
 export class SyncMode {
   readonly #forced: boolean;
   #inline: boolean;
-  /** Average duration of inline syncs, probes included. */
   #meanMs = 0;
+  #syncsSinceFast = recentSyncs;
   #pooledCount = 0;
+  #fastProbes = 0;
 
   constructor(choice: SyncChoice) {
     this.#forced = choice !== "auto";
@@ -45,8 +46,21 @@ export class SyncMode {
   /** Records the duration of an inline sync. */
   measured(tookMs: number): void {
     if (this.#forced) return;
-    const counted = Math.min(tookMs, stallMs);
-    this.#meanMs += (counted - this.#meanMs) * (this.#inline ? weight : probeWeight);
-    if (this.#inline ? this.#meanMs > slowMs : this.#meanMs < fastMs) this.#inline = !this.#inline;
+    this.#syncsSinceFast = tookMs < fastMs ? 0 : this.#syncsSinceFast + 1;
+    if (this.#inline) this.#onSync(tookMs);
+    else this.#onProbe(tookMs);
+  }
+
+  #onSync(tookMs: number): void {
+    this.#meanMs += (Math.min(tookMs, stallMs) - this.#meanMs) * weight;
+    this.#inline = this.#meanMs <= (this.#syncsSinceFast < recentSyncs ? blockingMs : slowMs);
+  }
+
+  #onProbe(tookMs: number): void {
+    this.#fastProbes = tookMs < fastMs ? this.#fastProbes + 1 : 0;
+    if (this.#fastProbes < fastProbesMin) return;
+    this.#fastProbes = 0;
+    this.#meanMs = tookMs;
+    this.#inline = true;
   }
 }
