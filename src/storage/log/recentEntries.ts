@@ -7,7 +7,7 @@ const entryOverheadBytes = 128;
 export class RecentEntries {
   readonly #bytesMax: number;
   /** Consecutive indexes; used from `#head` on. */
-  #entries: Entry[] = [];
+  #entries: (Entry | undefined)[] = [];
   #head = 0;
   #bytes = 0;
 
@@ -60,8 +60,8 @@ export class RecentEntries {
     const first = this.#entries[this.#head];
     if (first === undefined) return;
     this.#bytes -= costOf(first);
-    this.#head++;
-    // Unused slots still refer to their entries: cut them off once they are the larger half.
+    this.#entries[this.#head++] = undefined;
+    // Cut unused slots off once they are the larger half.
     if (this.#head > 64 && this.#head * 2 > this.#entries.length) {
       this.#entries = this.#entries.slice(this.#head);
       this.#head = 0;
