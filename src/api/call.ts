@@ -50,6 +50,8 @@ export interface UnaryCall extends CallMetadata {
    * sends them as fast as the client reads, and releases each after it is sent.
    */
   respondInParts(parts: readonly Uint8Array[]): void;
+  /** Whether the door only copies parts out. A part may then be shared, and may end within a field. */
+  readonly takesSharedParts?: boolean;
   fail(error: EtcdError): void;
 }
 

@@ -1,11 +1,12 @@
 // Reads of the KV service, from the request to the encoded answer.
-import type { OpOutcome, TxnOutcome } from "../apply/outcome.ts";
+import type { OpOutcome, RangeOutcome, TxnOutcome } from "../apply/outcome.ts";
 import { unreachable } from "../base/assert.ts";
+import { totalBytes } from "../base/bytes.ts";
 import type { RequestFacts } from "../member/service.ts";
 import { decodeTxnRequest } from "../proto/decodeRequests.ts";
 import { encodeRangeResponse, encodeTxnResponse } from "../proto/encodeResponses.ts";
 import type { RangeRequest, TxnRequest } from "../proto/kv.ts";
-import { encodeRangeParts, encodeTxnParts } from "../proto/rangeParts.ts";
+import { encodeRangeParts, encodeTxnParts, sharedRowBytesMin, shareRows } from "../proto/rangeParts.ts";
 import { Malformed } from "../proto/reader.ts";
 import { rangeText, txnText } from "../proto/requestText.ts";
 import type { UnaryCall } from "./call.ts";
@@ -22,10 +23,7 @@ export class RangeRead extends Read {
   protected override begin(): Answer | LongRead {
     const { headers, writer, member } = this.reading;
     const begun = member.state.beginRange(this.#request, this.call.answerBytesMax);
-    if ("kind" in begun) {
-      const bytes = encodeRangeResponse(writer, headers.at(begun.revision), begun);
-      return { bytes, counts: () => countText(begun.rows.length) };
-    }
+    if ("kind" in begun) return this.#encode(begun);
     const step = (): Answer | undefined => {
       const result = member.state.stepRange(begun);
       if (result === undefined) return undefined;
@@ -37,6 +35,18 @@ export class RangeRead extends Read {
 
   protected override text(): Pick<RequestFacts, "prefix" | "request"> {
     return { prefix: "read-only range ", request: rangeText(this.#request) };
+  }
+
+  #encode(outcome: RangeOutcome): Answer {
+    const { headers, writer } = this.reading;
+    const { rows, revision } = outcome;
+    const header = headers.at(revision);
+    const counts = (): string => countText(rows.length);
+    const areRowsLarge = totalBytes(rows) > rows.length * sharedRowBytesMin;
+    if (!areRowsLarge || this.call.takesSharedParts !== true)
+      return { bytes: encodeRangeResponse(writer, header, outcome), counts };
+    const shared = { ...outcome, parts: shareRows(writer, rows) };
+    return { parts: encodeRangeParts(writer, header, shared), counts };
   }
 }
 

@@ -51,6 +51,10 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     return this.#stream.answerBytesMax;
   }
 
+  get takesSharedParts(): boolean {
+    return true;
+  }
+
   get cancelled(): boolean {
     return this.#cancelled;
   }

@@ -1,6 +1,7 @@
 // Finds a row by its revision: in the recent rows, in a small cache, or in the engine.
 import { unreachable } from "../base/assert.ts";
 import { type Engine, Table } from "../storage/engine.ts";
+import { LargeRows } from "./largeRows.ts";
 import type { RecentRows } from "./recentRows.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
 import { rowOfStored } from "./row.ts";
@@ -8,6 +9,7 @@ import { rowOfStored } from "./row.ts";
 /** One slot per hash of a revision: at most cachedRows × cachedRowBytesMax bytes, 16 MiB. */
 const cachedRows = 4096;
 const cachedRowBytesMax = 4096;
+const largeRowBytesMin = 65_536;
 
 interface RowCache {
   readonly rows: (Uint8Array | undefined)[];
@@ -25,6 +27,7 @@ export class Rows {
   readonly recent: RecentRows;
   readonly #engine: Engine;
   readonly #key = Buffer.alloc(revisionKeyBytes);
+  readonly #large = new LargeRows();
   /** Created by the first read of an older row, since many stores have none. */
   #cache: RowCache | undefined;
 
@@ -44,6 +47,8 @@ export class Rows {
     const slot = (main + 31 * sub) & (cachedRows - 1);
     const cached = rows[slot];
     if (cached !== undefined && mains[slot] === main && subs[slot] === sub) return cached;
+    const large = this.#large.get(main, sub);
+    if (large !== undefined) return large;
     writeKeyOf(this.#key, 0, main, sub);
     const stored =
       this.#engine.get(Table.key, this.#key) ??
@@ -53,7 +58,7 @@ export class Rows {
       rows[slot] = row;
       mains[slot] = main;
       subs[slot] = sub;
-    }
+    } else if (row.length >= largeRowBytesMin) this.#large.add(main, sub, row);
     return row;
   }
 }

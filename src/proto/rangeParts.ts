@@ -41,6 +41,17 @@ export function encodeRows(rows: readonly Uint8Array[], tag = rowTag): Uint8Arra
   return part;
 }
 
+/** From this size on, sending a row as it lies is cheaper than copying it into the answer. */
+export const sharedRowBytesMin = 32_768;
+
+/** Like `encodeRows`, without a copy: each row is a part, behind a part with its tag and length. */
+export function shareRows(writer: Writer, rows: readonly Uint8Array[]): readonly Uint8Array[] {
+  return rows.flatMap((row) => {
+    writer.lengthOf(rowTag, row.length);
+    return [copyBytes(writer.finish()), row];
+  });
+}
+
 /** Encodes rows as in the answer to a deletion. */
 export const encodeDeletedRows = (rows: readonly Uint8Array[]): Uint8Array =>
   encodeRows(rows, deletedRowTag);

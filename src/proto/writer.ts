@@ -180,7 +180,9 @@ export class Writer {
       throw errAnswerTooLarge(needed, this.#messageBytesMax);
     }
     const capacity = Math.min(this.#buffer.length * 2, this.#messageBytesMax);
-    const larger = allocateBytes(Math.max(capacity, needed));
+    // Tags and a header follow a large value; without room for them it would be copied again.
+    const roomy = Math.min(needed + capacityMin, this.#messageBytesMax);
+    const larger = allocateBytes(Math.max(capacity, roomy));
     larger.set(viewOf(this.#buffer, this.#offset, used), larger.length - used);
     this.#offset = larger.length - used;
     this.#buffer = larger;
