@@ -376,7 +376,7 @@ export class Connection {
   }
 
   #write(): void {
-    const chunks = this.#out.take();
+    const chunks = this.#socketCopies ? this.#out.take() : this.#out.takeForGood();
     if (chunks.length === 0) return;
     const socket = this.#socket;
     const several = chunks.length > 1;

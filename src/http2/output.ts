@@ -93,6 +93,16 @@ export class Output {
     return this.#full.splice(0);
   }
 
+  /** Like `take`, for a receiver that keeps the bytes. A few bytes do not cost it a whole chunk. */
+  takeForGood(): Buffer[] {
+    const isShort = this.bytes <= chunkBytes / 4;
+    const chunks = this.take();
+    if (!isShort) return chunks;
+    const copies = chunks.map((chunk) => Buffer.from(chunk));
+    this.giveBack(chunks);
+    return copies;
+  }
+
   /** Returns chunks from `take` to the pool; their bytes must no longer be needed. */
   giveBack(chunks: readonly Buffer[]): void {
     for (const chunk of chunks) this.#pool.give(chunk);
