@@ -4,10 +4,18 @@ import { parentPort, workerData } from "node:worker_threads";
 import { Mistake } from "../src/base/assert.ts";
 import type { MemberThreadData, ToMember } from "../src/cluster/protocol.ts";
 import { MemberHost } from "../src/host/memberHost.ts";
+import { warmUp } from "../src/host/warmUp/warmUp.ts";
 
 if (parentPort === null) throw new Mistake("this file runs as a member thread");
 const main = parentPort;
-const host = new MemberHost(workerData as MemberThreadData, (message) => main.postMessage(message));
+const data = workerData as MemberThreadData;
+const host = new MemberHost(data, {
+  post: (message) => {
+    main.postMessage(message);
+    if (message.kind === "started" && data.warmUp === true) void warmUp(host);
+  },
+  exit: (code) => process.exit(code),
+});
 main.on("message", (message: ToMember) => host.onMessage(message));
 process.on("uncaughtException", (error) => host.crash(error));
 host.bind();

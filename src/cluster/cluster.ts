@@ -319,6 +319,7 @@ export class Cluster implements AsyncDisposable {
       listen: { host, port },
       timing,
       leaseReads,
+      warmUp: this.#options.warmUp ?? false,
       logLevel,
       logFormat,
       ...(watchProgressMs && { watchProgressMs }),

@@ -45,6 +45,11 @@ export interface ClusterOptions {
    */
   readonly leaseReads?: boolean;
   /**
+   * Lets each member spend some seconds of idle CPU after its start, so that its first calls are as
+   * quick as later ones. Default: false.
+   */
+  readonly warmUp?: boolean;
+  /**
    * Package that opens the stores in `dataDir`; stores of another one are converted. Default
    * "auto".
    */

@@ -100,6 +100,8 @@ export interface MemberThreadData {
   readonly timing: MemberTiming;
   /** Answer reads under the leader's lease, without a quorum round. */
   readonly leaseReads: boolean;
+  /** Compile the hot paths while no client calls yet. Default: false. */
+  readonly warmUp?: boolean;
   /** When to refuse membership changes. Defaults are etcd's. */
   readonly changePolicy?: Partial<ChangePolicy>;
   /** Interval of progress messages to an idle watcher. Default 10 minutes, as in etcd. */

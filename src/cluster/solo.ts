@@ -59,6 +59,7 @@ export interface SoloOptions {
    * false.
    */
   readonly leaseReads?: boolean;
+  readonly warmUp?: boolean;
   /**
    * Package that opens the stores in `dataDir`; stores of another one are converted. Default
    * "auto".
@@ -126,6 +127,7 @@ export function threadDataOf(
     },
     timing: options.timing ?? defaultTiming,
     leaseReads: options.leaseReads ?? false,
+    warmUp: options.warmUp ?? false,
     ...(options.changePolicy && { changePolicy: options.changePolicy }),
     ...(options.autoCompaction && { autoCompaction: options.autoCompaction }),
     ...(options.dataChecks && { dataChecks: options.dataChecks }),

@@ -36,6 +36,7 @@ export interface DevConfig {
   readonly watchProgressMs: number;
   /** Whether leaders use their lease to answer reads. */
   readonly leaseReads: boolean;
+  readonly warmUp: boolean;
   /** The package that opens the stores. */
   readonly storeEngine: StoreEngine;
   readonly logLevel: LogLevel;
@@ -63,6 +64,7 @@ interface DevFlags {
   readonly maxRequestBytes: number;
   readonly watchProgressNotifyInterval: number;
   readonly leaseReads?: boolean;
+  readonly warmUp: boolean;
   readonly storeEngine: StoreEngine;
   readonly logLevel: LogLevel;
 }
@@ -166,6 +168,7 @@ function addDev(program: Command, commands: Commands): void {
         "memory",
       ),
     )
+    .option("--no-warm-up", "do not compile the code of puts and gets while no client calls yet")
     .option(
       "--lease-reads",
       "leaders answer reads while their lease is valid; needs clocks that run at the same speed",
@@ -240,6 +243,7 @@ export function devConfig(flags: DevFlags): DevConfig {
     requests: { txnOpsMax: flags.maxTxnOps, requestBytesMax: flags.maxRequestBytes },
     watchProgressMs: flags.watchProgressNotifyInterval,
     leaseReads: flags.leaseReads === true,
+    warmUp: flags.warmUp,
     storeEngine: flags.storeEngine,
     logLevel: flags.logLevel,
   });

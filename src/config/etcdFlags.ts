@@ -180,6 +180,7 @@ const experimentalRows: readonly Row[] = [
 const ownRows: readonly Row[] = [
   ["from-etcd", "text", "", "served"],
   ["promote-learners", "bool", "false", "served"],
+  ["warm-up", "bool", "true", "served"],
   ["lease-reads", "bool", "false", "served"],
   ["access-log", "text", "", "served"],
   ["access-log-reads", "bool", "false", "served"],

@@ -84,6 +84,8 @@ export const flagGroups: readonly FlagGroup[] = [
       "max-learners": "Most learners at a time.",
       "promote-learners": "Make voters of learners that have caught up. Not in etcd.",
       "pre-vote": "Members always ask the others before they begin an election.",
+      "warm-up":
+        "Compile the code of puts and gets while no client calls yet; takes some seconds of CPU. Not in etcd.",
       "lease-reads":
         "Let leaders answer reads without asking others; needs clocks that run at the same speed. Not in etcd.",
       "auto-compaction-retention": "History to keep: a time, or a number of revisions; 0 for all.",

@@ -52,6 +52,7 @@ export interface ServeConfig {
   readonly promoteLearners: boolean;
   /** Not in etcd: leaders use their lease to answer reads. */
   readonly leaseReads: boolean;
+  readonly warmUp: boolean;
   /** Not in etcd: the package that opens the store. */
   readonly storeEngine: StoreEngine;
   /** Continue without the other members, which are lost permanently. */
@@ -112,6 +113,7 @@ export function serveConfig(sources: SettingSources): ServeConfig {
     learnersMax: settings.integer("max-learners", { min: 1, max: learnersMax }),
     promoteLearners: settings.bool("promote-learners"),
     leaseReads: settings.bool("lease-reads"),
+    warmUp: settings.bool("warm-up"),
     storeEngine: engineOf(settings),
     forceNewCluster: settings.bool("force-new-cluster"),
     timing: timingOf(settings),

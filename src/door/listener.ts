@@ -1,6 +1,7 @@
 // The single port of a member. It is bound early and served later, and the first bytes of a
 // connection determine its protocol.
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import type { MethodTable } from "../api/call.ts";
 import { type Log, silentLog } from "../base/ports.ts";
 import { SeldomLog } from "../base/seldomLog.ts";
@@ -178,6 +179,11 @@ export class Listener {
       requestFlush: this.#options.requestFlush ?? (() => setImmediate(() => this.flush())),
     });
     for (const [socket, { way }] of [...this.#fresh]) this.#begin(socket, way);
+  }
+
+  /** Serves HTTP/2 on a stream that came through no address; only after `serve`. */
+  acceptHttp2(stream: Duplex): void {
+    this.#http2?.accept(stream, Buffer.alloc(0));
   }
 
   /** Writes the output of the turn, once per connection. */

@@ -4,6 +4,7 @@
 import { randomBytes } from "node:crypto";
 import path from "node:path";
 import { type BoundMethods, bindMethods } from "../api/methods.ts";
+import type { Duplex } from "node:stream";
 import { MemberId, Term } from "../base/brand.ts";
 import { MovableClock } from "../base/movableClock.ts";
 import type { Log } from "../base/ports.ts";
@@ -66,12 +67,21 @@ export const handOverMsMax = 1_000;
 
 type StartMessage = Extract<ToMember, { kind: "start" }>;
 
+/** What a host needs of its thread. */
+export interface HostThread {
+  /** Sends a message to the main thread. */
+  post(message: FromMember): void;
+  /** Called when everything is closed. */
+  exit(code: number): void;
+}
+
 export class MemberHost {
   readonly #data: MemberThreadData;
   readonly #requests: RequestLimits;
   readonly #limits: DoorLimits;
   readonly #gate: ThreadGate;
   readonly #post: (message: FromMember) => void;
+  readonly #exit: (code: number) => void;
   readonly #log: Log;
   readonly #listener: Listener;
   readonly #embedded: EmbeddedDoor;
@@ -98,12 +108,13 @@ export class MemberHost {
   #leaving = false;
   #isOut = false;
 
-  constructor(data: MemberThreadData, post: (message: FromMember) => void) {
+  constructor(data: MemberThreadData, { post, exit }: HostThread) {
     this.#gate = new ThreadGate(data.gate);
     this.#data = data;
     this.#requests = data.requests ?? defaultRequestLimits;
     this.#limits = doorLimitsFor(this.#requests);
     this.#post = post;
+    this.#exit = exit;
     this.#log = systemLog({
       level: data.logLevel,
       caller: data.name,
@@ -140,6 +151,24 @@ export class MemberHost {
       origins: data.door?.cors ?? [],
       limits: sockets,
     });
+  }
+
+  get log(): Log {
+    return this.#log;
+  }
+
+  get revision(): number {
+    return this.#member?.openState.revision ?? 0;
+  }
+
+  /** Whether this member has had a request or has a typed client, or is ending. */
+  get isInUse(): boolean {
+    return this.#pages.stats.receivedBytes > 0 || this.#embedded.clientCount > 0 || this.#isStopping || this.#leaving;
+  }
+
+  /** Serves a client of this thread. */
+  acceptHttp2(stream: Duplex): void {
+    this.#listener.acceptHttp2(stream);
   }
 
   /** Binds the ports for clients and peers. Everything else waits for `start`. */
@@ -500,10 +529,11 @@ export class MemberHost {
     this.#attempt(() => this.#sockets.close());
     this.#attempt(() => this.#ui?.close());
     this.#attempt(() => this.#embedded.close());
+    this.#attempt(() => this.#pages.close());
     this.#attempt(() => this.#raftLog?.close());
     const closed = [() => this.#home?.close(), () => this.#accessLog?.close()];
     const done = Promise.allSettled(closed.map((close) => this.#attempt(close)));
-    done.then(() => process.exit(code));
+    done.then(() => this.#exit(code));
   }
 
   #attempt<T>(close: () => T): T | undefined {

@@ -23,6 +23,7 @@ export class MemberPages {
   readonly #disk = new DiskTally();
   readonly #health = new HealthTally();
   #link: CountedLink | undefined;
+  #metrics: MetricsPage | undefined;
   #isLeader = false;
 
   constructor(log: Log, options: { readonly isTimed: boolean }) {
@@ -56,6 +57,10 @@ export class MemberPages {
     this.#isLeader = isLeader;
   }
 
+  close(): void {
+    this.#metrics?.close();
+  }
+
   /** All pages, by path. */
   open(member: Member, id: MemberId): ReadonlyMap<string, Page> {
     const link = this.#link;
@@ -71,6 +76,7 @@ export class MemberPages {
       id,
       etcdVersion,
     });
+    this.#metrics = metrics;
     return pages.set(
       "/metrics",
       textPage(metricsContentType, () => metrics.render()),

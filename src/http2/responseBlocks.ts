@@ -11,6 +11,11 @@ export function literalFields(fields: readonly FieldPair[]): Buffer {
   return Buffer.concat(fields.map(([name, value]) => literal(name, value, 0x00, 4)));
 }
 
+/** Encodes fields that the peer adds to its dynamic table. */
+export function storedFields(fields: readonly FieldPair[]): Buffer {
+  return Buffer.concat(fields.map(([name, value]) => literal(name, value, 0x40, 6)));
+}
+
 /** The two repeated fields in each of their encodings. Shared by all connections. */
 export class UsualFields {
   readonly header: FieldForms;
