@@ -16,7 +16,7 @@ import {
   loadFlags,
   loadVerbs,
 } from "./options.ts";
-import { comparisons, sidesOf } from "./pairs.ts";
+import { comparisons, losses, sidesOf } from "./pairs.ts";
 import { applyInThread } from "./path/applyPool.ts";
 import { runPipeline } from "./path/pipeline.ts";
 import { htmlReport } from "./report/html.ts";
@@ -24,10 +24,10 @@ import { ratioPicture } from "./report/picture.ts";
 import { comparisonLines, machineLine, textLines } from "./report/table.ts";
 import type { BenchResult } from "./result.ts";
 import { Contest } from "./rounds.ts";
-import { suiteRows } from "./rows.ts";
 import { addScale } from "./scale/scale.ts";
+import { runSuite, type SuiteOptions } from "./suite.ts";
 
-type Output = Pick<BenchOptions, "json" | "report">;
+type Output = Pick<BenchOptions, "json" | "report" | "lossMax">;
 
 /** @param args behind the command's name. */
 export async function runBenchCommand(args: readonly string[], name = "bench"): Promise<void> {
@@ -77,7 +77,10 @@ function addLoad(program: Command, verb: LoadVerb): void {
   for (const flag of loadFlags(verb)) command.addOption(flag);
   command.action(
     async (options: BenchOptions) =>
-      await contest(options, async (open) => await open.play(verb, options)),
+      await measure(options, async (onResult) => {
+        await using contest = new Contest(options, onResult);
+        await contest.play(verb, options);
+      }),
   );
 }
 
@@ -98,18 +101,19 @@ function addSuite(program: Command): void {
   for (const flag of loadFlags("put")) command.addOption(flag);
   command
     .addOption(count("--scale <n>", "times the operations of each row", 1))
+    .addOption(
+      count(
+        "--start-keys <n>",
+        "keys of the member that starts again; 0: no such row",
+        10_000_000,
+        0,
+      ),
+    )
     .option("--only <text>", "rows whose name contains it");
-  command.action(async (options: BenchOptions & { scale: number; only?: string }) => {
-    const rows = suiteRows.filter(
-      ({ verb }) => options.only === undefined || verb.includes(options.only),
-    );
-    await contest(options, async (open) => {
-      for (const { verb, options: own } of rows) {
-        const total = (own.total ?? options.total) * options.scale;
-        await open.play(verb, { ...options, ...own, total });
-      }
-    });
-  });
+  command.action(
+    async (options: SuiteOptions) =>
+      await measure(options, (onResult) => runSuite(options, onResult)),
+  );
 }
 
 function addPath(program: Command): void {
@@ -135,24 +139,23 @@ async function rounds(
   options: Output & { readonly rounds: number },
   run: (round: number) => Promise<BenchResult>,
 ): Promise<void> {
-  begin(options);
-  const results: BenchResult[] = [];
-  for (let round = 0; round < options.rounds; round++) {
-    const result = await run(round);
-    results.push(result);
-    show(options, result);
-  }
-  end(options, results);
+  await measure(options, async (onResult) => {
+    for (let round = 0; round < options.rounds; round++) onResult(await run(round));
+  });
 }
 
-async function contest(
-  options: BenchOptions,
-  play: (open: Contest) => Promise<void>,
+/** Prints each result as it comes, and the comparison at the end. */
+async function measure(
+  options: Output,
+  run: (onResult: (result: BenchResult) => void) => Promise<void>,
 ): Promise<void> {
   begin(options);
-  await using open = await Contest.open(options, (result) => show(options, result));
-  await play(open);
-  end(options, open.results);
+  const results: BenchResult[] = [];
+  await run((result) => {
+    results.push(result);
+    show(options, result);
+  });
+  end(options, results);
 }
 
 function begin({ json }: Output): void {
@@ -164,10 +167,12 @@ function show({ json }: Output, result: BenchResult): void {
   if (Object.keys(result.errors).length > 0) process.exitCode = 1;
 }
 
-function end({ json, report }: Output, results: readonly BenchResult[]): void {
+function end({ json, report, lossMax = 0 }: Output, results: readonly BenchResult[]): void {
   const [first = [], second = []] = sidesOf(results);
   if (!json && second.length > 0) print(["", ...comparisonLines(comparisons(first, second))]);
   if (report !== undefined) write(report, results);
+  const lost = lossMax > 0 ? losses(comparisons(first, second), lossMax) : [];
+  if (lost.length > 0) throw new Error(lost.join("\n"));
 }
 
 function write(file: string, results: readonly BenchResult[]): void {

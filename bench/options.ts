@@ -10,7 +10,7 @@ export type LoadVerb = (typeof loadVerbs)[number];
 /** Parts of the path of a put, in this process, without a network. */
 export const pathVerbs = ["apply", "pipeline"] as const;
 export type PathVerb = (typeof pathVerbs)[number];
-export type Verb = LoadVerb | PathVerb;
+export type Verb = LoadVerb | PathVerb | "start";
 
 /** The numbers that shape an operation. */
 export interface ScenarioOptions {
@@ -63,12 +63,13 @@ export interface BenchOptions extends ScenarioOptions {
   /** Whose calls: our own generator's over gRPC, or over WebSockets by the typed client, which asks the leader; the stock Go client's. */
   readonly client: "node" | "ws" | "go";
   readonly goClient?: string;
-  /** "etcd", "etcd=path of the binary", or "users": alternated with it. */
+  /** The other side of a comparison; see targets/openTarget.ts. */
   readonly peer?: string;
   readonly against: readonly string[];
   readonly againstPids: readonly number[];
   readonly againstLabel: string;
   readonly rounds: number;
+  readonly lossMax?: number;
   readonly json: boolean;
   readonly report?: string;
   readonly label?: string;
@@ -147,13 +148,19 @@ function targetFlags(): readonly Option[] {
 function compareFlags(): readonly Option[] {
   return [
     new Option(
-      "--peer <etcd[=path]|users>",
-      "starts an etcd of the same size, or a cluster of ours with users, loaded in turn",
+      "--peer <kind>",
+      "starts a cluster of the same size, loaded in turn: etcd[=path], zookeeper[=folder of jars], commit[=revision] or users",
     ),
     list("--against <list>", "host:port of another cluster, loaded in turn"),
     pidList("--against-pids <list>", "its processes"),
     new Option("--against-label <text>", "its name in the report").default("the other"),
     count("--rounds <n>", "turns of each", 3),
+    count(
+      "--loss-max <percent>",
+      "fail if a call costs more CPU than the peer's by this much; 0: never",
+      0,
+      0,
+    ),
   ];
 }
 

@@ -16,6 +16,7 @@ export interface RowComparison {
   readonly perSec: Spread | undefined;
   readonly p50: Spread | undefined;
   readonly p99: Spread | undefined;
+  readonly p999: Spread | undefined;
   readonly cpu: Spread | undefined;
   readonly rss: Spread | undefined;
   readonly warnings: number;
@@ -36,6 +37,7 @@ const figures = {
   perSec: (result: BenchResult) => result.perSec,
   p50: (result: BenchResult) => result.latencyMs.p50,
   p99: (result: BenchResult) => result.latencyMs.p99,
+  p999: (result: BenchResult) => result.latencyMs.p999,
   cpuUs: (result: BenchResult) => result.server?.cpuUs,
   rssMiB: (result: BenchResult) => result.server?.rssMiB,
 };
@@ -50,6 +52,18 @@ export function comparisons(
     const ours = first.filter((result) => result.row === row);
     const theirs = second.filter((result) => result.row === row);
     return theirs.length === 0 ? [] : [comparison(row, ours, theirs)];
+  });
+}
+
+/** A line for each row in which the first side needs more than `percentMax` more CPU for a call. */
+export function losses(rows: readonly RowComparison[], percentMax: number): readonly string[] {
+  if (rows.length === 0) return ["--loss-max has nothing to compare with: name a --peer"];
+  return rows.flatMap(({ row, cpu, second }) => {
+    if (cpu === undefined) return [`${row}: the CPU time of one side is unknown`];
+    const percent = 100 * (cpu.median - 1);
+    return percent > percentMax
+      ? [`${row}: ${percent.toFixed(1)} % more CPU than ${second.name}`]
+      : [];
   });
 }
 
@@ -82,6 +96,7 @@ function comparison(
     perSec: ratio(figures.perSec),
     p50: ratio(figures.p50),
     p99: ratio(figures.p99),
+    p999: ratio(figures.p999),
     cpu: ratio(figures.cpuUs),
     rss: ratio(figures.rssMiB),
     warnings: [...first, ...second].filter(({ warnings }) => warnings.length > 0).length,

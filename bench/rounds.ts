@@ -1,47 +1,50 @@
-// Rounds of a row: one target alone, or two in turn, one at a time, so that the machine's moods hit both.
+// Rounds of a row: one target alone, or two in turn, one at a time, so that changes of the machine's
+// speed hit both.
+import { setTimeout as delay } from "node:timers/promises";
 import { runGoClient } from "./load/goClient.ts";
 import type { BenchOptions, LoadVerb } from "./options.ts";
 import { withProgress } from "./report/progress.ts";
 import type { BenchResult } from "./result.ts";
+import type { FreshRows } from "./rows.ts";
 import { type RunPlan, runBench } from "./run.ts";
-import { openPeer, openTarget } from "./targets/openTarget.ts";
+import { type OpenSide, sidesToOpen } from "./targets/openTarget.ts";
 import type { Target } from "./targets/target.ts";
 
-/** One or two clusters that stay up for all rows. */
 export class Contest implements AsyncDisposable {
-  readonly #targets: readonly Target[];
+  readonly #options: BenchOptions;
+  readonly #sides: readonly OpenSide[];
+  /** They start with the first row that needs them, and stay up for the others. */
+  readonly #targets: Target[] = [];
   readonly #filled = new Set<string>();
-  readonly results: BenchResult[] = [];
   readonly #onResult: (result: BenchResult) => void;
 
-  private constructor(targets: readonly Target[], onResult: (result: BenchResult) => void) {
-    this.#targets = targets;
+  constructor(options: BenchOptions, onResult: (result: BenchResult) => void) {
+    this.#options = options;
+    this.#sides = sidesToOpen(options);
     this.#onResult = onResult;
   }
 
-  static async open(
-    options: BenchOptions,
-    onResult: (result: BenchResult) => void,
-  ): Promise<Contest> {
-    const first = await openTarget(options);
-    try {
-      const second = await openPeer(options);
-      return new Contest(second === undefined ? [first] : [first, second], onResult);
-    } catch (error) {
-      await first[Symbol.asyncDispose]();
-      throw error;
+  async play(verb: LoadVerb, options: BenchOptions): Promise<void> {
+    // Ours starts last: waiting for the other side would give it time to warm up.
+    if (this.#targets.length === 0)
+      for (const open of this.#sides.toReversed()) this.#targets.unshift(await open());
+    for (const [round, target] of turnsOf(this.#targets, options.rounds)) {
+      const keys = `${target.name} ${options.keySize} ${options.valSize} ${options.keySpace}`;
+      const isFilled = this.#filled.has(keys) || verb === "watch" || verb === "watch-latency";
+      this.#onResult(await run({ verb, options, target, round, isFilled }));
+      this.#filled.add(keys);
     }
   }
 
-  /** Alone: one run. Two: `rounds` pairs, and who goes first changes with each. */
-  async play(verb: LoadVerb, options: BenchOptions): Promise<void> {
-    const rounds = this.#targets.length === 1 ? 1 : options.rounds;
-    for (let round = 0; round < rounds; round++) {
-      const turns = round % 2 === 0 ? this.#targets : this.#targets.toReversed();
-      for (const target of turns) {
-        const result = await this.#run({ verb, options, target, round });
-        this.results.push(result);
-        this.#onResult(result);
+  /** Starts a new cluster for each turn. The rows are the first calls that it gets. */
+  async playFresh({ when, idleMs, rows }: FreshRows): Promise<void> {
+    for (const [round, open] of turnsOf(this.#sides, this.#options.rounds)) {
+      await using target = await open();
+      await delay(idleMs);
+      for (const { verb, options: own } of rows) {
+        const options = { ...this.#options, ...own };
+        const result = await run({ verb, options, target, round, isFilled: true });
+        this.#onResult({ ...result, row: `${result.row}, ${when}` });
       }
     }
   }
@@ -49,15 +52,17 @@ export class Contest implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#targets.map((target) => target[Symbol.asyncDispose]()));
   }
+}
 
-  async #run(plan: Omit<RunPlan, "isFilled" | "watch">): Promise<BenchResult> {
-    const { verb, options, target } = plan;
-    const { keySize, valSize, keySpace } = options;
-    const keys = `${target.name} ${keySize} ${valSize} ${keySpace}`;
-    const isFilled = this.#filled.has(keys) || verb === "watch" || verb === "watch-latency";
-    const whole = { ...plan, isFilled, watch: withProgress(target.name, verb, options) };
-    const result = await (options.client === "go" ? runGoClient(whole) : runBench(whole));
-    this.#filled.add(keys);
-    return result;
-  }
+/** One side has one turn. Two have `rounds` pairs, and who goes first changes with each. */
+function* turnsOf<Side>(sides: readonly Side[], rounds: number): Generator<[number, Side]> {
+  for (let round = 0; round < (sides.length === 1 ? 1 : rounds); round++)
+    for (const side of round % 2 === 0 ? sides : sides.toReversed()) yield [round, side];
+}
+
+async function run(plan: Omit<RunPlan, "watch">): Promise<BenchResult> {
+  const { verb, options, target } = plan;
+  const whole = { ...plan, watch: withProgress(target.name, verb, options) };
+  const isProgram = options.client === "go" || target.generator !== undefined;
+  return await (isProgram ? runGoClient(whole) : runBench(whole));
 }

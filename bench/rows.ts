@@ -48,4 +48,24 @@ export const suiteRows: readonly SuiteRow[] = [
   row("lease-keepalive", 100, 20_000),
   row("watch", 20, 10_000, { conns: 10, warmup: 0 }),
   row("watch", 1, 1_000, { conns: 10, warmup: 0 }),
+  row("put", 100, 12_000, { rate: 3_000, warmup: 0 }),
+  // Last, since it overwrites keys of the other rows.
+  row("range", 10, 1_500, { conns: 10, valSize: 1 << 20, keySpace: 20, warmup: 300 }),
+];
+
+/** Rows that a new cluster gets one after the other, `idleMs` after it is ready. */
+export interface FreshRows {
+  readonly when: string;
+  readonly idleMs: number;
+  readonly rows: readonly SuiteRow[];
+}
+
+/** The puts create nearly all keys that the gets ask for. */
+const firstCalls = (["put", "range"] as const).map((verb) =>
+  row(verb, 100, 5_000, { warmup: 0, keySpace: 1_000 }),
+);
+
+export const freshRows: readonly FreshRows[] = [
+  { when: "first calls", idleMs: 0, rows: firstCalls },
+  { when: "first calls after 10 s", idleMs: 10_000, rows: firstCalls },
 ];

@@ -13,11 +13,12 @@ const runMsMax = 600_000;
 
 export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
   const { verb, options, target, round } = plan;
-  const { goClient, clients, conns } = options;
+  const { clients, conns } = options;
+  const [goClient = options.goClient, ...first] = target.generator ?? [];
   if (goClient === undefined) {
     throw new Error("--client go needs --go-client PATH or QUORLET_GO_CLIENT");
   }
-  const where = ["-endpoints", target.endpoints.join(","), "-json"];
+  const where = [...first, "-endpoints", target.endpoints.join(","), "-json"];
   if (!plan.isFilled) {
     const fill = ["-mode", "range", "-prefill", "-clients", "1", "-total", "10"];
     await run(goClient, [...where, ...shapeOf(options), ...fill], { timeout: runMsMax });
@@ -64,8 +65,11 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
             systemUs: of("server_sys_per_100k") * 10,
             rssMiB: of("server_rss_mb"),
           },
-    foreignCores: target.pids.length === 0 ? undefined : Math.max(0, of("other_cores")),
-    stealCores: of("steal_cores"),
+    foreignCores:
+      target.pids.length === 0 || !("other_cores" in figures)
+        ? undefined
+        : Math.max(0, of("other_cores")),
+    stealCores: figures.steal_cores,
     options,
     machine: machineFacts(),
   };

@@ -64,7 +64,7 @@ export function rateChart(sides: readonly Side[]): string {
 export function ratioChart(rows: readonly RowComparison[]): string {
   const known = rows.filter(({ perSec }) => perSec !== undefined);
   const most = Math.max(1.2, ...known.map(({ perSec }) => perSec?.max ?? 0));
-  const [rowHeight, left, chartWidth] = [22, 210, 900];
+  const [rowHeight, left, chartWidth] = [22, 240, 900];
   const total = 30 + known.length * rowHeight + 10;
   const x = (ratio: number) => left + (ratio / most) * (chartWidth - left - 70);
   const bars = known.map(({ row, perSec }, i) => {

@@ -10,6 +10,7 @@ import { machineFacts } from "../measure/machine.ts";
 import { anonMiB, usageOf } from "../measure/usage.ts";
 import { count } from "../options.ts";
 import { machineLine } from "../report/table.ts";
+import type { BenchResult } from "../result.ts";
 import { Members, type Program, programsOf, type Shape } from "../targets/members.ts";
 import { pause } from "./callers.ts";
 import { fillKeys } from "./fill.ts";
@@ -17,7 +18,8 @@ import { fillKeys } from "./fill.ts";
 /** Each with few transactions under way: a connection's window may hold no more. */
 const fillConnections = 8;
 const retryMs = 5;
-const serveMsMax = 120_000;
+const serveMsMax = 600_000;
+const settleMs = 3_000;
 
 interface Options {
   readonly keys: number;
@@ -38,7 +40,7 @@ export function addRestart(program: Command): void {
     .addOption(new Option("--threads", "ours: members are threads of one process").default(false))
     .addOption(new Option("--orderly", "stopped by SIGTERM instead of SIGKILL").default(false))
     .addOption(count("--rounds <n>", "restarts", 3))
-    .addOption(count("--settle <ms>", "for rows to reach the store, and garbage to go", 3_000))
+    .addOption(count("--settle <ms>", "for rows to reach the store, and garbage to go", settleMs))
     .addOption(new Option("--peer <etcd[=path]>", "an etcd does the same"))
     .action(async (options: Options) => await run(options));
 }
@@ -56,12 +58,7 @@ async function restarts(program: Program, options: Options): Promise<void> {
   for (let round = 0; round < rounds; round++) {
     await pause(settle);
     const before = memoryText(members);
-    await Promise.all(members.all.map((at) => members.stop(at, orderly ? "SIGTERM" : "SIGKILL")));
-    const startMs = performance.now();
-    for (const at of members.all) members.spawn(at);
-    const served = await Promise.all(
-      members.all.map((at) => firstRead(members.endpoint(at), keys, startMs)),
-    );
+    const served = await restart(members, keys, orderly ? "SIGTERM" : "SIGKILL");
     const { userMs, systemMs } = usageOf(members.pids);
     const first = memoryText(members);
     await pause(settle);
@@ -72,6 +69,58 @@ async function restarts(program: Program, options: Options): Promise<void> {
         `resident (anonymous) MiB ${before} before, ${first} then, ${memoryText(members)} at rest`,
     );
   }
+}
+
+/** The row of the suite: one member is killed and started. Its rate is in keys per second. */
+export async function* startResults(options: {
+  readonly keys: number;
+  readonly rounds: number;
+  readonly peer: string | undefined;
+}): AsyncGenerator<BenchResult> {
+  const { keys, rounds, peer } = options;
+  for (const program of programsOf(peer)) {
+    await using members = await Members.start(program, { count: 1, flags: [] });
+    await fill(members, keys);
+    for (let round = 0; round < rounds; round++) {
+      await pause(settleMs);
+      const [ms = 0] = await restart(members, keys, "SIGKILL");
+      const { userMs, systemMs, rssMiB } = usageOf(members.pids);
+      yield {
+        name: program.name,
+        row: `start over ${keys} keys`,
+        verb: "start",
+        round,
+        clients: 1,
+        conns: 0,
+        done: keys,
+        errors: {},
+        elapsedSec: ms / 1000,
+        perSec: (1000 * keys) / ms,
+        latencyMs: { p50: ms, p90: ms, p99: ms, p999: ms, max: ms, mean: ms, stddev: 0 },
+        buckets: [],
+        timeline: { everyMs: 0, counts: [] },
+        server: {
+          cpuUs: (1000 * (userMs + systemMs)) / keys,
+          systemUs: (1000 * systemMs) / keys,
+          rssMiB,
+        },
+        load: { cpuUs: 0, busy: 0 },
+        foreignCores: undefined,
+        stealCores: undefined,
+        warnings: [],
+        options,
+        machine: machineFacts(),
+      };
+    }
+  }
+}
+
+/** @returns for each member the time from its start to its first answer. */
+async function restart(members: Members, keys: number, signal: NodeJS.Signals): Promise<number[]> {
+  await Promise.all(members.all.map((at) => members.stop(at, signal)));
+  const startMs = performance.now();
+  for (const at of members.all) members.spawn(at);
+  return await Promise.all(members.all.map((at) => firstRead(members.endpoint(at), keys, startMs)));
 }
 
 async function fill(members: Members, keys: number): Promise<void> {

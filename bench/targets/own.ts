@@ -13,13 +13,13 @@ const readyLine = /^ready ETCDCTL_ENDPOINTS=(\S+)$/;
 const startsMax = 3;
 
 /** `quorlet dev`. */
-export async function ownThreads(options: BenchOptions): Promise<Target> {
+export async function ownThreads(options: BenchOptions, command = entry()): Promise<Target> {
   const { members, memory } = options;
   const folder = memory ? undefined : dataFolder(options);
   const data = folder === undefined ? ["--memory"] : ["--data-dir", folder.path];
   const ports = Array<number>(members).fill(0).join(",");
   const server = new ChildServer(process.execPath, [
-    entry(),
+    command,
     "dev",
     "--members",
     `${members}`,

@@ -11,6 +11,8 @@ export interface Target extends AsyncDisposable {
   readonly pids: readonly number[];
   /** True when the servers are threads of this process: the generators' CPU time is taken off. */
   readonly sharesProcess: boolean;
+  /** The program that loads a target which does not speak etcd's API; see load/goClient.ts. */
+  readonly generator?: readonly string[];
   /** Opens a way in without sockets, where there is one. */
   embedded?(): Caller;
 }

@@ -13,7 +13,7 @@ import {
   sumOf,
 } from "../../bench/load/histogram.ts";
 import { figure } from "../../bench/measure/counters.ts";
-import { comparisons, sidesOf } from "../../bench/pairs.ts";
+import { comparisons, losses, sidesOf } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
 import { warningsOf } from "../../bench/result.ts";
@@ -33,6 +33,18 @@ test("a ratio is the median of the pairs' ratios, and unknown where a figure is 
     sidesOf([...first, ...second]).map((side) => side.length),
     [3, 3],
   );
+});
+
+test("a loss is a median above the limit; what cannot be compared does not pass", () => {
+  const side = (name: string, ...costs: number[]) =>
+    costs.map((cpuUs) => resultOf({ name, server: { cpuUs, systemUs: 0, rssMiB: 1 } }));
+  const before = side("before", 100, 100, 100);
+  assert.deepEqual(losses(comparisons(side("now", 104, 150, 99), before), 5), []);
+  assert.deepEqual(losses(comparisons(side("now", 106, 107, 90), before), 5), [
+    "put × 1: 6.0 % more CPU than before",
+  ]);
+  assert.match(losses(comparisons([resultOf({ server: undefined })], before), 5).join(), /unknown/);
+  assert.match(losses([], 5).join(), /nothing to compare/);
 });
 
 test("latencies of several generators add up to percentiles in milliseconds", () => {

@@ -1,0 +1,34 @@
+// Another commit of this repository as the other side of a comparison.
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+export interface BuiltCommit {
+  readonly name: string;
+  /** The command's file. */
+  readonly entry: string;
+}
+
+const output = (command: string, args: readonly string[], cwd = "."): string =>
+  execFileSync(command, args, { cwd, encoding: "utf8", stdio: "pipe" }).trim();
+
+/** Builds the commit once, under `.build/commits` of the present checkout. */
+export function buildCommit(revision: string): BuiltCommit {
+  const root = output("git", ["rev-parse", "--show-toplevel"]);
+  const name = output("git", ["rev-parse", "--short", "--verify", `${revision}^{commit}`]);
+  const folder = join(root, ".build", "commits", name);
+  const mark = join(folder, "built");
+  if (!existsSync(mark)) {
+    console.error(`building ${name}`);
+    rmSync(folder, { recursive: true, force: true });
+    mkdirSync(folder, { recursive: true });
+    output("git", ["archive", "--output", join(folder, "tree.tar"), name], root);
+    output("tar", ["-xf", "tree.tar"], folder);
+    if (output("git", ["diff", "--name-only", name, "--", "package-lock.json"], root) === "")
+      symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+    else output("npm", ["ci", "--silent"], folder);
+    output("npm", ["run", "build"], folder);
+    writeFileSync(mark, "");
+  }
+  return { name, entry: join(folder, ".build", "bundle", "main.js") };
+}

@@ -1,0 +1,70 @@
+// A ZooKeeper of the same size. It gives the same promise for a write: a majority has synced it.
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { ChildServer } from "./childProcess.ts";
+import { dataFolder } from "./own.ts";
+import { freePorts } from "./ports.ts";
+import type { Target } from "./target.ts";
+
+/** As Debian's `libzookeeper-java` installs them. */
+const jars = [
+  "zookeeper",
+  "zookeeper-jute",
+  "slf4j-simple",
+  "slf4j-api",
+  "metrics-core",
+  "snappy-java",
+];
+const generator = "bench/load/ZooLoad.java";
+const readyLine = /Peer state changed: \w+ - broadcast/;
+
+export async function startZooKeeper(members: number, path = "/usr/share/java"): Promise<Target> {
+  const files = jars.map((name) => join(path, `${name}.jar`));
+  const missing = [...files, generator].find((file) => !existsSync(file));
+  if (missing !== undefined)
+    throw new Error(
+      `no ${missing}: --peer zookeeper needs a checkout, a JDK and libzookeeper-java`,
+    );
+  const classPath = ["-cp", files.join(delimiter)];
+  const ports = await freePorts(3 * members);
+  const numbers = [...Array(members).keys()];
+  const folder = dataFolder({});
+  const servers = numbers.map((i) => {
+    const dataDir = join(folder.path, `${i}`);
+    const settings = [
+      `dataDir=${dataDir}`,
+      `clientPort=${ports[3 * i]}`,
+      "clientPortAddress=127.0.0.1",
+      "tickTime=2000",
+      "initLimit=10",
+      "syncLimit=5",
+      "maxClientCnxns=0",
+      "standaloneEnabled=false",
+      "admin.enableServer=false",
+      ...numbers.map((n) => `server.${n + 1}=127.0.0.1:${ports[3 * n + 1]}:${ports[3 * n + 2]}`),
+    ];
+    mkdirSync(dataDir);
+    writeFileSync(join(dataDir, "myid"), `${i + 1}`);
+    writeFileSync(join(dataDir, "zoo.cfg"), settings.join("\n"));
+    const main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
+    return new ChildServer("java", [...classPath, main, join(dataDir, "zoo.cfg")]);
+  });
+  const close = async (): Promise<void> => {
+    await Promise.all(servers.map((server) => server.stop()));
+    folder.remove();
+  };
+  try {
+    await Promise.all(servers.map((server) => server.ready(readyLine)));
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return {
+    name: "zookeeper",
+    endpoints: numbers.map((i) => `127.0.0.1:${ports[3 * i]}`),
+    pids: servers.map(({ pid }) => pid),
+    sharesProcess: false,
+    generator: ["java", ...classPath, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", generator],
+    [Symbol.asyncDispose]: close,
+  };
+}
