@@ -6,7 +6,12 @@ import type { RequestFacts } from "../member/service.ts";
 import { decodeTxnRequest } from "../proto/decodeRequests.ts";
 import { encodeRangeResponse, encodeTxnResponse } from "../proto/encodeResponses.ts";
 import type { RangeRequest, TxnRequest } from "../proto/kv.ts";
-import { encodeRangeParts, encodeTxnParts, sharedRowBytesMin, shareRows } from "../proto/rangeParts.ts";
+import {
+  encodeRangeParts,
+  encodeTxnParts,
+  sharedRowBytesMin,
+  shareRows,
+} from "../proto/rangeParts.ts";
 import { Malformed } from "../proto/reader.ts";
 import { rangeText, txnText } from "../proto/requestText.ts";
 import type { UnaryCall } from "./call.ts";

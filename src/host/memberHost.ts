@@ -3,8 +3,8 @@
 // order or after a crash.
 import { randomBytes } from "node:crypto";
 import path from "node:path";
-import { type BoundMethods, bindMethods } from "../api/methods.ts";
 import type { Duplex } from "node:stream";
+import { type BoundMethods, bindMethods } from "../api/methods.ts";
 import { MemberId, Term } from "../base/brand.ts";
 import { MovableClock } from "../base/movableClock.ts";
 import type { Log } from "../base/ports.ts";
@@ -163,7 +163,12 @@ export class MemberHost {
 
   /** Whether this member has had a request or has a typed client, or is ending. */
   get isInUse(): boolean {
-    return this.#pages.stats.receivedBytes > 0 || this.#embedded.clientCount > 0 || this.#isStopping || this.#leaving;
+    return (
+      this.#pages.stats.receivedBytes > 0 ||
+      this.#embedded.clientCount > 0 ||
+      this.#isStopping ||
+      this.#leaving
+    );
   }
 
   /** Serves a client of this thread. */

@@ -7,4 +7,7 @@ import { PeerDoor } from "../../src/host/peerDoor.ts";
 PeerDoor.prototype.close = () => {
   throw new Error("this door does not close");
 };
-new MemberHost(workerData as MemberThreadData, { post: () => {}, exit: (code) => process.exit(code) }).crash(new Error("whatever"));
+new MemberHost(workerData as MemberThreadData, {
+  post: () => {},
+  exit: (code) => process.exit(code),
+}).crash(new Error("whatever"));

@@ -201,7 +201,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "storage",
     "transport",
   ],
-  "host/warmUp": ["base", "cluster/protocol", "grpc", "host", "http2", "member/events", "proto"],
+  "host/warmUp": ["base", "cluster/protocol", "grpc", "host/memberHost", "http2", "member/events", "proto"],
   ctl: ["base", "proto", "client", "config/values", "transport/issuers"],
   "ctl/print": ["base", "proto", "ctl/failure", "ctl/message", "ctl/report"],
   "ctl/top": ["base", "client", "ctl/ask", "ctl/cluster", "ctl/goText"],

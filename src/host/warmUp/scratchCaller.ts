@@ -93,7 +93,9 @@ export class ScratchCaller {
     ];
     // New fields take the lowest indexes, and move the older ones up.
     for (const [other, head] of this.#heads) {
-      const moved = head.map((byte, at) => (at < postOverHttp.length ? byte : byte + fields.length));
+      const moved = head.map((byte, at) =>
+        at < postOverHttp.length ? byte : byte + fields.length,
+      );
       this.#heads.set(other, moved);
     }
     const indexes = fields.map((_, at) => indexed | (staticTable.length + fields.length - at));
