@@ -17,12 +17,16 @@ export class PermissionGate implements Gate {
   /** By the caller's encoded head in the log, without the kind of the command. */
   readonly #known = new Map<string, Access>();
   #access: Access;
+  /** Consecutive commands mostly have one caller, who is then found without a new string. */
+  #lastHead = "";
+  #lastAccess: Access;
 
   constructor(state: AuthState, lessor: Lessor) {
     this.#state = state;
     this.#lessor = lessor;
     this.#forNobody = this.#accessOf(anonymous);
     this.#access = this.#forNobody;
+    this.#lastAccess = this.#forNobody;
   }
 
   /**
@@ -30,8 +34,12 @@ export class PermissionGate implements Gate {
    * @param from start of the command's head, which ends before `to`.
    */
   enter(data: Uint8Array, from: number, to: number): void {
-    const head = latin1Of(data, from + 1, to);
-    this.#access = this.#known.get(head) ?? this.#meet(head, readCalled(data, from).caller);
+    if (!spells(this.#lastHead, data, from + 1, to)) {
+      const head = latin1Of(data, from + 1, to);
+      this.#lastHead = head;
+      this.#lastAccess = this.#known.get(head) ?? this.#meet(head, readCalled(data, from).caller);
+    }
+    this.#access = this.#lastAccess;
   }
 
   /** Commands without a head have no identified caller. */
@@ -74,4 +82,11 @@ export class PermissionGate implements Gate {
       this.#lessor.exists(id) ? this.#lessor.keysOf(id) : [];
     return new Access(() => this.#state, caller, keysOf);
   }
+}
+
+/** Whether bytes [from, to) are the text in latin1. */
+function spells(text: string, bytes: Uint8Array, from: number, to: number): boolean {
+  if (text.length !== to - from) return false;
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) !== bytes[from + i]) return false;
+  return true;
 }

@@ -42,7 +42,8 @@ export class KeySet {
 
   /** The last interval that starts at or before `key`. */
   #lastFrom(key: string): Interval | undefined {
-    let [low, high] = [0, this.#intervals.length];
+    let low = 0;
+    let high = this.#intervals.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#intervals[middle]?.from ?? "") <= key) low = middle + 1;
