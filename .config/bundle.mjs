@@ -7,6 +7,7 @@
 //   .build/bundle/browser.js              what pages import
 //   .build/bundle/member.js, load.js, …   threads
 //   .build/bundle/ui                      the live page, compressed
+//   .build/bundle/*.cjs                   what main.js and member.js run from cached bytecode
 //   .build/bundle/types, types/cjs        declarations, for modules and for CommonJS
 //   .build/bundle/LICENSES.txt            of the packages within
 import {
@@ -44,33 +45,55 @@ const serverApart = {
   },
 };
 
-/** ws is no module: each thread that imports it loads Node's parser for such packages, and starts 70 ms later. */
+/** A member in memory without TLS, users, WebSockets or log lines needs none of these. None is used in a hot path. */
+const seldomUsed = /^(ws|piscina|pino|node:(child_process|(dns|fs)\/promises|https|os|tls|zlib))$/;
+
+/**
+ * Loads modules of Node, ws, Piscina and pino with `require`. An `import` reads every
+ * export, and those of node:http load all of `fetch`: 45 ms a thread on Node 24. Seldom used modules are loaded when
+ * one of their exports is first read.
+ */
 const required = {
   name: "required",
   setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^ws$/, namespace: "file" }, ({ path }) => ({ path, namespace: "required" }));
-    onLoad({ filter: /^ws$/, namespace: "required" }, () => ({
-      contents: 'module.exports = require("ws");',
+    onResolve({ filter: /^(ws$|piscina$|pino$|node:)/, namespace: "file" }, ({ kind, path }) =>
+      kind === "import-statement" ? { path, namespace: "required", sideEffects: false } : undefined,
+    );
+    onLoad({ filter: /./, namespace: "required" }, ({ path }) => {
+      const loaded = `require("${path}")`;
+      // esbuild copies the own properties of a module at once, and keeps its prototype.
+      const later = `Object.create(new Proxy({}, { get: (_, name) => ${loaded}[name] }))`;
+      return { contents: `module.exports = ${seldomUsed.test(path) ? later : loaded};`, resolveDir: resolve() };
+    });
+  },
+};
+
+/** Puts a module with this text in the place of those that match. */
+const replaced = (filter, contents) => ({
+  name: "replaced",
+  setup({ onLoad }) {
+    onLoad({ filter }, () => ({ contents, resolveDir: resolve(".config") }));
+  },
+});
+
+/** `require` would give all of msgpackr with its native code, so the module that runs a script imports this part. */
+const importedPack = {
+  name: "imported pack",
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^msgpackr\/pack$/ }, ({ path }) => ({ path, namespace: "imported" }));
+    onLoad({ filter: /./, namespace: "imported" }, () => ({
+      contents: "module.exports = globalThis.importedPack;",
     }));
   },
 };
 
-/**
- * What each call from a shell needs lies in one file. A bundle has a file for all modules that the same entries
- * reach, so whatever is loaded later reaches all that is there from the start.
- */
-const startTogether = {
-  name: "start together",
-  setup({ onResolve, onLoad }) {
-    const start = resolve(".build/src/ctl/process.js");
-    const loadedLater = new Set();
-    onResolve({ filter: /^\./ }, ({ kind, path, resolveDir }) => {
-      if (kind === "dynamic-import") loadedLater.add(join(resolveDir, path));
-    });
-    onLoad({ filter: /\.js$/ }, ({ path }) => {
-      if (path === start || !loadedLater.has(path)) return undefined;
-      return { contents: `import ${JSON.stringify(start)}; ${readFileSync(path, "utf8")}` };
-    });
+/** Leaves out what is loaded only for other verbs than put, get and del. */
+const withoutOtherVerbs = {
+  name: "without other verbs",
+  setup({ onResolve }) {
+    onResolve({ filter: /^\.\/(verbs\/\w+|typedClient)\.js$/ }, ({ kind, path }) =>
+      kind === "dynamic-import" ? { path, external: true } : undefined,
+    );
   },
 };
 
@@ -78,6 +101,7 @@ if (!isCurrent()) {
   rmSync(folder, { recursive: true, force: true });
   const licenses = new Map([
     ...(await bundleForNode()),
+    ...(await bundleMember()),
     ...(await bundleCommand()),
     ...(await bundleForBrowsers()),
     ...(await bundlePage()),
@@ -102,7 +126,8 @@ function isCurrent() {
   const pageParts = ["src/ui", "test/sim"].flatMap((room) =>
     readdirSync(room, { recursive: true }).map((name) => join(room, name)),
   );
-  return [".config/bundle.mjs", "node_modules/.package-lock.json", ...parts, ...pageParts].every(
+  const tools = [".config/bundle.mjs", ".config/cachedScript.mjs", "node_modules/.package-lock.json"];
+  return [...tools, ...parts, ...pageParts].every(
     (file) => !existsSync(file) || statSync(file).mtimeMs < builtMs,
   );
 }
@@ -115,7 +140,6 @@ async function bundleForNode() {
       ".build/src/testing.js",
       ".build/src/testing/setup.js",
       ".build/src/testing/teardown.js",
-      ".build/workers/member.js",
       ".build/workers/load.js",
       ".build/workers/passwords.js",
       ".build/workers/logWriter.js",
@@ -135,16 +159,65 @@ async function bundleForNode() {
   });
 }
 
-/** The command: what talks to a cluster lies in it, or beside it. */
+/** The thread of a member: a script, and the module that runs it. */
+async function bundleMember() {
+  const entry = ".build/workers/member.js";
+  const { path, licenses } = await bundleScript("member", entry);
+  const contents = `
+    import * as pack from "msgpackr/pack";
+    import { runScript } from "./cachedScript.mjs";
+    globalThis.importedPack = pack;
+    runScript(${path}, process.getBuiltinModule("node:v8").cachedDataVersionTag());`;
+  await bundle({
+    entryPoints: [entry],
+    platform: "node",
+    external: ["msgpackr"],
+    plugins: [replaced(/[/\\]member\.js$/, contents)],
+  });
+  return licenses;
+}
+
+/** The command. What talks to a cluster is a script; put, get and del have a second one, a third as long. */
 async function bundleCommand() {
-  return await bundle({
+  const entry = ".build/src/ctl/process.js";
+  const { path, licenses } = await bundleScript("ctl", entry);
+  const short = await bundleScript("kv", entry, [withoutOtherVerbs]);
+  const contents = `
+    import { isKeyValueLine } from "../.build/src/ctl/clientLine.js";
+    import { runScript } from "./cachedScript.mjs";
+    export const runInProcess = (line) =>
+      runScript(isKeyValueLine(line) ? ${short.path} : ${path}).runInProcess(line);`;
+  await bundle({
     entryPoints: [".build/src/main.js"],
-    splitting: true,
-    chunkNames: "ctl-[name]-[hash]",
     platform: "node",
     target: "node20",
-    plugins: [serverApart, startTogether],
+    plugins: [serverApart, replaced(/[/\\]ctl[/\\]process\.js$/, contents)],
   });
+  return licenses;
+}
+
+/** @returns licenses, and an expression for the path of the script in a module beside it. */
+async function bundleScript(name, entry, plugins = []) {
+  const licenses = await bundle({
+    entryPoints: { [name]: entry },
+    entryNames: "[name]-[hash]",
+    outExtension: { ".js": ".cjs" },
+    format: "cjs",
+    platform: "node",
+    target: "node20",
+    supported: { "dynamic-import": false },
+    external: ["piscina", "ws"],
+    plugins: [required, importedPack, ...plugins],
+    // A third less to read. Names stay, for stacks and profiles.
+    minifyWhitespace: true,
+    lineLimit: 120,
+    define: { "import.meta.url": "importMeta.url" },
+    banner: {
+      js: '"use strict"; const importMeta = { get url() { return require("node:url").pathToFileURL(__filename).href; } };',
+    },
+  });
+  const file = readdirSync(folder).find((one) => one.startsWith(`${name}-`) && one.endsWith(".cjs"));
+  return { path: `import.meta.dirname + "/${file}"`, licenses };
 }
 
 async function bundleForBrowsers() {
@@ -185,10 +258,10 @@ async function bundlePage() {
 async function bundle(options) {
   const { build } = await import("esbuild");
   const { metafile } = await build({
-    outdir: folder,
     entryNames: "[name]",
-    bundle: true,
     format: "esm",
+    outdir: folder,
+    bundle: true,
     metafile: true,
     sourcemap: true,
     logLevel: "warning",

@@ -47,8 +47,19 @@ interface LogOptions {
   readonly write?: ((line: string) => void) | undefined;
 }
 
+/** pino is loaded for the first line, which a cluster in a test may never write. */
 function jsonLog(options: LogOptions): Log {
-  const logger = pino(
+  let logger: Logger | undefined;
+  const print = (level: Level) => (message: string, fields?: LogFields) => {
+    if (levels.indexOf(level) < levels.indexOf(options.level)) return;
+    logger ??= loggerOf(options);
+    write(logger, level, message, fields);
+  };
+  return { debug: print("debug"), info: print("info"), warn: print("warn"), error: print("error") };
+}
+
+function loggerOf(options: LogOptions): Logger {
+  return pino(
     {
       level: options.level,
       base: { caller: options.caller },
@@ -58,12 +69,6 @@ function jsonLog(options: LogOptions): Log {
     },
     { write: options.write ?? stderrLines() },
   );
-  return {
-    debug: (message, fields) => write(logger, "debug", message, fields),
-    info: (message, fields) => write(logger, "info", message, fields),
-    warn: (message, fields) => write(logger, "warn", message, fields),
-    error: (message, fields) => write(logger, "error", message, fields),
-  };
 }
 
 const stderrLines = (): ((line: string) => void) => lineWriter((bytes) => writeSync(2, bytes));

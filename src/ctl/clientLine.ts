@@ -35,3 +35,14 @@ export function clientLine(argv: readonly string[]): ClientLine | undefined {
   const isForServer = first.startsWith("-") ? !clientFlag.test(first) : serverWords.has(first);
   return isForServer ? undefined : { tool: "quorlet", args };
 }
+
+/** Whether the verb is put, get or del. False also if telling that needs the table of flags. */
+export function isKeyValueLine({ args }: ClientLine): boolean {
+  let at = 0;
+  for (;;) {
+    const word = args[at] ?? "";
+    if (word === "--endpoints") at += 2;
+    else if (word.startsWith("--") && word.includes("=")) at += 1;
+    else return word === "put" || word === "get" || word === "del";
+  }
+}

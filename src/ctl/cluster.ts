@@ -3,7 +3,7 @@
 import { EtcdError, StatusCode } from "../base/errors.ts";
 import { isTransient, pause } from "../client/retry.ts";
 import type { TlsOptions } from "../client/tlsOptions.ts";
-import { type CallStream, Connection } from "./connection.ts";
+import { type CallStream, Connection, type KeepAlive } from "./connection.ts";
 import { type Place, placeOf } from "./endpoints.ts";
 import { ExitCode, Failure } from "./failure.ts";
 import { durationText } from "./goText.ts";
@@ -24,6 +24,7 @@ export interface ClusterSettings {
   /** Whether endpoints without a scheme use https. */
   readonly isSecure: boolean;
   readonly tls: TlsOptions;
+  readonly keepAlive: KeepAlive;
   readonly credentials: Credentials | undefined;
   /** Sent with each call in place of one for the credentials; "" if there is none. */
   readonly token: string;
@@ -183,9 +184,9 @@ export class Cluster {
 
   async #dialOne(place: Place, delayMs: number, signal: AbortSignal): Promise<Connection> {
     if (delayMs > 0) await pause(delayMs, signal);
-    const tls = place.isSecure ? this.#settings.tls : undefined;
+    const { tls, keepAlive } = this.#settings;
     try {
-      return await Connection.open(place.endpoint, place.origin, { tls, signal });
+      return await Connection.open(place, { tls, keepAlive, signal });
     } catch (error) {
       // If the last attempt timed out, the errors of earlier attempts are more helpful.
       const isLate = signal.aborted && this.#whys.has(place.endpoint);

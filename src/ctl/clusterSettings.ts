@@ -23,11 +23,26 @@ export async function settingsOf(
     endpoints,
     isSecure,
     tls: usesTls ? await withIssuers(tls ?? {}, world.environment) : {},
+    keepAlive: keepAliveOf(globals),
     credentials: await credentialsOf(globals, world),
     token: globals["auth-jwt-token"],
     dialTimeoutMs: globals["dial-timeout"],
     commandTimeoutMs: globals["command-timeout"],
     explains: tool === "quorlet",
+  };
+}
+
+/** As in gRPC for Go: etcd sends away a client that pings more often than every five seconds. */
+const pingEveryMsMin = 10_000;
+const pingAnswerMsDefault = 20_000;
+const timerMsMax = 2 ** 31 - 1;
+
+function keepAliveOf(globals: Globals): ClusterSettings["keepAlive"] {
+  const afterMs = Math.min(globals["keepalive-time"], timerMsMax);
+  const answerMs = Math.min(globals["keepalive-timeout"], timerMsMax);
+  return {
+    afterMs: afterMs > 0 ? Math.max(afterMs, pingEveryMsMin) : 0,
+    answerMsMax: answerMs > 0 ? answerMs : pingAnswerMsDefault,
   };
 }
 

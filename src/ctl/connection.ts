@@ -1,22 +1,15 @@
 // One gRPC connection to one member. It is simpler than the channel of the typed client, since
 // loading that takes a quarter longer than a whole put. A command makes only a few calls and prints
 // the member's errors unchanged.
-import {
-  type ClientHttp2Session,
-  type ClientHttp2Stream,
-  connect,
-  constants,
-  type IncomingHttpHeaders,
-  type OutgoingHttpHeaders,
-} from "node:http2";
+import { connect, isIP, type Socket } from "node:net";
+import { connect as connectSecurely } from "node:tls";
 import { EtcdError, StatusCode } from "../base/errors.ts";
 import { framed, MessageCollector } from "../client/grpcMessages.ts";
 import type { TlsOptions } from "../client/tlsOptions.ts";
+import { type ClientRequest, Http2Client } from "../http2/client.ts";
+import type { Place } from "./endpoints.ts";
 
-/** Bytes that a member may send before they are read. */
-const windowBytes = 4 << 20;
-/** Answers waiting for their reader. Above this, the stream is paused. */
-const waitingMessagesMax = 64;
+type Metadata = Readonly<Record<string, string>>;
 
 /** Readable texts for the most frequent error codes of the system. */
 const plainWhys: Readonly<Record<string, string>> = {
@@ -31,47 +24,51 @@ export class DialError extends Error {
   override readonly name = "DialError";
 }
 
+/** A connection with calls is pinged after `afterMs` of silence, and given up `answerMsMax` later. */
+export interface KeepAlive {
+  /** 0: never. */
+  readonly afterMs: number;
+  readonly answerMsMax: number;
+}
+
 export interface DialOptions {
-  /** undefined: plain HTTP/2. */
-  readonly tls: TlsOptions | undefined;
+  readonly tls: TlsOptions;
+  readonly keepAlive: KeepAlive;
   readonly signal: AbortSignal;
 }
 
 export class Connection {
   readonly endpoint: string;
-  readonly #session: ClientHttp2Session;
+  readonly #url: URL;
+  readonly #socket: Socket;
+  readonly #client: Http2Client;
 
-  private constructor(endpoint: string, session: ClientHttp2Session) {
-    this.endpoint = endpoint;
-    this.#session = session;
+  private constructor(place: Place, { tls, keepAlive }: DialOptions, onReady: () => void) {
+    this.endpoint = place.endpoint;
+    this.#url = new URL(place.origin);
+    this.#socket = dial(this.#url, tls);
+    this.#client = new Http2Client(this.#socket, onReady);
+    if (keepAlive.afterMs > 0) this.#keepAlive(keepAlive);
   }
 
-  /**
-   * @param endpoint as the user wrote it.
-   * @param origin its URL.
-   * @throws {DialError}
-   */
-  static open(endpoint: string, origin: string, { tls, signal }: DialOptions): Promise<Connection> {
+  /** @throws {DialError} */
+  static open(place: Place, options: DialOptions): Promise<Connection> {
+    const { signal } = options;
     return new Promise((resolve, reject) => {
-      const session = connect(origin, {
-        ...tls,
-        settings: { initialWindowSize: windowBytes, enablePush: false },
-      });
-      let why = "it ended the connection at once";
-      const giveUp = (): void => session.destroy();
-      signal.addEventListener("abort", giveUp, { once: true });
       // Wait for the settings: servers of other protocols also accept the connection, but send
       // none.
-      session.once("remoteSettings", () => {
+      const connection: Connection = new Connection(place, options, () => {
         signal.removeEventListener("abort", giveUp);
-        session.setLocalWindowSize(2 * windowBytes);
-        resolve(new Connection(endpoint, session));
+        resolve(connection);
       });
-      session.on("error", (error: NodeJS.ErrnoException) => {
+      let why = "it ended the connection at once";
+      const giveUp = (): void => connection.close();
+      signal.addEventListener("abort", giveUp, { once: true });
+      connection.#socket.on("error", (error: NodeJS.ErrnoException) => {
         // The message is empty if several addresses refuse the connection.
         why = plainWhys[error.code ?? ""] ?? (error.message || String(error));
       });
-      session.on("close", () => {
+      connection.#socket.on("close", () => {
         signal.removeEventListener("abort", giveUp);
         reject(new DialError(signal.aborted ? "no word of gRPC in time" : why));
       });
@@ -80,18 +77,19 @@ export class Connection {
   }
 
   get isOpen(): boolean {
-    return !this.#session.closed && !this.#session.destroyed;
+    return this.#client.isOpen;
   }
 
-  stream(path: string, headers: OutgoingHttpHeaders = {}): CallStream {
-    const request = this.#session.request({
+  stream(path: string, headers: Metadata = {}): CallStream {
+    return new CallStream(this.#client, {
       ":method": "POST",
+      ":scheme": this.#url.protocol.slice(0, -1),
+      ":authority": this.#url.host,
       ":path": path,
       "content-type": "application/grpc",
       te: "trailers",
       ...headers,
     });
-    return new CallStream(request);
   }
 
   /**
@@ -101,7 +99,7 @@ export class Connection {
   async unary(
     path: string,
     message: Uint8Array,
-    { headers, timeoutMs }: { headers: OutgoingHttpHeaders; timeoutMs: number | undefined },
+    { headers, timeoutMs }: { headers: Metadata; timeoutMs: number | undefined },
   ): Promise<Uint8Array> {
     const stream = this.stream(path, headers);
     const timer =
@@ -121,42 +119,62 @@ export class Connection {
   }
 
   close(): void {
-    this.#session.destroy();
+    this.#socket.destroy();
   }
+
+  #keepAlive({ afterMs, answerMsMax }: KeepAlive): void {
+    let unanswered: NodeJS.Timeout | undefined;
+    const silence = setInterval(() => {
+      if (unanswered !== undefined || !this.#client.hasRequests) return;
+      this.#client.ping();
+      unanswered = setTimeout(() => this.close(), answerMsMax).unref();
+    }, afterMs);
+    this.#socket.on("data", () => {
+      clearTimeout(unanswered);
+      unanswered = undefined;
+      silence.refresh();
+    });
+    this.#socket.on("close", () => clearInterval(silence));
+  }
+}
+
+function dial({ protocol, hostname, port }: URL, tls: TlsOptions): Socket {
+  const host = hostname.startsWith("[") ? hostname.slice(1, -1) : hostname;
+  if (protocol === "http:") return connect({ host, port: Number(port || 80), noDelay: true });
+  return connectSecurely({
+    host,
+    port: Number(port || 443),
+    ALPNProtocols: ["h2"],
+    ...(isIP(host) === 0 && { servername: host }),
+    ...tls,
+  }).setNoDelay();
 }
 
 /** A call with messages in both directions, and its final status. */
 export class CallStream {
-  readonly #request: ClientHttp2Stream;
+  readonly #request: ClientRequest;
   readonly #messages: Uint8Array[] = [];
   #status: EtcdError | "ok" | undefined;
   #isOver = false;
   #wake: () => void = () => {};
 
-  constructor(request: ClientHttp2Stream) {
-    this.#request = request;
+  constructor(client: Http2Client, head: Metadata) {
     const collector = new MessageCollector();
-    const onHeaders = (headers: IncomingHttpHeaders): void => {
-      this.#status ??= statusOf(headers);
-    };
-    request.on("response", onHeaders);
-    request.on("trailers", onHeaders);
-    request.on("data", (chunk: Buffer) => {
-      const messages = collector.add(chunk);
-      if (messages === undefined) {
-        this.#end(new EtcdError(StatusCode.internal, "the answer is compressed"));
-        return;
-      }
-      this.#messages.push(...messages);
-      if (this.#messages.length > waitingMessagesMax) request.pause();
-      this.#wake();
-    });
-    // "close" follows and handles the error.
-    request.on("error", () => {});
-    request.on("close", () => {
-      this.#isOver = true;
-      this.#status ??= new EtcdError(StatusCode.unavailable, "error reading from server: EOF");
-      this.#wake();
+    this.#request = client.request(Object.entries(head), {
+      onHeaders: (headers) => {
+        this.#status ??= statusOf(headers);
+      },
+      onData: (chunk) => {
+        const messages = collector.add(chunk);
+        if (messages !== undefined) this.#messages.push(...messages);
+        else this.#end(new EtcdError(StatusCode.internal, "the answer is compressed"));
+        this.#wake();
+      },
+      onClose: () => {
+        this.#isOver = true;
+        this.#status ??= new EtcdError(StatusCode.unavailable, "error reading from server: EOF");
+        this.#wake();
+      },
     });
   }
 
@@ -180,7 +198,7 @@ export class CallStream {
         if (this.#status instanceof EtcdError) throw this.#status;
         return undefined;
       }
-      this.#request.resume();
+      this.#request.wantMore();
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -198,18 +216,18 @@ export class CallStream {
 
   #end(why: EtcdError): void {
     this.#status ??= why;
-    this.#request.close(constants.NGHTTP2_CANCEL);
+    this.#request.cancel();
   }
 }
 
 /** @returns undefined if the headers contain no status. */
-function statusOf(headers: IncomingHttpHeaders): EtcdError | "ok" | undefined {
-  const status = headers["grpc-status"];
+function statusOf(headers: ReadonlyMap<string, string>): EtcdError | "ok" | undefined {
+  const status = headers.get("grpc-status");
   if (status === "0") return "ok";
   if (typeof status === "string") {
-    return new EtcdError(Number(status) as StatusCode, decoded(`${headers["grpc-message"] ?? ""}`));
+    return new EtcdError(Number(status) as StatusCode, decoded(headers.get("grpc-message") ?? ""));
   }
-  const http = Number(headers[":status"] ?? 200);
+  const http = Number(headers.get(":status") ?? 200);
   if (http === 200) return undefined;
   return new EtcdError(StatusCode.unavailable, `unexpected HTTP status code received: ${http}`);
 }

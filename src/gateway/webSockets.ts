@@ -31,7 +31,9 @@ export class WebSockets {
   readonly #origins: ReadonlySet<string>;
   readonly #connectionsMax: number;
   readonly #tellsStrangers: boolean;
-  readonly #server: WebSocketServer;
+  readonly #serverOptions: ServerOptions;
+  /** Created for the first client, so that a member starts without loading ws. */
+  #server: WebSocketServer | undefined;
   readonly #open = new Set<WebSocket>();
   #isClosed = false;
 
@@ -41,13 +43,13 @@ export class WebSockets {
     this.#origins = new Set(origins);
     this.#connectionsMax = connectionsMax;
     this.#tellsStrangers = tellsStrangers;
-    this.#server = new WebSocketServer({
+    this.#serverOptions = {
       noServer: true,
       clientTracking: false,
       perMessageDeflate: false,
       maxPayload: messageBytesMax,
       ...(handleProtocols && { handleProtocols }),
-    });
+    };
   }
 
   get count(): number {
@@ -66,6 +68,7 @@ export class WebSockets {
     else if (this.#isClosed || this.#open.size >= this.#connectionsMax) {
       refuse(socket, "503 Service Unavailable");
     } else {
+      this.#server ??= new WebSocketServer(this.#serverOptions);
       this.#server.handleUpgrade(request, socket, head, (opened) => {
         this.#open.add(opened);
         // A `close` event follows, which does everything needed.
@@ -86,7 +89,7 @@ export class WebSockets {
   close(): void {
     this.#isClosed = true;
     for (const socket of [...this.#open]) socket.terminate();
-    this.#server.close();
+    this.#server?.close();
   }
 
   // Check the origin, since browsers let any page open a WebSocket to any address.

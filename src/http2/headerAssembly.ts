@@ -23,15 +23,17 @@ export function stripPadding(frame: Frame, into: Fragment, withPriority: boolean
   into.to = to;
 }
 
+type BlockLimits = Pick<Http2Limits, "continuationFramesMax" | "headerBlockBytesMax">;
+
 export class HeaderAssembly {
-  readonly #limits: Http2Limits;
+  readonly #limits: BlockLimits;
   #parts: Buffer[] = [];
   #bytes = 0;
   /** 0 if no block is open. */
   streamId = 0;
   ended = false;
 
-  constructor(limits: Http2Limits) {
+  constructor(limits: BlockLimits) {
     this.#limits = limits;
   }
 

@@ -1,7 +1,7 @@
 // Which lines are for a running cluster: what ran a server before still does.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clientLine } from "../../src/ctl/clientLine.ts";
+import { clientLine, isKeyValueLine } from "../../src/ctl/clientLine.ts";
 
 const typed = (line: string, started = "/usr/bin/quorlet"): string | undefined => {
   const found = clientLine(["node", started, ...line.split(" ").filter((word) => word !== "")]);
@@ -41,6 +41,16 @@ test("a verb, or a flag that only clients have, is for a cluster", () => {
     "pit a b",
   ]) {
     assert.equal(typed(line), `quorlet ${line}`);
+  }
+});
+
+test("only a line whose verb is surely put, get or del runs the short script", () => {
+  const isShort = (line: string): boolean =>
+    isKeyValueLine({ tool: "quorlet", args: line.split(" ") });
+  for (const line of ["put a b", "--endpoints h:1 --user=a:b get a"])
+    assert.ok(isShort(line), line);
+  for (const line of ["user get a", "--user put watch a", "--endpoints get top", "--endpoints"]) {
+    assert.ok(!isShort(line), line);
   }
 });
 

@@ -6,6 +6,7 @@ import { createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { after, test } from "node:test";
 import { framed } from "../../src/client/grpcMessages.ts";
+import { Connection } from "../../src/ctl/connection.ts";
 import { discoverEndpoints } from "../../src/ctl/srvEndpoints.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../support/certificates.ts";
 import { Server } from "../support/server.ts";
@@ -40,6 +41,19 @@ test("where nobody speaks gRPC, etcdctl's text or the reason is told", async () 
   } finally {
     closing.close();
   }
+});
+
+test("a member that has gone silent is given up", async (t) => {
+  const emptySettings = Buffer.from("000000040000000000", "hex");
+  const silent = createServer((socket) => socket.resume().write(emptySettings));
+  t.after(() => void silent.close());
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const origin = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const connection = await Connection.open(
+    { endpoint: origin, origin, isSecure: false },
+    { tls: {}, keepAlive: { afterMs: 5, answerMsMax: 5 }, signal: t.signal },
+  );
+  await assert.rejects(connection.stream("/etcdserverpb.Watch/Watch").next(), { code: 14 });
 });
 
 test("variables stand for flags, and only the short name takes both", async () => {

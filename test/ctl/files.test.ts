@@ -1,7 +1,7 @@
 // What works between clusters and on files: mirrors and snapshots; and what a put loads.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, truncateSync } from "node:fs";
+import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -88,30 +88,25 @@ test("etcdctl's checks pass or fail, and leave no keys", async () => {
   assert.equal(refused.code, 3);
 });
 
-/** Each more costs every call of a script a millisecond or two. */
-const filesMax = 3;
-const bytesMax = 120_000;
-
-test("a put loads one file beside the entry, and nothing of Node but HTTP/2", () => {
-  const folder = join(serverEntry, "..");
-  const later = /import\("\.\/(ctl-process-\w+\.js)"\)/.exec(
-    readFileSync(serverEntry, "utf8"),
-  )?.[1];
-  const left = ["main.js", later ?? assert.fail("the entry loads the client")];
-  const files = new Set<string>();
-  const builtIn = new Set<string>();
-  let bytes = 0;
-  for (const name of left) {
-    if (files.has(name)) continue;
-    files.add(name);
-    const text = readFileSync(join(folder, name), "utf8");
-    bytes += text.length;
-    for (const [, from = ""] of text.matchAll(/(?:from |^import )"((?:\.\/|node:)[^"]+)"/gm)) {
-      if (from.startsWith("node:")) builtIn.add(from);
-      else left.push(from.slice(2));
-    }
-  }
-  assert.deepEqual([...builtIn], ["node:http2"]);
-  assert.ok(files.size <= filesMax, `${files.size} files: ${[...files].join(", ")}`);
-  assert.ok(bytes <= bytesMax, `${bytes} bytes`);
+test("a put loads none of the large modules of Node, and has every form of output", async () => {
+  await using server = await Server.start({ members: 1 });
+  const tell =
+    "data:text/javascript,process.on('exit', () => console.log(process.moduleLoadList.join()))";
+  const put = (...flags: readonly string[]): string => {
+    const args = [
+      "--import",
+      tell,
+      serverEntry,
+      "put",
+      "a",
+      "1",
+      `--endpoints=${server.endpoints}`,
+    ];
+    return execFileSync(process.execPath, [...args, ...flags], { encoding: "utf8" });
+  };
+  const loaded = put();
+  assert.match(loaded, /^OK\n.*NativeModule net,/);
+  assert.doesNotMatch(loaded, /NativeModule (http2?|tls|crypto|zlib|child_process)\b/);
+  assert.match(put("-w", "json", "--user=a:b"), /^\{"header"/);
+  assert.match(put("-w", "fields"), /^"ClusterID"/);
 });

@@ -5,9 +5,12 @@ import {
   copyFileSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
+  truncateSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -78,7 +81,8 @@ async function compile(flags: readonly string[], sources: Readonly<Record<string
 test("the package holds what runs and its types", () => {
   const beside = ["LICENSE", "README.md", "package.json"];
   const strange = files.filter(
-    (path) => !beside.includes(path) && !/^\.build\/bundle\/.*(\.js|\.js\.map|\.d\.ts)$/.test(path),
+    (path) =>
+      !beside.includes(path) && !/^\.build\/bundle\/.*(\.c?js|\.c?js\.map|\.d\.ts)$/.test(path),
   );
   assert.deepEqual(strange.toSorted(), [
     ".build/bundle/LICENSES.txt",
@@ -102,6 +106,23 @@ test("programs import it and require it", async () => {
   assert.deepEqual(imported, ["undefined"]);
   const required = `const { Cluster } = require("quorlet"); (async () => {${use}})();`;
   assert.deepEqual(await program("b.cjs", required), ["kept"]);
+});
+
+test("a run leaves bytecode for the next, which replaces it only if it is of no use", async () => {
+  const bundle = join(project, "node_modules/quorlet/.build/bundle");
+  const help = (env = {}) => run(process.execPath, [join(bundle, "main.js"), "put", "-h"], { env });
+  const caches = () => readdirSync(bundle).filter((name) => /^kv-.*\.cache$/.test(name));
+  const plain = await help({ NODE_DISABLE_COMPILE_CACHE: "1" });
+  assert.deepEqual(caches(), []);
+  assert.deepEqual(await help(), plain);
+  assert.equal(caches().length, 1);
+  const file = join(bundle, caches().join());
+  const { ino } = statSync(file);
+  assert.deepEqual(await help(), plain);
+  assert.equal(statSync(file).ino, ino);
+  truncateSync(file, 1_000);
+  assert.deepEqual(await help(), plain);
+  assert.ok(statSync(file).size > 1_000);
 });
 
 test("pages need one file", async () => {

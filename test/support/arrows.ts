@@ -210,7 +210,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "member/events",
     "proto",
   ],
-  ctl: ["base", "proto", "client", "config/values", "transport/issuers"],
+  ctl: ["base", "proto", "client", "config/values", "http2/client", "transport/issuers"],
   "ctl/print": ["base", "proto", "ctl/failure", "ctl/message", "ctl/report"],
   "ctl/top": ["base", "client", "ctl/ask", "ctl/cluster", "ctl/goText"],
   "ctl/verbs": [

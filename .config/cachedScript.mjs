@@ -1,0 +1,55 @@
+// Part of the bundle: runs a script with the bytecode that an earlier run left beside it. Whoever can write there can
+// change the script as well, so the cache needs no more trust than the code. Node's own compile cache is missing in
+// Node 20, and lies in a folder that all users share.
+const fs = process.getBuiltinModule("node:fs");
+
+/**
+ * @param file path of a CommonJS script. Its name holds a hash of its text, since V8 compares only the length.
+ * @param variant tells apart runs with different flags of V8, which would replace each other's cache.
+ * @returns its exports.
+ */
+export function runScript(file, variant = 0) {
+  const require = (name) =>
+    process.getBuiltinModule(name) ??
+    process.getBuiltinModule("node:module").createRequire(file)(name);
+  // Node applies source maps only to what it has loaded itself.
+  if (process.sourceMapsEnabled || process.env.NODE_DISABLE_COMPILE_CACHE) return require(file);
+  const cacheFile = `${file}.${process.version}-${process.arch}-${variant}.cache`;
+  const cachedData = readCache(cacheFile);
+  const { Script } = require("node:vm");
+  const text = `(function (module, require, __filename) {${fs.readFileSync(file, "utf8")}\n})`;
+  const script = new Script(text, { filename: file, cachedData });
+  if (cachedData === undefined || script.cachedDataRejected) {
+    // V8 compiles a function at its first call, so the cache is fullest at the end.
+    process.once("exit", (code) => code === 0 && writeCache(cacheFile, script));
+  }
+  const module = { exports: {} };
+  script.runInThisContext()(module, require, file);
+  return module.exports;
+}
+
+function readCache(file) {
+  try {
+    return fs.readFileSync(file);
+  } catch {
+    return undefined;
+  }
+}
+
+/** V8 verifies no checksum, so the file gets its name only when all of it is on disk. */
+function writeCache(file, script) {
+  const draft = `${file}.${Math.random().toString(36).slice(2)}.cache`;
+  try {
+    const descriptor = fs.openSync(draft, "wx", 0o644);
+    try {
+      fs.writeFileSync(descriptor, script.createCachedData());
+      fs.fsyncSync(descriptor);
+      fs.renameSync(draft, file);
+    } finally {
+      fs.closeSync(descriptor);
+      fs.rmSync(draft, { force: true });
+    }
+  } catch {
+    // The folder is read-only or the disk is full: the next run compiles again.
+  }
+}

@@ -1,0 +1,333 @@
+// The client's side of an HTTP/2 connection, for the command line. Loading node:http2 takes as long
+// as the start of Node 24 itself, since it loads TLS and its certificates.
+import type { Duplex } from "node:stream";
+import {
+  ConnectionFault,
+  connectionPreface,
+  ErrorCode,
+  Flag,
+  type Frame,
+  FrameType,
+  frameHeaderBytes,
+  framePayloadBytesMax,
+  Http2FrameReader,
+  initialWindowBytes,
+  Setting,
+} from "./frames.ts";
+import { HeaderAssembly, stripPadding } from "./headerAssembly.ts";
+import { HpackDecoder } from "./hpack.ts";
+import { type FieldPair, literalFields } from "./responseBlocks.ts";
+
+/** Bytes that a server may send on a stream before they are read. */
+export const receiveWindowBytes = 4 << 20;
+const headerLimits = { headerBlockBytesMax: 1 << 20, continuationFramesMax: 128 };
+const settingBytes = 6;
+/** Opens each header block: no field is stored, so every table size of the server fits. */
+const emptyTable = Buffer.from([0x20]);
+const nothing = Buffer.alloc(0);
+
+export interface ResponseSink {
+  /** Called for the head and for the trailers. */
+  onHeaders(fields: ReadonlyMap<string, string>): void;
+  onData(chunk: Buffer): void;
+  /** Called once, however the stream ends. */
+  onClose(): void;
+}
+
+export interface ClientRequest {
+  write(bytes: Uint8Array): void;
+  end(): void;
+  /** Says that all data so far were read. Until then the server sends at most one window. */
+  wantMore(): void;
+  cancel(): void;
+}
+
+interface RequestState {
+  readonly head: Buffer;
+  readonly sink: ResponseSink;
+  readonly unsent: Uint8Array[];
+  /** 0 until the server has room for another stream. */
+  id: number;
+  end: "open" | "wanted" | "sent";
+  /** What the server has added to its initial window, less what was sent. */
+  creditBytes: number;
+  receivedBytes: number;
+}
+
+export class Http2Client {
+  readonly #socket: Duplex;
+  readonly #onSettings: () => void;
+  readonly #decoder = new HpackDecoder({ listBytesMax: headerLimits.headerBlockBytesMax });
+  readonly #assembly = new HeaderAssembly(headerLimits);
+  readonly #waiting = new Set<RequestState>();
+  readonly #open = new Map<number, RequestState>();
+  #nextId = 1;
+  #streamsMax = Number.POSITIVE_INFINITY;
+  #streamWindowBytes = initialWindowBytes;
+  #sendWindowBytes = initialWindowBytes;
+  #receivedBytes = 0;
+  #isGoingAway = false;
+
+  /**
+   * @param socket is destroyed with an error if the server violates the protocol.
+   * @param onSettings called when the server has shown that it speaks HTTP/2.
+   */
+  constructor(socket: Duplex, onSettings: () => void) {
+    this.#socket = socket;
+    this.#onSettings = onSettings;
+    const reader = new Http2FrameReader();
+    socket.on("data", (chunk: Buffer) => {
+      try {
+        reader.push(chunk, 0, this);
+        this.#openWaiting();
+      } catch (error) {
+        if (!(error instanceof ConnectionFault)) throw error;
+        socket.destroy(new Error(`it does not speak HTTP/2: ${error.reason}`));
+      }
+    });
+    socket.on("close", () => this.#dropAfter(0));
+    socket.write(connectionPreface);
+    const settings = Buffer.alloc(2 * settingBytes);
+    settings.writeUInt16BE(Setting.enablePush, 0);
+    settings.writeUInt16BE(Setting.initialWindowSize, settingBytes);
+    settings.writeUInt32BE(receiveWindowBytes, settingBytes + 2);
+    this.#send(FrameType.settings, Flag.none, 0, settings);
+    this.#send(FrameType.windowUpdate, Flag.none, 0, uint32(receiveWindowBytes));
+  }
+
+  /** Whether the server takes new requests. */
+  get isOpen(): boolean {
+    return !this.#isGoingAway && this.#socket.writable;
+  }
+
+  request(fields: readonly FieldPair[], sink: ResponseSink): ClientRequest {
+    const request: RequestState = {
+      head: Buffer.concat([emptyTable, literalFields(fields)]),
+      sink,
+      unsent: [],
+      id: 0,
+      end: "open",
+      creditBytes: 0,
+      receivedBytes: 0,
+    };
+    if (this.isOpen) this.#waiting.add(request);
+    else sink.onClose();
+    this.#openWaiting();
+    return {
+      write: (bytes) => {
+        request.unsent.push(bytes);
+        this.#sendBody(request);
+      },
+      end: () => {
+        if (request.end === "open") request.end = "wanted";
+        this.#sendBody(request);
+      },
+      wantMore: () => {
+        if (request.receivedBytes < receiveWindowBytes / 2 || !this.#open.has(request.id)) return;
+        this.#send(FrameType.windowUpdate, Flag.none, request.id, uint32(request.receivedBytes));
+        request.receivedBytes = 0;
+      },
+      cancel: () => {
+        this.#cancel(request);
+        this.#openWaiting();
+      },
+    };
+  }
+
+  /** The answer shows as data on the socket. */
+  ping(): void {
+    this.#send(FrameType.ping, Flag.none, 0, Buffer.alloc(8));
+  }
+
+  get hasRequests(): boolean {
+    return this.#open.size > 0;
+  }
+
+  onFrame(frame: Frame): boolean {
+    const { type, flags, streamId } = frame;
+    const payload = frame.bytes.subarray(frame.from, frame.to);
+    const request = this.#open.get(streamId);
+    if (this.#assembly.streamId !== (type === FrameType.continuation ? streamId : 0)) {
+      throw new ConnectionFault(ErrorCode.protocolError, "a header block is torn apart");
+    }
+    switch (type) {
+      case FrameType.data:
+        this.#onData(frame, request);
+        break;
+      case FrameType.headers:
+      case FrameType.continuation:
+        this.#onHeaders(frame, request);
+        break;
+      case FrameType.rstStream:
+        if (request !== undefined) this.#drop(request);
+        break;
+      case FrameType.settings:
+        if (!(flags & Flag.ack)) this.#takeSettings(payload);
+        break;
+      case FrameType.ping:
+        if (!(flags & Flag.ack)) this.#send(FrameType.ping, Flag.ack, 0, payload);
+        break;
+      case FrameType.goaway:
+        this.#dropAfter(uint32At(payload, 0));
+        break;
+      case FrameType.windowUpdate:
+        this.#onWindow(streamId, uint32At(payload, 0));
+        break;
+    }
+    return true;
+  }
+
+  #onData(frame: Frame, request: RequestState | undefined): void {
+    // Only streams hold a server back, so that one slow reader does not stop the others.
+    this.#receivedBytes += frame.to - frame.from;
+    if (this.#receivedBytes >= receiveWindowBytes / 2) {
+      this.#send(FrameType.windowUpdate, Flag.none, 0, uint32(this.#receivedBytes));
+      this.#receivedBytes = 0;
+    }
+    if (request === undefined) return;
+    const content = { from: 0, to: 0 };
+    stripPadding(frame, content, false);
+    request.receivedBytes += frame.to - frame.from;
+    request.sink.onData(frame.bytes.subarray(content.from, content.to));
+    if (frame.flags & Flag.endStream) this.#onEnd(request);
+  }
+
+  #onHeaders(frame: Frame, request: RequestState | undefined): void {
+    const isFirst = frame.type === FrameType.headers;
+    const block = isFirst ? this.#beginBlock(frame) : this.#assembly.append(frame);
+    if (block === undefined) return;
+    // The block of a cancelled stream changes the table, too.
+    this.#decoder.decode(block, 0, block.length);
+    if (request === undefined) return;
+    const fields = this.#decoder.fields.slice(0, this.#decoder.count);
+    request.sink.onHeaders(new Map(fields.map(({ name, value }) => [name, value])));
+    if (isFirst ? frame.flags & Flag.endStream : this.#assembly.ended) this.#onEnd(request);
+  }
+
+  /** @returns the block if this frame holds all of it. */
+  #beginBlock(frame: Frame): Buffer | undefined {
+    const content = { from: 0, to: 0 };
+    stripPadding(frame, content, true);
+    if (frame.flags & Flag.endHeaders) return frame.bytes.subarray(content.from, content.to);
+    this.#assembly.start(frame, content);
+    return undefined;
+  }
+
+  #takeSettings(payload: Buffer): void {
+    for (let at = 0; at < payload.length; at += settingBytes) {
+      const value = uint32At(payload, at + 2);
+      const setting = payload.readUInt16BE(at);
+      if (setting === Setting.maxConcurrentStreams) this.#streamsMax = value;
+      if (setting === Setting.initialWindowSize) this.#streamWindowBytes = value;
+    }
+    this.#send(FrameType.settings, Flag.ack, 0, nothing);
+    for (const request of this.#open.values()) this.#sendBody(request);
+    this.#onSettings();
+  }
+
+  #onWindow(streamId: number, bytes: number): void {
+    const request = this.#open.get(streamId);
+    if (request !== undefined) {
+      request.creditBytes += bytes;
+      this.#sendBody(request);
+    } else if (streamId === 0) {
+      this.#sendWindowBytes += bytes;
+      for (const each of this.#open.values()) this.#sendBody(each);
+    }
+  }
+
+  #onEnd(request: RequestState): void {
+    if (request.end === "sent") this.#drop(request);
+    else this.#cancel(request);
+  }
+
+  #openWaiting(): void {
+    for (const request of this.#waiting) {
+      if (this.#open.size >= this.#streamsMax) return;
+      this.#waiting.delete(request);
+      request.id = this.#nextId;
+      this.#nextId += 2;
+      this.#open.set(request.id, request);
+      this.#sendHead(request);
+      this.#sendBody(request);
+    }
+  }
+
+  #sendHead({ head, id }: RequestState): void {
+    for (let from = 0; from < head.length; from += framePayloadBytesMax) {
+      const to = from + framePayloadBytesMax;
+      const type = from === 0 ? FrameType.headers : FrameType.continuation;
+      this.#send(
+        type,
+        to >= head.length ? Flag.endHeaders : Flag.none,
+        id,
+        head.subarray(from, to),
+      );
+    }
+  }
+
+  /** Sends as much as both windows allow. */
+  #sendBody(request: RequestState): void {
+    const { id, unsent } = request;
+    if (!this.#open.has(id) || request.end === "sent") return;
+    for (let bytes = unsent[0]; bytes !== undefined; bytes = unsent[0]) {
+      const streamBytes = this.#streamWindowBytes + request.creditBytes;
+      const roomBytes = Math.min(streamBytes, this.#sendWindowBytes, framePayloadBytesMax);
+      if (roomBytes <= 0) return;
+      const part = bytes.subarray(0, roomBytes);
+      if (part.length === bytes.length) unsent.shift();
+      else unsent[0] = bytes.subarray(roomBytes);
+      request.creditBytes -= part.length;
+      this.#sendWindowBytes -= part.length;
+      this.#send(FrameType.data, Flag.none, id, part);
+    }
+    if (request.end !== "wanted") return;
+    request.end = "sent";
+    this.#send(FrameType.data, Flag.endStream, id, nothing);
+  }
+
+  #cancel(request: RequestState): void {
+    if (this.#open.has(request.id)) {
+      this.#send(FrameType.rstStream, Flag.none, request.id, uint32(ErrorCode.cancel));
+    }
+    this.#drop(request);
+  }
+
+  /** Ends the requests that the server will not answer. */
+  #dropAfter(lastId: number): void {
+    this.#isGoingAway = true;
+    for (const request of this.#waiting) this.#drop(request);
+    for (const request of this.#open.values()) if (request.id > lastId) this.#drop(request);
+  }
+
+  #drop(request: RequestState): void {
+    if (this.#open.delete(request.id) || this.#waiting.delete(request)) request.sink.onClose();
+  }
+
+  /** The frames of one tick leave in one write. */
+  #send(type: number, flags: number, streamId: number, payload: Uint8Array): void {
+    const socket = this.#socket;
+    if (!socket.writable) return;
+    if (socket.writableCorked === 0) {
+      socket.cork();
+      process.nextTick(() => socket.uncork());
+    }
+    const frame = Buffer.allocUnsafe(frameHeaderBytes + payload.length);
+    frame.writeUInt32BE(payload.length * 0x100 + type, 0);
+    frame[4] = flags;
+    frame.writeUInt32BE(streamId, 5);
+    frame.set(payload, frameHeaderBytes);
+    socket.write(frame);
+  }
+}
+
+function uint32(value: number): Buffer {
+  const bytes = Buffer.allocUnsafe(4);
+  bytes.writeUInt32BE(value);
+  return bytes;
+}
+
+function uint32At(payload: Buffer, at: number): number {
+  if (at + 4 <= payload.length) return payload.readUInt32BE(at);
+  throw new ConnectionFault(ErrorCode.frameSizeError, "a frame is too short");
+}
