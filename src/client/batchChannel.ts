@@ -1,5 +1,5 @@
 // The channel of a client that sends its calls in batches to one or more members. All calls of a
-// turn to one member form a batch. It prefers the leader and follows it. If a member fails or is
+// turn to one member form a batch. `MemberPool` chooses the member. If a member fails or is
 // silent, reads are repeated elsewhere, writes fail with `maybeApplied`, and streams end with
 // UNAVAILABLE. Calls wait while no member can accept them.
 import type { MemberId } from "../base/brand.ts";
@@ -32,6 +32,7 @@ import {
   type PendingCall,
   probePath,
 } from "./memberConnection.ts";
+import { MemberPool } from "./memberPool.ts";
 import { boundOf, timeoutMsOf } from "./numbers.ts";
 import type { Tracer } from "./observe.ts";
 import { afterTurn, quietTimer } from "./platform.ts";
@@ -79,11 +80,6 @@ export const defaultBatchChannelLimits: BatchChannelLimits = {
 /** Credit that members give a stream at most. */
 const windowBytesMax = 16 << 20;
 
-/** Checks for silence within `silenceMsMax`. */
-const looksPerSilence = 5;
-/** Writes fail after this many checks: 8 s by default. Members answer a write within 7 s. */
-const writeLooksMax = 4 * looksPerSilence;
-
 /** Calls without side effects, which may be sent again to another member. */
 const repeatablePaths: ReadonlySet<string> = new Set([
   "/etcdserverpb.KV/Range",
@@ -121,17 +117,13 @@ export class BatchChannel implements Channel {
   readonly #options: BatchChannelOptions;
   readonly #limits: BatchChannelLimits;
   readonly #hooks: ConnectionHooks;
-  readonly #connections = new Map<string, MemberConnection>();
+  readonly #pool: MemberPool;
   readonly #headers = new Map<string, string>();
   readonly #methods = new Map<string, number>();
   readonly #paths: string[] = [];
   readonly #waiting = new WaitingCalls();
   readonly #listeners = new Set<{ readonly listener: (event: ConnectionEvent) => void }>();
   readonly #owners: ChannelListener[] = [];
-  #lookTimer: { stop(): void } | undefined;
-  #leader: MemberId | undefined;
-  readonly #pastLeaders = new Set<MemberId>();
-  #term = 0;
   #lastId = 0;
   #callCount = 0;
   #callBytes = 0;
@@ -152,6 +144,16 @@ export class BatchChannel implements Channel {
       // 0 attempts means that reads are never repeated. Every other limit must leave room for something.
       boundOf(`limits.${name}`, value, name === "attemptsMax" ? 0 : 1);
     }
+    const probe = () => ({ id: this.#nextId(), method: this.#methodOf(probePath) });
+    this.#pool = new MemberPool(this.#limits.silenceMsMax, {
+      look: (connection) => connection.look(probe, this.#paths),
+      onSilent: (key) => options.onSilent?.(key) ?? false,
+      moveReads: (connection) => this.#moveReads(connection),
+      giveUp: (connection) => {
+        for (const call of connection.take(() => true))
+          this.#fail(call, unsure(errTimeoutLeaderFail));
+      },
+    });
     this.#hooks = {
       onAnswer: (call, answer) => {
         this.#release(call);
@@ -159,12 +161,12 @@ export class BatchChannel implements Channel {
         if (this.#waiting.count > 0) this.#sendWaiting();
       },
       onFailure: (call, error) => this.#onFailure(call, error),
-      onLeader: (leader, term) => this.#onLeader(leader, term),
+      onLeader: (leader, term) => this.#pool.onLeader(leader, term),
       onOpen: ({ key }) => {
         this.#tell({ member: key, kind: "connected", why: "" });
         this.#waiting.onOpened(key);
         this.#sendWaiting();
-        this.#relieveSilent();
+        this.#pool.relieveSilent();
       },
       requestFlush: () => this.#requestFlush(),
       onLost: (connection, calls, streams) => this.#onLost(connection, calls, streams),
@@ -173,7 +175,7 @@ export class BatchChannel implements Channel {
 
   /** The last known leader; undefined if none is known yet. */
   get leader(): MemberId | undefined {
-    return this.#leader;
+    return this.#pool.leader;
   }
 
   get closed(): boolean {
@@ -183,12 +185,12 @@ export class BatchChannel implements Channel {
   /** Adds a header to all calls that are sent from now on. */
   header(name: string, value: string): void {
     this.#headers.set(name, value);
-    for (const connection of this.#connections.values()) connection.header(name, value);
+    for (const connection of this.#pool.connections.values()) connection.header(name, value);
   }
 
   /** Fails the calls of a connection now, without waiting until the port reports its end. */
   detach(key: string): void {
-    this.#connections.get(key)?.close();
+    this.#pool.connections.get(key)?.close();
   }
 
   /** Adds a connection to a member. Calls on an earlier connection with the same key are lost. */
@@ -197,14 +199,14 @@ export class BatchChannel implements Channel {
     port: BatchPort,
     { member, headers = [] }: { member?: MemberId; headers?: readonly [string, string][] } = {},
   ): void {
-    this.#connections.get(key)?.close();
+    this.#pool.connections.get(key)?.close();
     if (this.#closed) {
       port.close();
       return;
     }
     const connection = new MemberConnection({ key, member }, port, this.#hooks);
     for (const [name, value] of [...headers, ...this.#headers]) connection.header(name, value);
-    this.#connections.set(key, connection);
+    this.#pool.add(connection);
     if (!connection.wasOpen) return;
     this.#tell({ member: key, kind: "connected", why: "" });
     this.#sendWaiting();
@@ -263,7 +265,7 @@ export class BatchChannel implements Channel {
   stream(path: string, reader: StreamReader, options: StreamOptions = {}): ClientStream {
     const method = this.#methodOf(path);
     const refusal = this.#streamRefusal(method, options.signal);
-    const connection = this.#bestConnection();
+    const connection = this.#pool.best();
     if (refusal !== undefined || connection === undefined) {
       return endedStream(reader, refusal ?? this.#noConnection());
     }
@@ -277,7 +279,7 @@ export class BatchChannel implements Channel {
     };
     const stream = connection.open(spec, this.#paths);
     this.#streamCount++;
-    this.#armLook();
+    this.#pool.armLook();
     const { signal } = options;
     const onAbort = (): void => {
       stream.cancel();
@@ -296,79 +298,15 @@ export class BatchChannel implements Channel {
     this.#closed = true;
     this.#options.onClose?.();
     this.#deadlineTimer?.stop();
-    this.#lookTimer?.stop();
-    for (const connection of [...this.#connections.values()]) connection.close();
+    this.#pool.close();
     for (const call of this.#waiting.takeAll()) this.#fail(call, clientClosed());
     for (const owner of this.#owners) owner.onClose();
-  }
-
-  /** Members learn about an election at different times. The highest term is the latest. */
-  #onLeader(leader: MemberId, term: number): void {
-    if (term < this.#term) return;
-    const known = this.#leader;
-    if (known !== undefined) this.#pastLeaders.add(known);
-    this.#pastLeaders.delete(leader);
-    this.#leader = leader;
-    this.#term = term;
-    const connections = [...this.#connections.values()];
-    if (known === leader || !connections.some(({ member }) => member === leader)) return;
-    for (const connection of connections) {
-      if (connection.member === leader) continue;
-      connection.endStreams({ all: false });
-      this.#moveReads(connection);
-    }
-    this.#relieveSilent();
   }
 
   /** Sends the unanswered reads of one member to the best one. */
   #moveReads(connection: MemberConnection): void {
     for (const call of connection.take((call) => this.#mayRepeat(call))) {
       if (call.repeat !== undefined) this.#send(call, call.repeat);
-    }
-  }
-
-  /** Moves calls and streams from silent members to one that responds, if there is one. */
-  #relieveSilent(): void {
-    const best = this.#bestConnection();
-    if (best === undefined || !best.wasOpen || best.isSilent) return;
-    const isLeaderElsewhere = best.member !== undefined && best.member === this.#leader;
-    for (const connection of [...this.#connections.values()]) {
-      if (connection === best || !connection.isSilent) continue;
-      connection.endStreams({ all: true });
-      this.#moveReads(connection);
-      // If the silent member is still the leader, it may answer its writes.
-      if (!isLeaderElsewhere || connection.member === this.#leader) continue;
-      // A silent former leader will not answer writes any more, even if it recovers. Another member may
-      // only be busy. Every running member answers a write within this time, at least with an error.
-      const hasLed = connection.member !== undefined && this.#pastLeaders.has(connection.member);
-      if (!hasLed && connection.quietLooks < writeLooksMax) continue;
-      for (const call of connection.take(() => true))
-        this.#fail(call, unsure(errTimeoutLeaderFail));
-    }
-  }
-
-  #armLook(): void {
-    if (this.#lookTimer !== undefined || this.#closed) return;
-    const everyMs = Math.max(1, this.#limits.silenceMsMax / looksPerSilence);
-    this.#lookTimer = quietTimer(() => this.#look(), everyMs);
-  }
-
-  // If this program itself was blocked, it has only missed some checks. No member counts as silent
-  // because of that.
-  #look(): void {
-    this.#lookTimer = undefined;
-    const probe = () => ({ id: this.#nextId(), method: this.#methodOf(probePath) });
-    let hasNews = false;
-    for (const connection of [...this.#connections.values()]) {
-      if (connection.isRetired && !connection.isBusy) connection.close();
-      else if (connection.look(probe, this.#paths)) {
-        hasNews = true;
-        if (this.#options.onSilent?.(connection.key)) connection.retire();
-      } else hasNews ||= connection.quietLooks === writeLooksMax;
-    }
-    if (hasNews) this.#relieveSilent();
-    if ([...this.#connections.values()].some(({ isBusy, isRetired }) => isBusy || isRetired)) {
-      this.#armLook();
     }
   }
 
@@ -409,7 +347,7 @@ export class BatchChannel implements Channel {
   }
 
   #send(call: PendingCall, message: Uint8Array): void {
-    const connection = this.#bestConnection();
+    const connection = this.#pool.best();
     if (connection === undefined) this.#fail(call, this.#noConnection());
     else if (!this.#hasRoom(connection)) this.#waiting.add(call, message);
     else this.#sendBy(connection, call, message);
@@ -423,12 +361,12 @@ export class BatchChannel implements Channel {
     call.attempts++;
     connection.add(call, { message, paths: this.#paths });
     this.#requestFlush();
-    if (this.#lookTimer === undefined) this.#armLook();
+    this.#pool.armLook();
   }
 
   #sendWaiting(): void {
     while (this.#waiting.count > 0) {
-      const connection = this.#bestConnection();
+      const connection = this.#pool.best();
       if (connection === undefined || !this.#hasRoom(connection)) return;
       const next = this.#waiting.takeFirst();
       if (next !== undefined) this.#sendBy(connection, next.call, next.message);
@@ -445,27 +383,7 @@ export class BatchChannel implements Channel {
 
   #flush(): void {
     this.#flushRequested = false;
-    for (const connection of this.#connections.values()) connection.flush();
-  }
-
-  #bestConnection(): MemberConnection | undefined {
-    let best: MemberConnection | undefined;
-    let bestRank = -1;
-    for (const connection of this.#connections.values()) {
-      const rank = this.#rankOf(connection);
-      if (rank <= bestRank) continue;
-      best = connection;
-      bestRank = rank;
-    }
-    return best;
-  }
-
-  /** Prefers responding members to silent ones, then connected ones, then the leader. */
-  #rankOf(connection: MemberConnection): number {
-    if (connection.isRetired) return 0;
-    const isLeader = this.#leader !== undefined && connection.member === this.#leader;
-    const ready = isLeader ? 3 : connection.readiness;
-    return 1 + ready + (connection.wasOpen ? 4 : 0) + (connection.isSilent ? 0 : 8);
+    for (const connection of this.#pool.connections.values()) connection.flush();
   }
 
   #noConnection(): EtcdError {
@@ -498,7 +416,7 @@ export class BatchChannel implements Channel {
    * goes to another one.
    */
   #onFailure(call: PendingCall, error: EtcdError): void {
-    const isElsewhere = error.message === errNoLeader.message && this.#connections.size > 1;
+    const isElsewhere = error.message === errNoLeader.message && this.#pool.connections.size > 1;
     if (isElsewhere && this.#mayRepeat(call)) this.#send(call, call.repeat);
     else this.#fail(call, error);
   }
@@ -513,8 +431,7 @@ export class BatchChannel implements Channel {
     calls: readonly PendingCall[],
     streams: readonly BatchStream[],
   ): void {
-    if (this.#connections.get(connection.key) === connection)
-      this.#connections.delete(connection.key);
+    this.#pool.remove(connection);
     const why = this.#options.onLost?.(connection.key) ?? "";
     if (connection.wasOpen) this.#tell({ member: connection.key, kind: "lost", why });
     const lost = connection.wasOpen ? unsure(errTimeoutConnectionLost) : this.#noConnection();
@@ -528,7 +445,7 @@ export class BatchChannel implements Channel {
     for (const stream of streams) stream.onEnd(error);
     if (this.#closed) return;
     if (!connection.wasOpen) this.#waiting.onRefused(connection.key);
-    for (const call of this.#waiting.takeHopeless([...this.#connections.keys()])) {
+    for (const call of this.#waiting.takeHopeless([...this.#pool.connections.keys()])) {
       this.#fail(call, this.#noConnection());
     }
     this.#sendWaiting();
@@ -551,7 +468,7 @@ export class BatchChannel implements Channel {
   /** Ends a call and cancels it at the member. */
   #abandon(call: PendingCall, error: EtcdError): void {
     this.#waiting.delete(call.id);
-    for (const connection of this.#connections.values()) connection.cancel(call.id);
+    for (const connection of this.#pool.connections.values()) connection.cancel(call.id);
     this.#fail(call, error);
   }
 
@@ -568,7 +485,7 @@ export class BatchChannel implements Channel {
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY;
     const nowMs = this.#clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
-    const groups = [...this.#connections.values()].map((connection) => connection.calls());
+    const groups = [...this.#pool.connections.values()].map((connection) => connection.calls());
     for (const calls of [this.#waiting.calls(), ...groups]) {
       for (const call of calls) {
         if (call.deadlineMs <= nowMs) this.#abandon(call, deadlineExceeded(call.attempts > 0));

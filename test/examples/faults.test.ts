@@ -116,10 +116,8 @@ test("no run of a job happens twice, whoever leads", async () => {
   let minutes = 0;
   const job = (worker: string): Cron => ({
     worker,
-    next: async () => {
-      await new Promise((resolve) => setTimeout(resolve, minuteMs));
-      return new Date(++minutes * 60_000).toISOString();
-    },
+    // A run is always due: each claim waits for the cluster, so one is under way at every harm.
+    next: async () => new Date(++minutes * 60_000).toISOString(),
     run: async (at) => void runs.push(at),
   });
   const workers = ["a", "b", "c"].map((worker) =>
@@ -134,6 +132,3 @@ test("no run of a job happens twice, whoever leads", async () => {
   for (const leave of workers) await leave();
   assert.deepEqual(runs, [...new Set(runs)].toSorted());
 });
-
-/** As long as a minute takes here. */
-const minuteMs = 5;
