@@ -25,6 +25,14 @@ export async function completions(
   const table = verbsOf(tool);
   const found = findVerb(table, before);
   if (/^(-w|--write-out)$/.test(before.at(-1) ?? "")) return startingWith(typed, formats);
+  if (typed.startsWith("--write-out=")) {
+    return startingWith(
+      typed,
+      formats.map((format) => `--write-out=${format}`),
+    );
+  }
+  // The shell offers files for other values.
+  if (typed.includes("=")) return [];
   if (typed.startsWith("-")) {
     const own = found.kind === "verb" ? (await found.row.load()).flags : {};
     return startingWith(typed, flagWords({ ...own, ...globalFlags }));

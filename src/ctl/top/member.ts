@@ -1,7 +1,9 @@
 // The status of one member and the duration of its answers, from calls and a page that every etcd
 // has.
+import { EtcdError } from "../../base/errors.ts";
 import { ask, headerOf } from "../ask.ts";
 import type { Cluster } from "../cluster.ts";
+import { type Samples, samplesOf } from "./samples.ts";
 
 export interface MemberLook {
   readonly endpoint: string;
@@ -14,26 +16,18 @@ export interface MemberLook {
   readonly revision: number;
   readonly sizeBytes: number;
   readonly usedBytes: number;
-  /** Milliseconds for a linearizable read. */
+  /** Milliseconds for a linearizable read; NaN if there was none. */
   readonly readMs: number;
-  /** Calls answered since the start of the member; undefined if its page cannot be read. */
-  readonly calls: number | undefined;
+  /** Empty if the page of metrics cannot be read. */
+  readonly samples: Samples;
   readonly errors: readonly string[];
 }
 
 /** @throws {EtcdError} if the member does not answer. */
-export async function lookAt(
-  member: Cluster,
-  endpoint: string,
-  page: () => Promise<string | undefined>,
-): Promise<MemberLook> {
-  const startMs = performance.now();
-  await ask(member, "/etcdserverpb.KV/Range", { key: "health", count_only: true });
-  const readMs = performance.now() - startMs;
-  const [{ message }, text] = await Promise.all([
-    ask(member, "/etcdserverpb.Maintenance/Status"),
-    page(),
-  ]);
+export async function lookAt(member: Cluster, endpoint: string): Promise<MemberLook> {
+  const { message } = await ask(member, "/etcdserverpb.Maintenance/Status");
+  const read = message.flag("isLearner") ? Number.NaN : await timeRead(member);
+  const page = (await member.page("/metrics")) ?? "";
   const { memberId, revision } = headerOf(message);
   const follower = message.flag("isLearner") ? "learner" : "follower";
   return {
@@ -47,17 +41,23 @@ export async function lookAt(
     revision,
     sizeBytes: message.number("dbSize"),
     usedBytes: message.number("dbSizeInUse"),
-    readMs,
-    calls: text === undefined ? undefined : callsIn(text),
-    errors: message.texts("errors"),
+    readMs: typeof read === "number" ? read : Number.NaN,
+    samples: samplesOf(page, performance.now()),
+    errors: [
+      ...message.texts("errors"),
+      ...(typeof read === "number" ? [] : [`cannot read: ${read.message}`]),
+    ],
   };
 }
 
-/** Sums the gRPC calls in a page of metrics, whatever their results. */
-export function callsIn(page: string): number {
-  let calls = 0;
-  for (const [, count] of page.matchAll(/^grpc_server_handled_total\{[^}]*\} (\S+)$/gm)) {
-    calls += Number(count);
+/** A learner, a member without a quorum and a user without rights still have a status to show. */
+async function timeRead(member: Cluster): Promise<number | EtcdError> {
+  const startMs = performance.now();
+  try {
+    await ask(member, "/etcdserverpb.KV/Range", { key: "health", count_only: true });
+    return performance.now() - startMs;
+  } catch (error) {
+    if (error instanceof EtcdError) return error;
+    throw error;
   }
-  return calls;
 }

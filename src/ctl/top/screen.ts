@@ -1,15 +1,17 @@
 // The screen of `top`: members, alarms, and the most written prefixes.
-import { hexId, sizeText } from "../goText.ts";
+import { durationText, hexId, quoted, sizeText } from "../goText.ts";
 import type { MemberLook } from "./member.ts";
+import type { Trend } from "./samples.ts";
 
-export interface Row {
+interface Answered {
   readonly endpoint: string;
-  /** undefined if the member does not answer; `why` is the reason. */
-  readonly look: MemberLook | undefined;
-  readonly why: string;
-  /** undefined until the member was read twice. */
-  readonly callsPerSec: number | undefined;
+  readonly look: MemberLook;
+  readonly trend: Trend;
 }
+
+export type Row =
+  | Answered
+  | { readonly endpoint: string; readonly look: undefined; readonly why: string };
 
 export interface View {
   readonly rows: readonly Row[];
@@ -21,37 +23,63 @@ export interface View {
 interface Column {
   readonly title: string;
   /** undefined if the rows cannot be sorted by this column. */
-  readonly order?: (row: Row) => number;
-  text(look: MemberLook, row: Row, indexMax: number): string;
+  readonly order?: (row: Answered) => number;
+  text(row: Answered, indexMax: number): string;
+}
+
+const countText = (count: number): string => count.toFixed(0);
+const msText = (sec: number): string => `${(1_000 * sec).toFixed(1)} ms`;
+
+/** A column of numbers that sorts the highest first, and shows a dash for an unknown one. */
+function numbers(title: string, numberOf: (row: Answered) => number, textOf = countText): Column {
+  return {
+    title,
+    order: (row) => -numberOf(row) || 0,
+    text: (row) => (Number.isFinite(numberOf(row)) ? textOf(numberOf(row)) : "-"),
+  };
 }
 
 const columns: readonly Column[] = [
-  { title: "ID", text: ({ id }) => hexId(id) },
-  { title: "ROLE", text: ({ role }) => role },
-  { title: "VERSION", text: ({ version }) => version },
-  { title: "TERM", text: ({ term }) => `${term}` },
-  { title: "INDEX", text: ({ index }) => `${index}` },
+  { title: "ID", text: ({ look }) => hexId(look.id) },
+  { title: "ROLE", text: ({ look }) => look.role },
+  { title: "VERSION", text: ({ look }) => look.version },
+  { title: "TERM", text: ({ look }) => `${look.term}` },
+  { title: "INDEX", text: ({ look }) => `${look.index}` },
   {
     title: "LAG",
-    order: ({ look }) => look?.index ?? 0,
-    text: ({ applied }, _, indexMax) => `${Math.max(0, indexMax - applied)}`,
+    order: ({ look }) => look.applied,
+    text: ({ look }, indexMax) => `${Math.max(0, indexMax - look.applied)}`,
   },
-  {
-    title: "CALLS/S",
-    order: ({ callsPerSec = -1 }) => -callsPerSec,
-    text: (_, { callsPerSec }) => (callsPerSec === undefined ? "-" : callsPerSec.toFixed(0)),
-  },
-  {
-    title: "READ",
-    order: ({ look }) => -(look?.readMs ?? 0),
-    text: ({ readMs }) => `${readMs.toFixed(1)} ms`,
-  },
-  {
-    title: "SIZE",
-    order: ({ look }) => -(look?.sizeBytes ?? 0),
-    text: ({ sizeBytes }) => sizeText(sizeBytes),
-  },
-  { title: "USED", text: ({ usedBytes }) => sizeText(usedBytes) },
+  numbers("CALLS/S", ({ trend }) => trend.perSec("grpc_server_handled_total")),
+  numbers("READ", ({ look }) => look.readMs / 1_000, msText),
+  numbers("SIZE", ({ look }) => look.sizeBytes, sizeText),
+  { title: "USED", text: ({ look }) => sizeText(look.usedBytes) },
+];
+
+const requests = "etcd_server_request_duration_seconds";
+const waitingCommands = "quorlet_pending_commands";
+
+/** The second table, of members that are Quorlet's. */
+const ownColumns: readonly Column[] = [
+  numbers("REQUESTS/S", ({ trend }) => trend.perSec(`${requests}_count`)),
+  numbers("LATENCY", ({ trend }) => trend.mean(requests), msText),
+  numbers("BATCH", ({ trend }) => trend.mean("quorlet_batch_commands")),
+  numbers(
+    "WAITING",
+    ({ trend }) => trend.value(waitingCommands) + trend.value("quorlet_pending_reads"),
+  ),
+  numbers(
+    "LOOP",
+    ({ trend }) => trend.value('quorlet_event_loop_delay_seconds{quantile="1"}'),
+    msText,
+  ),
+  numbers("UNFLUSHED", ({ trend }) => trend.value("quorlet_unflushed_bytes"), sizeText),
+  numbers("SLOW WATCHERS", ({ trend }) => trend.value("quorlet_watch_behind")),
+  numbers(
+    "FULL IN",
+    ({ trend }) => 1_000 * Math.round(trend.value("quorlet_quota_reached_seconds")),
+    durationText,
+  ),
 ];
 
 /** Columns for sorting; "" is the order of the endpoints. */
@@ -60,37 +88,40 @@ export const sortNames: readonly string[] = [
   ...columns.flatMap(({ title, order }) => (order ? [title.toLowerCase()] : [])),
 ];
 
-export function screenLines(view: View, sortBy: string): readonly string[] {
+export function screenLines({ rows, alarms, prefixes }: View, sortBy: string): readonly string[] {
   const order = columns.find(({ title }) => title.toLowerCase() === sortBy)?.order;
-  const rows = order ? view.rows.toSorted((a, b) => order(a) - order(b)) : view.rows;
-  const indexMax = Math.max(0, ...rows.map(({ look }) => look?.index ?? 0));
-  const cells = rows.map((row) => [
-    row.endpoint,
-    ...(row.look === undefined
-      ? [`no answer: ${row.why}`]
-      : columns.map(({ text }) => (row.look ? text(row.look, row, indexMax) : ""))),
-  ]);
-  const head = ["ENDPOINT", ...columns.map(({ title }) => title)];
-  const answered = cells.filter((row) => row.length === head.length);
-  const widths = head.map((title, i) =>
-    Math.max(title.length, ...(i === 0 ? cells : answered).map((row) => row[i]?.length ?? 0)),
+  const answered = rows.filter((row) => row.look !== undefined);
+  if (order !== undefined) answered.sort((a, b) => order(a) - order(b));
+  const silent = rows.filter((row) => row.look === undefined);
+  const own = answered.filter(({ look }) => look.samples.values.has(waitingCommands));
+  const errors = answered.flatMap(({ endpoint, look }) =>
+    look.errors.map((error) => `${endpoint}: ${error}`),
   );
-  const lineOf = (row: readonly string[]): string =>
-    row
-      .map((cell, i) => cell.padEnd(widths[i] ?? 0))
-      .join("  ")
-      .trimEnd();
-  const errors = rows.flatMap(({ endpoint, look }) =>
-    (look?.errors ?? []).map((error) => `${endpoint}: ${error}`),
-  );
-  const { alarms, prefixes } = view;
   return [
-    lineOf(head),
-    ...cells.map(lineOf),
+    ...tableLines(columns, answered),
+    ...silent.map(({ endpoint, why }) => `${endpoint}  no answer: ${why}`),
+    ...(own.length > 0 ? ["", ...tableLines(ownColumns, own)] : []),
     ...(alarms.length + errors.length > 0 ? ["", ...alarms, ...errors] : []),
     ...(prefixes ? ["", "WRITES/S  PREFIX", ...prefixes.map(prefixLine)] : []),
   ];
 }
 
+function tableLines(shown: readonly Column[], rows: readonly Answered[]): readonly string[] {
+  const indexMax = Math.max(0, ...rows.map(({ look }) => look.index));
+  const head = ["ENDPOINT", ...shown.map(({ title }) => title)];
+  const lines = [
+    head,
+    ...rows.map((row) => [row.endpoint, ...shown.map(({ text }) => text(row, indexMax))]),
+  ];
+  const widths = head.map((_, i) => Math.max(...lines.map((cells) => cells[i]?.length ?? 0)));
+  return lines.map((cells) =>
+    cells
+      .map((cell, i) => cell.padEnd(widths[i] ?? 0))
+      .join("  ")
+      .trimEnd(),
+  );
+}
+
+/** Control characters of keys are escaped. */
 const prefixLine = ({ prefix, perSec }: { prefix: string; perSec: number }): string =>
-  `${perSec.toFixed(1).padStart(8)}  ${prefix}`;
+  `${perSec.toFixed(1).padStart(8)}  ${quoted(prefix).slice(1, -1)}`;

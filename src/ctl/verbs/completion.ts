@@ -6,27 +6,43 @@ import { verb } from "../verb.ts";
 const scripts: Readonly<Record<string, (tool: string) => string>> = {
   bash: (tool) => `# ${tool} completion bash > /etc/bash_completion.d/${tool}
 _${tool}() {
-  local IFS=$'\\n' word
+  # COMP_WORDS is also split at = and :
+  local line=\${COMP_LINE:0:COMP_POINT} words word
+  read -ra words <<<"$line"
+  [[ $line == *' ' ]] && words+=('')
+  local kept=\${words[\${#words[@]}-1]%"$2"}
   COMPREPLY=()
-  for word in $(${tool} __complete "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null); do
-    COMPREPLY+=("\${word%%$'\\t'*}")
-  done
+  while read -r word _; do
+    COMPREPLY+=("\${word#"$kept"}")
+  done < <(${tool} __complete "\${words[@]:1}" 2>/dev/null)
   [[ \${COMPREPLY[0]} == *= ]] && compopt -o nospace
 }
 complete -o default -F _${tool} ${tool}
 `,
   fish: (tool) => `# ${tool} completion fish > ~/.config/fish/completions/${tool}.fish
-complete -c ${tool} -f -a '(${tool} __complete (commandline -opc)[2..] (commandline -ct) 2>/dev/null)'
+function __${tool}_find
+  set -g __${tool}_found (${tool} __complete (commandline -opc)[2..] (commandline -ct) 2>/dev/null)
+  set -q __${tool}_found[1]
+end
+complete -c ${tool} -n __${tool}_find -f -a '$__${tool}_found'
 `,
   zsh: (tool) => `#compdef ${tool}
 # ${tool} completion zsh > "\${fpath[1]}/_${tool}"
 _${tool}() {
-  local -a found
-  found=("\${(@f)$(${tool} __complete "\${(@)words[2,CURRENT]}" 2>/dev/null)}")
-  found=("\${(@)\${(@)found//:/\\\\:}/$'\\t'/:}")
-  _describe '${tool}' found || _files
+  local -a whole valued
+  local word help
+  ${tool} __complete "\${(@)words[2,CURRENT]}" 2>/dev/null | while read -r word help; do
+    if [[ $word == *= ]]; then valued+=("$word:$help"); else whole+=("$word\${help:+:$help}"); fi
+  done
+  if (( $#whole + $#valued )); then
+    _describe '${tool}' whole -- valued -S ''
+  else
+    compset -P '--*='
+    _files
+  fi
 }
-compdef _${tool} ${tool}
+# From fpath, this file runs at the first completion.
+if [[ $funcstack[1] == _${tool} ]]; then _${tool}; else compdef _${tool} ${tool}; fi
 `,
 };
 

@@ -8,7 +8,8 @@ import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags.ts";
 import { hexId } from "../goText.ts";
 import { HotPrefixes } from "../top/hotPrefixes.ts";
-import { lookAt, type MemberLook } from "../top/member.ts";
+import { lookAt } from "../top/member.ts";
+import { Trend } from "../top/samples.ts";
 import { type Row, screenLines, sortNames, type View } from "../top/screen.ts";
 import { verb } from "../verb.ts";
 
@@ -64,12 +65,10 @@ export const top = verb(topFlags, async ({ flags, world, ...call }) => {
     : undefined;
   if (world.isTerminal) world.write(enter);
   try {
-    let before: Looks = new Map();
     for (let i = 0; !end.signal.aborted && (flags.count <= 0 || i < flags.count); i++) {
       if (i > 0) await pause(everyMs, end.signal);
       if (end.signal.aborted) break;
-      const { rows, looks } = await lookAtAll(cluster, before);
-      before = looks;
+      const rows = await lookAtAll(cluster, view?.rows ?? []);
       view = { rows, alarms: await alarmsOf(cluster), prefixes: hot?.look() };
       draw();
     }
@@ -80,37 +79,24 @@ export const top = verb(topFlags, async ({ flags, world, ...call }) => {
   }
 });
 
-type Looks = ReadonlyMap<string, { readonly look: MemberLook; readonly atMs: number }>;
-
-async function lookAtAll(cluster: Cluster, before: Looks): Promise<{ rows: Row[]; looks: Looks }> {
-  const looks = new Map<string, { look: MemberLook; atMs: number }>();
-  const endpoints = await endpointsOf(cluster, { cluster: true }).catch(() => cluster.endpoints);
-  const rows = await Promise.all(
+async function lookAtAll(cluster: Cluster, before: readonly Row[]): Promise<readonly Row[]> {
+  const known = before.length > 0 ? before.map(({ endpoint }) => endpoint) : cluster.endpoints;
+  const endpoints = await endpointsOf(cluster, { cluster: true }).catch(() => known);
+  return await Promise.all(
     endpoints.map(async (endpoint): Promise<Row> => {
       const member = cluster.at(endpoint);
       try {
-        const look = await lookAt(member, endpoint, () => member.page("/metrics"));
-        const atMs = performance.now();
-        looks.set(endpoint, { look, atMs });
-        return { endpoint, look, why: "", callsPerSec: rateOf(before.get(endpoint), look, atMs) };
+        const look = await lookAt(member, endpoint);
+        const last = before.find((row) => row.endpoint === endpoint)?.look;
+        return { endpoint, look, trend: new Trend({ now: look.samples, before: last?.samples }) };
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
-        return { endpoint, look: undefined, why: error.message, callsPerSec: undefined };
+        return { endpoint, look: undefined, why: error.message };
       } finally {
         member.close();
       }
     }),
   );
-  return { rows, looks };
-}
-
-function rateOf(
-  before: { readonly look: MemberLook; readonly atMs: number } | undefined,
-  { calls }: MemberLook,
-  atMs: number,
-): number | undefined {
-  if (before?.look.calls === undefined || calls === undefined) return undefined;
-  return (1_000 * Math.max(0, calls - before.look.calls)) / Math.max(1, atMs - before.atMs);
 }
 
 async function alarmsOf(cluster: Cluster): Promise<readonly string[]> {
