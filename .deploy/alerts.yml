@@ -77,9 +77,8 @@ groups:
           summary: "{{ $labels.instance }} reaches its quota in {{ $value | humanizeDuration }}"
           description: "Then writes are refused. Compact or delete, or raise --quota-backend-bytes."
 
-      # Without a quota its metric is -1.
       - alert: QuorletQuotaNearlyUsed
-        expr: quorlet_quota_used_bytes / (etcd_server_quota_backend_bytes > 0) > 0.9
+        expr: quorlet_quota_used_bytes / etcd_server_quota_backend_bytes > 0.9
         for: 5m
         labels:
           severity: warning

@@ -38,6 +38,12 @@ export class RangeRead extends Read {
     return { step, end: () => begun.end() };
   }
 
+  protected override count(isDone: boolean, tookMs: number, readMs: number | undefined): void {
+    const { ranges, rangeReads } = this.reading.member.times.requests;
+    ranges.observe(tookMs, isDone);
+    if (readMs !== undefined) rangeReads.observe(readMs, isDone);
+  }
+
   protected override text(): Pick<RequestFacts, "prefix" | "request"> {
     return { prefix: "read-only range ", request: rangeText(this.#request) };
   }
@@ -82,6 +88,10 @@ export class TxnRead extends Read {
 
   protected override text(): Pick<RequestFacts, "prefix" | "request"> {
     return { prefix: "read-only txn ", request: txnText(this.#decoded()) };
+  }
+
+  protected override count(isDone: boolean, tookMs: number): void {
+    this.reading.member.times.requests.readOnlyTxns.observe(tookMs, isDone);
   }
 
   #decoded(): TxnRequest {

@@ -50,9 +50,13 @@ export class RangeStream implements StreamHandler, ReadCompletion {
   onReady(): void {
     this.hasMore = false;
     if (this.#isOver || this.#next === undefined) return;
+    const { times } = this.#reading.member;
+    const sinceMs = times.nowMs();
     try {
       this.#tell(this.#next());
+      times.requests.rangeReads.observe(times.nowMs() - sinceMs, true);
     } catch (error) {
+      times.requests.rangeReads.observe(times.nowMs() - sinceMs, false);
       this.onRefused(refusalOf(error));
     }
   }

@@ -18,6 +18,8 @@ export abstract class Read implements ReadCompletion {
   protected readonly reading: Reading;
   protected readonly call: UnaryCall;
   readonly #sinceMs: number;
+  /** When the waiting was over. */
+  #begunMs: number | undefined;
   hasMore = false;
   /**
    * The state of a long read. Long reads run one after the other, so that at most one holds partial
@@ -42,6 +44,12 @@ export abstract class Read implements ReadCompletion {
     return undefined;
   }
 
+  /**
+   * Adds the read to the metrics, if they have its kind.
+   * @param _readMs the part of `_tookMs` after the waiting; undefined if nothing was read.
+   */
+  protected count(_isDone: boolean, _tookMs: number, _readMs: number | undefined): void {}
+
   onReady(): void {
     this.hasMore = false;
     // Do not read if the caller has cancelled.
@@ -51,6 +59,7 @@ export abstract class Read implements ReadCompletion {
       return;
     }
     if (!this.#hasBegun && this.call.mustWait(this.#long !== undefined, this)) return;
+    this.#begunMs ??= this.reading.member.times.nowMs();
     try {
       const answer = this.#answer();
       if (answer === undefined) {
@@ -61,7 +70,7 @@ export abstract class Read implements ReadCompletion {
       const size = parts === undefined ? answer.bytes.length : totalBytes(parts);
       if (parts === undefined) this.call.respond(answer.bytes);
       else this.call.respondInParts(parts);
-      this.#tellIfSlow(() => ({ response: `${counts()} size:${size}` }));
+      this.#finish(true, () => ({ response: `${counts()} size:${size}` }));
     } catch (error) {
       this.onRefused(refusalOf(error));
     }
@@ -75,7 +84,7 @@ export abstract class Read implements ReadCompletion {
   onRefused(error: EtcdError): void {
     this.#long?.end();
     this.call.fail(error);
-    this.#tellIfSlow(() => ({ response: "", error: error.message }));
+    this.#finish(false, () => ({ response: "", error: error.message }));
   }
 
   /** @returns undefined if not everything is read yet. */
@@ -92,12 +101,13 @@ export abstract class Read implements ReadCompletion {
     return answer;
   }
 
-  #tellIfSlow(more: () => Pick<RequestFacts, "response" | "error">): void {
+  #finish(isDone: boolean, more: () => Pick<RequestFacts, "response" | "error">): void {
     const { times } = this.reading.member;
-    const tookMs = times.slowMs(this.#sinceMs);
-    const text = tookMs === undefined ? undefined : this.text();
-    if (tookMs !== undefined && text !== undefined)
-      times.tell(tookMs, () => ({ ...text, ...more() }));
+    const nowMs = times.nowMs();
+    const tookMs = nowMs - this.#sinceMs;
+    this.count(isDone, tookMs, this.#begunMs === undefined ? undefined : nowMs - this.#begunMs);
+    const text = tookMs > times.slowMsMin ? this.text() : undefined;
+    if (text !== undefined) times.tell(tookMs, () => ({ ...text, ...more() }));
   }
 }
 

@@ -15,7 +15,7 @@ import {
   reasonTooManyWatchers,
   statusNames,
 } from "../base/errors.ts";
-import type { MemberService } from "../member/service.ts";
+import type { MemberService, ReadTimes } from "../member/service.ts";
 import type { WatchCalls } from "../member/watches.ts";
 import { withinSendLimit } from "../proto/rangeParts.ts";
 import { Malformed } from "../proto/reader.ts";
@@ -80,12 +80,14 @@ class WatchCall implements StreamHandler, WatchSink {
   readonly #answers: WatchAnswers;
   readonly #call: StreamCall;
   readonly #access: Access;
+  readonly #times: ReadTimes;
   readonly #stream: WatchCalls;
   #over = false;
 
   constructor(member: MemberService, answers: WatchAnswers, call: StreamCall) {
     this.#answers = answers;
     this.#call = call;
+    this.#times = member.times;
     this.#access = member.access;
     this.#stream = member.watches.open(this);
   }
@@ -151,7 +153,7 @@ class WatchCall implements StreamHandler, WatchSink {
 
   onProgress(watchId: WatchId | undefined, revision: number): boolean {
     const head = { ...plainHead, watchId: watchId ?? wholeStream };
-    return this.#call.write(this.#answers.at(revision, head));
+    return this.#writeTimed("progress", this.#answers.at(revision, head));
   }
 
   onDenied(watchId: WatchId, error: EtcdError): void {
@@ -190,7 +192,14 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   #say(head: WatchHead): void {
-    if (!this.#call.write(this.#answers.now(head))) this.#stream.stall();
+    if (!this.#writeTimed("control", this.#answers.now(head))) this.#stream.stall();
+  }
+
+  #writeTimed(kind: "control" | "progress", message: Uint8Array): boolean {
+    const sinceMs = this.#times.nowMs();
+    const hasRoom = this.#call.write(message);
+    this.#times.requests.watchSec[kind].observe((this.#times.nowMs() - sinceMs) / 1_000);
+    return hasRoom;
   }
 
   #end(error: EtcdError): void {

@@ -325,7 +325,7 @@ export class MemberHost {
     const methods = withReflection(bound);
     this.#ui = this.#openUi(member, bound);
     const onMistake = (error: unknown): void => this.crash(error);
-    const pages = this.#pages.open(member, MemberId(id));
+    const pages = this.#pages.open(member, MemberId(id), this.#data.dataChecks);
     const { stats } = this.#pages;
     const { upgrades } = this.#sockets;
     const access = accessOf(this.#data.door);

@@ -10,6 +10,7 @@ import type { Page } from "../gateway/server.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 import type { Member } from "../member/member.ts";
 import { CountedLink } from "../metrics/countedLink.ts";
+import type { GatedChecks } from "../metrics/features.ts";
 import { MetricsPage } from "../metrics/page.ts";
 import { metricsContentType } from "../metrics/text.ts";
 import { DiskTally, slowSyncMs, timedDisk } from "../metrics/timedDisk.ts";
@@ -62,7 +63,7 @@ export class MemberPages {
   }
 
   /** All pages, by path. */
-  open(member: Member, id: MemberId): ReadonlyMap<string, Page> {
+  open(member: Member, id: MemberId, dataChecks?: GatedChecks): ReadonlyMap<string, Page> {
     const link = this.#link;
     const pages = new Map(healthPages({ member, tally: this.#health }));
     if (link === undefined) return pages;
@@ -75,6 +76,7 @@ export class MemberPages {
       alarms: () => member.alarms(),
       id,
       etcdVersion,
+      dataChecks,
     });
     this.#metrics = metrics;
     return pages.set(

@@ -129,6 +129,7 @@ export class Member implements MemberService {
       incarnation: config.incarnation,
       waitTicksMax,
       resendTicksMin: 2 * config.timing.electionTicks,
+      times: core.times,
       onBatch: (commands) => this.#tally.batchCommands.observe(commands),
       onOutcome: (commands, ticks) =>
         this.#tally.onOutcome(commands, ticks * config.timing.tickMs, this.#oddities),
@@ -367,7 +368,7 @@ export class Member implements MemberService {
     this.#leases.flush();
     this.#judgeWatchers();
     // 12. Send watch events after the answers, so that a put never waits for its own event.
-    if (this.#hub.turn()) this.#ports.requestTurn();
+    this.#tellWatchers();
   }
 
   /** Does background work. Each part does a little and requests another turn. */
@@ -639,6 +640,14 @@ export class Member implements MemberService {
     this.times.onRound(entries.length, tookMs);
     this.#reads.onApplied(this.#applier.applied);
     this.#compaction.onApplied(entries);
+  }
+
+  #tellWatchers(): void {
+    const { eventCount, watcherCount } = this.#hub;
+    const sinceMs = watcherCount === 0 ? 0 : this.times.nowMs();
+    if (this.#hub.turn()) this.#ports.requestTurn();
+    const sent = this.#hub.eventCount - eventCount;
+    if (sent > 0) this.#tally.requests.onEventsSent(sent, this.times.nowMs() - sinceMs);
   }
 
   /** Switches to the store of a snapshot, after which raft's log now starts. */

@@ -13,6 +13,7 @@ import type {
   RangePart,
   TxnOutcome,
 } from "../apply/outcome.ts";
+import type { RequestTally } from "../apply/requestTally.ts";
 import type { StreamedRange } from "../apply/streamedRange.ts";
 import type { Access, Caller } from "../auth/access.ts";
 import type { AuthState } from "../auth/authState.ts";
@@ -149,11 +150,9 @@ export interface RequestFacts {
 export interface ReadTimes {
   /** Time of the member's clock. */
   nowMs(): number;
-  /**
-   * @returns the duration of a request that started at `sinceMs` and is answered now, if it was
-   * slow; otherwise undefined.
-   */
-  slowMs(sinceMs: number): number | undefined;
+  /** A request that takes longer is slow. */
+  readonly slowMsMin: number;
+  readonly requests: RequestTally;
   /** Logs a slow request. Some are left out if there are very many. */
   tell(tookMs: number, facts: () => RequestFacts): void;
 }

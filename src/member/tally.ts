@@ -1,7 +1,9 @@
 // Counts of a member, and a summary of them for the metrics. They are plain numbers, so that no
 // operation sends or allocates anything for them.
+
 import type { Applier } from "../apply/applier.ts";
 import { ApplyTally } from "../apply/applyTally.ts";
+import { RequestTally } from "../apply/requestTally.ts";
 import type { MemberId } from "../base/brand.ts";
 import { exponentialBounds, Histogram } from "../base/histogram.ts";
 import type { Log } from "../base/ports.ts";
@@ -49,6 +51,7 @@ export class MemberTally {
    * measured once and divided equally among its commands.
    */
   readonly applySec = new Map<number, { readonly done: Histogram; readonly refused: Histogram }>();
+  readonly requests = new RequestTally();
   readonly hashSec = new Histogram(hashBoundsSec);
   /** Duration of each defragmentation. */
   readonly defragSec = new Histogram(defragBoundsSec);
@@ -186,6 +189,7 @@ export interface MemberNumbers {
   /** Time of the member's clock. */
   readonly nowMs: number;
   readonly quota: QuotaNumbers;
+  readonly authRevision: number;
   readonly keys: number;
   readonly compactedRevision: number;
   /** Applied bytes that are not written to the store yet. */
@@ -241,6 +245,7 @@ export function numbersOf(parts: {
     renewedLeases: parts.renewedLeases,
     nowMs: parts.nowMs,
     quota: parts.quota,
+    authRevision: applier.auth.revision,
     keys: store.keyCount,
     compactedRevision: store.compactedRevision,
     unflushedBytes: applier.unflushedBytes,

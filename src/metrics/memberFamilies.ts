@@ -1,44 +1,7 @@
-// Families about applied commands, leases, snapshots and the leader's work.
+// Families about leases, snapshots and the leader's work.
 import type { MemberId } from "../base/brand.ts";
 import type { MemberNumbers } from "../member/tally.ts";
 import type { MetricsText } from "./text.ts";
-
-/**
- * Names by kind of command: etcd's names of requests, and similar ones for commands that etcd does
- * not have.
- */
-const applyNames: ReadonlyMap<number, string> = new Map(
-  [
-    "Put",
-    "DeleteRange",
-    "Txn",
-    "Compaction",
-    "LeaseGrant",
-    "LeaseRevoke",
-    "LeaseCheckpoint",
-    "LeaseExpire",
-    "ClusterMemberAttrSet",
-  ].map((name, i) => [i + 1, name]),
-);
-
-export function writeApply(text: MetricsText, { tally }: MemberNumbers): void {
-  if (tally.applySec.size === 0) return;
-  const name = "etcd_server_apply_duration_seconds";
-  text.family(
-    name,
-    "histogram",
-    "Seconds to apply a command; commands applied together share their time.",
-  );
-  for (const [kind, { done, refused }] of tally.applySec) {
-    const op = ["op", applyNames.get(kind) ?? "unknown"] as const;
-    for (const [success, histogram] of [
-      ["true", done],
-      ["false", refused],
-    ] as const) {
-      text.buckets(name, [["version", "v3"], op, ["success", success]], histogram);
-    }
-  }
-}
 
 export function writeLeases(text: MetricsText, { tally, renewedLeases }: MemberNumbers): void {
   const { apply } = tally;

@@ -5,9 +5,9 @@ import { type MemberId, noMember } from "../base/brand.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import type { MemberNumbers } from "../member/tally.ts";
 import type { CountedLink } from "./countedLink.ts";
+import { type GatedChecks, writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
 import {
-  writeApply,
   writeByPeer,
   writeDefrag,
   writeLeader,
@@ -15,6 +15,7 @@ import {
   writeSnapshots,
 } from "./memberFamilies.ts";
 import { readProcess, writeProcess } from "./process.ts";
+import { writeApply, writeRequests } from "./requestFamilies.ts";
 import { Runtime } from "./runtime.ts";
 import { writeStill } from "./still.ts";
 import { type Labels, MetricsText } from "./text.ts";
@@ -40,6 +41,7 @@ export interface MetricsSources {
   readonly link: CountedLink;
   readonly health: HealthNumbers;
   readonly alarms: () => readonly { readonly memberId: bigint; readonly kind: number }[];
+  readonly dataChecks: GatedChecks | undefined;
   readonly id: MemberId;
   /** Version of etcd whose API this release implements, such as "3.5.30". */
   readonly etcdVersion: string;
@@ -68,6 +70,8 @@ export class MetricsPage {
     writeDisk(text, numbers, this.#sources.disk);
     writeStore(text, numbers);
     writeApply(text, numbers);
+    writeRequests(text, numbers);
+    writeFeatures(text, this.#sources.dataChecks);
     writeLeases(text, numbers);
     writeSnapshots(text, numbers);
     writeDefrag(text, numbers);
@@ -174,11 +178,12 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
     "Times that applying entries took longer than --warning-apply-duration.",
     tally.slowApplies,
   );
-  const { bytes: quotaBytes } = numbers.quota;
+  text.gauge("etcd_debugging_auth_revision", "Revision of users and roles.", numbers.authRevision);
+  // With -1 for none, etcd's alert rule about growth would fire at any size.
   text.gauge(
     `${server}_quota_backend_bytes`,
-    "Quota of the store in bytes; -1 for none.",
-    quotaBytes === Number.POSITIVE_INFINITY ? -1 : quotaBytes,
+    "Quota of the store in bytes; +Inf for none.",
+    numbers.quota.bytes,
   );
   text.counter(
     `${server}_health_success`,

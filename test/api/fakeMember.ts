@@ -14,6 +14,7 @@ import type {
 } from "../../src/apply/outcome.ts";
 import { range } from "../../src/apply/range.ts";
 import { defaultReadBounds } from "../../src/apply/readBounds.ts";
+import { RequestTally } from "../../src/apply/requestTally.ts";
 import { StreamedRange } from "../../src/apply/streamedRange.ts";
 import { Access, anonymous } from "../../src/auth/access.ts";
 import { AuthState } from "../../src/auth/authState.ts";
@@ -80,7 +81,8 @@ export class FakeMember implements MemberService {
   readonly told: (RequestFacts & { readonly tookMs: number })[] = [];
   readonly times: ReadTimes = {
     nowMs: () => this.clockMs,
-    slowMs: (sinceMs) => (this.clockMs - sinceMs > 100 ? this.clockMs - sinceMs : undefined),
+    slowMsMin: 100,
+    requests: new RequestTally(),
     tell: (tookMs, facts) => void this.told.push({ tookMs, ...facts() }),
   };
 

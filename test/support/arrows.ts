@@ -138,7 +138,14 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "transport/callerGate",
     "transport/certificateFiles",
   ],
-  metrics: ["base", "grpc/stats", "member/tally", "storage/log/logDisk", "transport/link"],
+  metrics: [
+    "base",
+    "apply/command",
+    "grpc/stats",
+    "member/tally",
+    "storage/log/logDisk",
+    "transport/link",
+  ],
   client: ["base", "proto", "calls"],
   inspect: [
     "base",

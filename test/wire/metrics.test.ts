@@ -13,6 +13,9 @@ const leftOut: readonly (readonly [names: RegExp, why: string])[] = [
   [/^go_(memstats_|gc_go|sched_)/, "how Go's runtime keeps its memory"],
 ];
 
+/** Families that etcd has since 3.6 or 3.7. */
+const newer = /_server_((range|request)_duration_seconds|feature_enabled|watch_send_loop_\w+)$/;
+
 test("families that both have are of one type, with the same labels and bounds", {
   skip: findEtcd() === undefined ? noEtcdReason : false,
 }, async () => {
@@ -44,7 +47,7 @@ test("families that both have are of one type, with the same labels and bounds",
   assert.deepEqual(lacking, []);
   const ours = [...got.keys()].filter((name) => !wanted.has(name) && !name.startsWith("quorlet_"));
   // Peers are missing on both; nothing else of ours has a name that etcd does not know.
-  assert.deepEqual(ours, []);
+  assert.deepEqual(ours.filter((name) => !newer.test(name)), []);
 });
 
 /** Names of labels, and bounds of buckets. */

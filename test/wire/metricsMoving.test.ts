@@ -9,7 +9,7 @@ import { GrpcStats } from "../../src/grpc/stats.ts";
 import { writeGrpc } from "../../src/metrics/grpcFamilies.ts";
 import { stillFamilies } from "../../src/metrics/still.ts";
 import { MetricsText } from "../../src/metrics/text.ts";
-import { Cluster, type MemberHandle } from "../../src/quorlet.ts";
+import { Cluster, type MemberHandle, op } from "../../src/quorlet.ts";
 import { type GatewayAnswer, GatewayClient } from "../support/gatewayClient.ts";
 import { type Family, numberOf, parseMetrics } from "../support/metricsPage.ts";
 import { WatchClient } from "../support/watchClient.ts";
@@ -54,6 +54,7 @@ const fixed: Readonly<Record<string, string>> = {
   go_info: "of Node",
   etcd_server_id: "of the member",
   etcd_server_quota_backend_bytes: "a setting",
+  etcd_server_feature_enabled: "settings",
   process_start_time_seconds: "there is one start",
   process_max_fds: "a limit of the system",
   os_fd_limit: "a limit of the system",
@@ -137,6 +138,31 @@ test("each family moves, or there is a reason why not", async () => {
   assert.deepEqual(moving, []);
 });
 
+test("each request counts once, by its type and success", async () => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const client = cluster.client();
+  await Promise.all([
+    client.put("a", ""),
+    client.put("b", ""),
+    client.delete("a"),
+    client.put("c", ""),
+  ]);
+  await client.get("b");
+  await assert.rejects(client.get("b", { revision: 99 }));
+  await client.txn().then(op.get("b")).commit();
+  const [page = assert.fail()] = await new Pages().look(cluster.members);
+  const requests = (type: string, success = "true"): number | undefined =>
+    numberOf(page, "etcd_server_request_duration_seconds_count", { type, success });
+  assert.deepEqual([requests("Put"), requests("DeleteRange"), requests("Put", "false")], [3, 1, 0]);
+  assert.deepEqual(
+    [requests("Range"), requests("Range", "false"), requests("ReadonlyTxn")],
+    [1, 1, 1],
+  );
+  for (const success of ["true", "false"]) {
+    assert.equal(numberOf(page, "etcd_server_range_duration_seconds_count", { success }), 1);
+  }
+});
+
 test("calls are timed when that is asked for", () => {
   const page = (isTimed: boolean): ReadonlyMap<string, Family> => {
     const stats = new GrpcStats({ isTimed });
@@ -190,6 +216,8 @@ async function everydayWork(ask: GatewayClient): Promise<void> {
   await good(ask.post("/v3/lease/revoke", { ID: 77 }));
   const { header } = JSON.parse(await good(ask.post("/v3/maintenance/hashkv", {})));
   await good(ask.post("/v3/kv/compaction", { revision: header.revision, physical: true }));
+  await good(ask.post("/v3/auth/role/add", { name: "r" }));
+  await good(ask.post("/v3/maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE" }));
   await good(ask.post("/v3/maintenance/defragment", {}));
   for (const path of ["/health", "/livez", "/readyz"]) await ask.ask({ method: "GET", path });
 }
@@ -199,6 +227,8 @@ async function slowWatcher(pages: Pages, leader: MemberHandle, ask: GatewayClien
   const watch = new WatchClient(leader.endpoint);
   watch.create({ key: Buffer.from("w") });
   await watch.until("a watcher", () => watch.answers.length === 1);
+  watch.send({ progress_request: {} });
+  await watch.until("its progress", () => watch.answers.length === 2);
   watch.pause();
   const names = [
     "etcd_debugging_mvcc_slow_watcher_total",

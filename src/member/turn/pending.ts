@@ -11,7 +11,7 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import type { MemberObserver } from "../insides.ts";
-import type { ProposalCompletion } from "../service.ts";
+import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
 
 /** Largest batch in one raft entry, unless a single command is larger. */
@@ -45,6 +45,7 @@ interface Batch {
   /** Size of the commands' bodies, for the limit. */
   readonly bodyBytes: number;
   readonly bornTick: number;
+  readonly bornMs: number;
   sentTick: number;
   resendTicks: number;
   /**
@@ -80,11 +81,13 @@ export class Pending {
   #openBodyBytes = 0;
   /** Tick of the first command in the open batch. */
   #openTick = 0;
+  #openMs = 0;
   #commands = 0;
   #tick = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
 
   #failedCount = 0;
+  readonly #times: ReadTimes | undefined;
   readonly #onBatch: ((commands: number) => void) | undefined;
   readonly #onOutcome: ((commands: number, waitedTicks: number) => void) | undefined;
 
@@ -92,6 +95,7 @@ export class Pending {
     onBatch?: (commands: number) => void;
     /** Called when commands are about to be answered, with the wait of the first one. */
     onOutcome?: (commands: number, waitedTicks: number) => void;
+    times?: ReadTimes;
     self: MemberId;
     incarnation: number;
     waitTicksMax: number;
@@ -99,6 +103,7 @@ export class Pending {
   }) {
     this.#onBatch = options.onBatch;
     this.#onOutcome = options.onOutcome;
+    this.#times = options.times;
     this.#self = options.self;
     this.#incarnation = options.incarnation;
     this.#waitTicksMax = options.waitTicksMax;
@@ -125,7 +130,10 @@ export class Pending {
     }
     if (this.#builder.count > 0 && this.#builder.byteLength + body.length > batchBytesMax)
       this.#seal();
-    if (this.#builder.count === 0) this.#openTick = this.#tick;
+    if (this.#builder.count === 0) {
+      this.#openTick = this.#tick;
+      this.#openMs = this.#times?.nowMs() ?? 0;
+    }
     this.#builder.add(kind, body);
     this.#collected.push(completion);
     this.#commands++;
@@ -178,7 +186,7 @@ export class Pending {
     const batch = this.#find(data);
     if (batch === undefined) return undefined;
     this.#waiting.delete(batch.sequence);
-    this.#uncount(batch);
+    this.#uncount(batch, { isApplied: true });
     this.#onOutcome?.(batch.completions.length, this.#tick - batch.bornTick);
     this.observer?.onOutcome(batch.sequence);
     return batch.completions;
@@ -217,7 +225,7 @@ export class Pending {
     for (const batch of this.#waiting.values()) {
       if (batch.sequence > last.sequence) continue;
       this.#waiting.delete(batch.sequence);
-      this.#uncount(batch);
+      this.#uncount(batch, { isApplied: false });
       refuseAll(batch.completions, errTimeoutLeaderFail);
     }
   }
@@ -288,6 +296,7 @@ export class Pending {
       completions: this.#collected,
       bodyBytes: this.#openBodyBytes,
       bornTick: this.#openTick,
+      bornMs: this.#openMs,
       sentTick: this.#tick,
       resendTicks: this.#resendTicksMin + Math.floor(this.#bodyBytes / forwardBytesPerTick),
       isKept: false,
@@ -309,11 +318,12 @@ export class Pending {
 
   #refuseLate(batch: Batch): void {
     this.#failedCount += batch.completions.length;
-    this.#uncount(batch);
+    this.#uncount(batch, { isApplied: false });
     refuseAll(batch.completions, this.#timeoutError(batch));
   }
 
-  #uncount(batch: Batch): void {
+  #uncount(batch: Batch, { isApplied }: { readonly isApplied: boolean }): void {
+    this.#times?.requests.onBatch(batch.data, this.#times.nowMs() - batch.bornMs, isApplied);
     this.#commands -= batch.completions.length;
     this.#bodyBytes -= batch.bodyBytes;
   }

@@ -1,5 +1,6 @@
 // Logs slow requests as etcd does, with the request, its duration and the size of the answer.
 // Values are never logged, and the number of lines per second is limited.
+import type { RequestTally } from "../../apply/requestTally.ts";
 import { requestTextOf, responseTextOf, type SlowCommand } from "../../apply/slowCommand.ts";
 import { PacedLog } from "../../base/pacedLog.ts";
 import type { Clock, Log } from "../../base/ports.ts";
@@ -12,6 +13,7 @@ const message = "apply request took too long";
 export class RequestTimes implements ReadTimes {
   readonly clock: Clock;
   readonly slowMsMin: number;
+  readonly requests: RequestTally;
   readonly #log: PacedLog;
   readonly #tally: { slowApplies: number };
   /** Duration of the commands in this group of entries that are already logged. */
@@ -19,22 +21,18 @@ export class RequestTimes implements ReadTimes {
 
   constructor(
     { clock, log }: { clock: Clock; log: Log },
-    tally: { slowApplies: number },
+    tally: { slowApplies: number; readonly requests: RequestTally },
     slowMsMin = slowApplyMs,
   ) {
     this.slowMsMin = slowMsMin;
     this.clock = clock;
     this.#log = new PacedLog(log, clock);
     this.#tally = tally;
+    this.requests = tally.requests;
   }
 
   nowMs(): number {
     return this.clock.nowMs();
-  }
-
-  slowMs(sinceMs: number): number | undefined {
-    const tookMs = this.clock.nowMs() - sinceMs;
-    return tookMs > this.slowMsMin ? tookMs : undefined;
   }
 
   tell(tookMs: number, facts: () => RequestFacts): void {

@@ -1,0 +1,29 @@
+// The feature gates of etcd 3.7, with what this member does: most cannot be switched here.
+import type { MetricsText } from "./text.ts";
+
+/** The settings behind the gates that can be switched. */
+export interface GatedChecks {
+  readonly atStart: boolean;
+  readonly compactedEveryMs: number;
+}
+
+export function writeFeatures(text: MetricsText, checks: GatedChecks | undefined): void {
+  const gates = [
+    ["AllAlpha", "ALPHA", false],
+    ["AllBeta", "BETA", false],
+    ["CompactHashCheck", "ALPHA", (checks?.compactedEveryMs ?? 0) > 0],
+    ["FastLeaseKeepAlive", "BETA", true],
+    ["InitialCorruptCheck", "ALPHA", checks?.atStart === true],
+    ["LeaseCheckpoint", "ALPHA", true],
+    ["LeaseCheckpointPersist", "ALPHA", true],
+    ["PriorityRequest", "ALPHA", false],
+    ["SetMemberLocalAddr", "ALPHA", false],
+    ["StopGRPCServiceOnDefrag", "ALPHA", false],
+    ["TxnModeWriteWithSharedBuffer", "BETA", true],
+  ] as const;
+  const family = "etcd_server_feature_enabled";
+  text.family(family, "gauge", "1 if the member behaves as etcd does with this feature gate.");
+  for (const [name, stage, isOn] of gates) {
+    text.sample(family, Object.entries({ name, stage }), isOn ? 1 : 0);
+  }
+}
