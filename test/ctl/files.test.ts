@@ -105,7 +105,7 @@ test("a put loads none of the large modules of Node, and has every form of outpu
     return execFileSync(process.execPath, [...args, ...flags], { encoding: "utf8" });
   };
   const loaded = put();
-  assert.match(loaded, /^OK\n.*NativeModule net,/);
+  assert.match(loaded, /^OK\n.*NativeModule net\b/);
   assert.doesNotMatch(loaded, /NativeModule (http2?|tls|crypto|zlib|child_process)\b/);
   assert.match(put("-w", "json", "--user=a:b"), /^\{"header"/);
   assert.match(put("-w", "fields"), /^"ClusterID"/);

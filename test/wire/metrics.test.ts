@@ -47,7 +47,10 @@ test("families that both have are of one type, with the same labels and bounds",
   assert.deepEqual(lacking, []);
   const ours = [...got.keys()].filter((name) => !wanted.has(name) && !name.startsWith("quorlet_"));
   // Peers are missing on both; nothing else of ours has a name that etcd does not know.
-  assert.deepEqual(ours.filter((name) => !newer.test(name)), []);
+  assert.deepEqual(
+    ours.filter((name) => !newer.test(name)),
+    [],
+  );
 });
 
 /** Names of labels, and bounds of buckets. */
