@@ -2,7 +2,7 @@
 FROM node:26-slim AS build
 WORKDIR /source
 COPY . .
-RUN npm ci --ignore-scripts && npm pack --pack-destination /packed
+RUN npm ci --ignore-scripts && mkdir /packed && npm pack --pack-destination /packed
 # All packages with native code bring binaries, so no install script has to run.
 RUN npm install --global --ignore-scripts --prefix /opt/quorlet /packed/quorlet-*.tgz
 
