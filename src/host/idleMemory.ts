@@ -28,17 +28,20 @@ export interface ThreadMemory {
 export class IdleMemory {
   readonly #memory: ThreadMemory;
   readonly #log: Log;
+  readonly #trimStore: () => boolean;
   #quietLooks = 0;
   #leastBytes = Number.POSITIVE_INFINITY;
 
-  constructor(log: Log, memory: ThreadMemory) {
+  /** @param trimStore see Engine.trim. */
+  constructor(log: Log, memory: ThreadMemory, trimStore = (): boolean => false) {
+    this.#trimStore = trimStore;
     this.#log = log;
     this.#memory = memory;
   }
 
   /** @returns a function that stops the checks. */
-  static watch(log: Log): () => void {
-    const idle = new IdleMemory(log, thisThread());
+  static watch(log: Log, trimStore: () => boolean): () => void {
+    const idle = new IdleMemory(log, thisThread(), trimStore);
     const timer = setInterval(() => idle.look(), everyMs);
     timer.unref();
     return () => clearInterval(timer);
@@ -49,7 +52,8 @@ export class IdleMemory {
     this.#quietLooks = isQuiet ? this.#quietLooks + 1 : 0;
     const usedBytes = this.#memory.usedBytes();
     this.#leastBytes = Math.min(this.#leastBytes, usedBytes);
-    if (this.#quietLooks < quietLooksMin || usedBytes - this.#leastBytes < grownBytesMin) return;
+    if (this.#quietLooks < quietLooksMin) return;
+    if (!this.#trimStore() && usedBytes - this.#leastBytes < grownBytesMin) return;
     this.#memory.collect();
     this.#leastBytes = this.#memory.usedBytes();
     this.#log.debug("gave back memory", { usedBytes, leastBytes: this.#leastBytes });
@@ -73,6 +77,8 @@ export function thisThread(): ThreadMemory {
     collect: () => {
       collect ??= collector();
       collect();
+      // The first collection leaves pages nearly empty; only the next one compacts them.
+      setTimeout(collect, everyMs / 2).unref();
     },
   };
 }

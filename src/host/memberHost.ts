@@ -348,7 +348,7 @@ export class MemberHost {
       guard?.check();
       member.handle({ kind: "tick" });
     }, timing.tickMs);
-    this.#stopLooking = IdleMemory.watch(this.#log);
+    this.#stopLooking = IdleMemory.watch(this.#log, () => this.#home?.engine.trim?.() === true);
     const lastIndex = raftLog.lastIndex();
     const lastTerm = raftLog.term(lastIndex) ?? Term(0);
     this.#post({ kind: "started", lastIndex, lastTerm });

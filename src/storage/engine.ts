@@ -73,6 +73,11 @@ export interface Engine {
    * not reused, so close a pin soon.
    */
   pin(): PinnedRows;
+  /**
+   * Gives back the memory of deleted rows, if that is worth a short pause.
+   * @returns whether it did.
+   */
+  trim?(): boolean;
   /** Waits for a batch under way, then releases everything, pins included. */
   close(): Promise<void>;
 }

@@ -58,6 +58,13 @@ test("what is needed is looked at once", () => {
   assert.equal(thread.collections, 1, "little more is no reason");
 });
 
+test("a store that was emptied is a reason, too", () => {
+  const thread = new Thread();
+  const idle = new IdleMemory(silentLog, thread, () => true);
+  for (let i = 0; i < quietLooksMin; i++) idle.look();
+  assert.equal(thread.collections, 1);
+});
+
 test("a thread finds its garbage", () => {
   const { collect, usedBytes } = thisThread();
   let garbage: object[] | undefined = Array.from({ length: 1_000_000 }, (_, i) => ({ i }));

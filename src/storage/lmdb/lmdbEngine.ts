@@ -52,6 +52,9 @@ const pinRoomBytes = 4 * 1024 * 1024 * 1024;
 /** From this number of rows on, a whole table is read page by page from the file. */
 export const pagedRowsMin = 1_000;
 
+/** Rows that must have been deleted before `trim` maps the file anew. */
+export const trimmedRowsMin = 10_000;
+
 type Done = (error: Error | undefined) => void;
 
 export class LmdbEngine implements Engine {
@@ -70,6 +73,8 @@ export class LmdbEngine implements Engine {
   /** The last batch found no room on the disk. */
   #wasFull = false;
   #closed = false;
+  /** Since the last `trim`. */
+  #deletedRows = 0;
   #waiting: (() => void)[] = [];
   readonly #pins = new Set<LmdbPin>();
   /** Tables whose rows are unchanged since they were checked. */
@@ -125,6 +130,7 @@ export class LmdbEngine implements Engine {
     assert(!this.#busy, "one batch at a time");
     this.#checked.clear();
     checkBatch(batch);
+    this.#deletedRows += batch.deletes.length;
     const rows = batch.puts.length + batch.deletes.length;
     this.#attempt(done, () => {
       if (this.#wasFull) this.#recover(framedBytes(batch));
@@ -152,6 +158,19 @@ export class LmdbEngine implements Engine {
     });
     this.#pins.add(pin);
     return pin;
+  }
+
+  /** Free pages stay resident as long as the map that touched them. @throws as `reopen`. */
+  trim(): boolean {
+    const isInUse = this.#busy || this.#pins.size > 0;
+    if (isInUse || this.#closed || this.#wasFull || this.#deletedRows < trimmedRowsMin)
+      return false;
+    const { allocatedBytes, inUseBytes } = this.size();
+    if (2 * inUseBytes > allocatedBytes || freeBytes(this.#directory) < fullBelowBytes)
+      return false;
+    this.#deletedRows = 0;
+    this.reopen(() => {});
+    return true;
   }
 
   /** Calls `run` as soon as no batch is under way, at once if possible. */

@@ -1,0 +1,38 @@
+// An emptied store gives its map back.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { type EngineBatch, Table } from "../../src/storage/engine.ts";
+import { defaultMapBytes, LmdbEngine, trimmedRowsMin } from "../../src/storage/lmdb/lmdbEngine.ts";
+import { engines } from "./storeFixture.ts";
+
+const rowOf = (key: string) => ({
+  table: Table.key,
+  key: Buffer.from(key),
+  value: Buffer.from(key),
+});
+
+for (const name of engines) {
+  test(`${name}: once, and never under a batch or a pin`, async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), "quorlet-trim-"));
+    const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes });
+    t.after(() => engine.close().then(() => rmSync(directory, { recursive: true })));
+    const write = (batch: EngineBatch) =>
+      new Promise((done) => engine.submit(batch, done)).then(assert.ifError);
+    const rows = Array.from({ length: trimmedRowsMin }, (_, i) => rowOf(`k${i}`));
+    await write({ puts: rows, deletes: [] });
+    assert.equal(engine.trim(), false);
+    await write({ puts: [], deletes: rows });
+    const written = write({ puts: [rowOf("kept")], deletes: [] });
+    assert.equal(engine.trim(), false);
+    await written;
+    const pin = engine.pin();
+    assert.equal(engine.trim(), false);
+    pin.close();
+    assert.deepEqual([engine.trim(), engine.trim()], [true, false]);
+    await write({ puts: [rowOf("later")], deletes: [] });
+    assert.equal(engine.rowCount(Table.key), 2);
+  });
+}
