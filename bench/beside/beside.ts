@@ -25,6 +25,7 @@ interface Options extends Amounts {
   readonly after: number;
   readonly at: "leader" | "follower";
   readonly processes: boolean;
+  readonly peerOnly: boolean;
   readonly peer?: string;
   readonly endpoints: readonly string[];
 }
@@ -50,6 +51,9 @@ export function addBeside(program: Command): void {
     )
     .addOption(new Option("--processes", "ours: members are processes").default(false))
     .addOption(new Option("--peer <etcd[=path]>", "an etcd does the same"))
+    .addOption(
+      new Option("--peer-only", "and ours does not").implies({ peer: "etcd" }).default(false),
+    )
     .addOption(list("--endpoints <list>", "host:port of a running cluster, comma separated"))
     .addHelpText("after", `\nWorks:\n${texts.join("\n")}`)
     .action(async (asked: readonly string[], options: Options) => {
@@ -66,7 +70,8 @@ async function run(names: readonly string[], options: Options): Promise<void> {
     return;
   }
   const shape: Shape = options.processes ? "processes" : "threads";
-  for (const program of programsOf(options.peer)) await startAndMeasure(program, shape);
+  const programs = programsOf(options.peer).slice(options.peerOnly ? 1 : 0);
+  for (const program of programs) await startAndMeasure(program, shape);
 
   async function startAndMeasure(program: Program, members: Shape): Promise<void> {
     const started = { count: options.members, flags: [], shape: members };

@@ -8,7 +8,7 @@ export interface Run<T> {
 
 export class MergedRuns<T> {
   readonly #order: (a: T, b: T) => number;
-  /** Sorted by the next item of each run; the first one in order is at the end. */
+  /** A binary heap by the next item of each run. */
   readonly #runs: Run<T>[] = [];
 
   constructor(order: (a: T, b: T) => number) {
@@ -16,23 +16,38 @@ export class MergedRuns<T> {
   }
 
   add(run: Run<T>): void {
-    let low = 0;
-    let high = this.#runs.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const other = this.#runs[middle];
-      if (other !== undefined && this.#order(other.next, run.next) > 0) low = middle + 1;
-      else high = middle;
+    const runs = this.#runs;
+    let at = runs.push(run) - 1;
+    while (at > 0) {
+      const parent = runs[(at - 1) >>> 1];
+      if (parent === undefined || this.#order(parent.next, run.next) <= 0) break;
+      runs[at] = parent;
+      at = (at - 1) >>> 1;
     }
-    this.#runs.splice(low, 0, run);
+    runs[at] = run;
   }
 
   /** @returns the next item in order; undefined if all were taken. */
   take(): T | undefined {
-    const run = this.#runs.pop();
-    if (run === undefined) return undefined;
-    const { next } = run;
-    if (run.advance()) this.add(run);
+    const first = this.#runs[0];
+    if (first === undefined) return undefined;
+    const { next } = first;
+    const moved = first.advance() ? first : this.#runs.pop();
+    if (moved !== undefined && this.#runs.length > 0) this.#sink(moved);
     return next;
+  }
+
+  /** Puts a run in place of the first one, and moves it down to where it belongs. */
+  #sink(run: Run<T>): void {
+    const runs = this.#runs;
+    let at = 0;
+    for (let left = runs[1]; left !== undefined; left = runs[2 * at + 1]) {
+      const right = runs[2 * at + 2];
+      const child = right !== undefined && this.#order(right.next, left.next) < 0 ? right : left;
+      if (this.#order(run.next, child.next) <= 0) break;
+      runs[at] = child;
+      at = 2 * at + (child === left ? 1 : 2);
+    }
+    runs[at] = run;
   }
 }

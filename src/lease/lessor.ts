@@ -36,6 +36,8 @@ export interface KeysOfSlots {
   /** The key in latin1. */
   text(slot: number): string;
   isAlive(slot: number): boolean;
+  /** False while keys of a long deletion are still attached. */
+  readonly isSettled: boolean;
 }
 
 interface LeaseRecord {
@@ -51,7 +53,7 @@ const formatVersion = 1;
 const rowBytes = 23;
 const lowestKey = new Uint8Array(8);
 const noSlots: Iterable<number> = [];
-const noKeys: KeysOfSlots = { text: () => "", isAlive: () => false };
+const noKeys: KeysOfSlots = { text: () => "", isAlive: () => false, isSettled: true };
 
 export class Lessor {
   readonly #leases = new Map<LeaseId, LeaseRecord>();
@@ -123,7 +125,8 @@ export class Lessor {
    * @throws {Mistake} if the lease is unknown or still has keys.
    */
   remove(id: LeaseId): void {
-    assert(this.#leases.has(id) && this.keyCountOf(id) === 0, "a lease ends once, without keys");
+    const hasKeys = this.#keys.isSettled && this.#attachedCountOf(id) > 0;
+    assert(this.#leases.has(id) && !hasKeys, "a lease ends once, without keys");
     this.#leases.delete(id);
     this.#sink?.onGone(id);
   }
@@ -159,16 +162,12 @@ export class Lessor {
 
   /** Slots of the attached keys, in no order. */
   slotsOf(id: LeaseId): Uint32Array {
-    const slots = new Uint32Array(this.#attachedCountOf(id));
-    let count = 0;
-    for (const slot of this.#slotsOf(id)) if (this.#keys.isAlive(slot)) slots[count++] = slot;
-    return slots.subarray(0, count);
+    const slots = new Uint32Array(this.#slotsOf(id));
+    return this.#keys.isSettled ? slots : slots.filter((slot) => this.#keys.isAlive(slot));
   }
 
   keyCountOf(id: LeaseId): number {
-    let count = 0;
-    for (const slot of this.#slotsOf(id)) if (this.#keys.isAlive(slot)) count++;
-    return count;
+    return this.#keys.isSettled ? this.#attachedCountOf(id) : this.slotsOf(id).length;
   }
 
   /**

@@ -7,6 +7,8 @@ export interface KeysOfSlots {
   /** The key in latin1. */
   text(slot: number): string;
   isAlive(slot: number): boolean;
+  /** False while keys of a long deletion are still attached. */
+  readonly isSettled: boolean;
 }
 
 export interface LeaseIndex {

@@ -48,7 +48,7 @@ export class LongDeletes {
       this.#places = places;
     }
     const before = this.#placeCount;
-    for (let i = 0; i < slots.length; i++) this.#places[slots[i] ?? 0] = before + i + 1;
+    numberSlots(slots, this.#places, before + 1);
     this.#placeCount += slots.length;
     this.#deletes.push({ ...first, slots, before, next: 0 });
   }
@@ -87,4 +87,12 @@ export class LongDeletes {
     this.#places = noPlaces;
     this.#placeCount = 0;
   }
+}
+
+/**
+ * Gives the slots consecutive numbers in `places`. A loop that runs once starts in the interpreter;
+ * in a function this small, it is compiled soonest.
+ */
+export function numberSlots(slots: Uint32Array, places: Uint32Array, first: number): void {
+  for (let i = 0, { length } = slots; i < length; i++) places[slots[i] ?? 0] = first + i;
 }

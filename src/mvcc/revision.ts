@@ -27,9 +27,9 @@ export function writeRevisionKey(target: Buffer, offset: number, revision: Revis
 
 /** The same without an object, for code that runs once per row. */
 export function writeKeyOf(target: Buffer, offset: number, main: number, sub: number): void {
-  target.writeUInt32BE(Math.floor(main / two32), offset);
-  target.writeUInt32BE(main >>> 0, offset + 4);
-  target.writeUInt32BE(sub, offset + 8);
+  writeU32(target, offset, Math.floor(main / two32));
+  writeU32(target, offset + 4, main >>> 0);
+  writeU32(target, offset + 8, sub);
 }
 
 /** @returns a key that owns its memory. */
@@ -51,4 +51,12 @@ function u32(bytes: Uint8Array, at: number): number {
   const high = ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
   const low = ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
   return high * 0x1_0000 + low;
+}
+
+// Buffer's own method checks its arguments first, which costs more than the write.
+function writeU32(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = value >>> 16;
+  bytes[at + 2] = value >>> 8;
+  bytes[at + 3] = value;
 }

@@ -4,6 +4,7 @@ import { assert } from "../base/assert.ts";
 import { type ReadBlock, readNumbers, type WriteBlock, writeNumbers } from "../base/blocks.ts";
 import { type ByteSpan, spanOf } from "../base/bytes.ts";
 import { type KeyTable, noKey } from "./keyTable.ts";
+import { numberSlots } from "./longDeletes.ts";
 
 interface Chunk {
   /** The slots [0, count) in ascending order of keys; never empty. */
@@ -87,23 +88,29 @@ export class SortedKeys {
 
   /**
    * Marks the keys of very many slots as deleted. Visiting all keys is faster than comparing these.
+   * The visit starts at the first of them and wraps around, since they often lie together.
    *
    * @returns the slots in ascending order of keys.
    */
   endMany(slots: Uint32Array, slotEnd: number): Uint32Array {
-    const isEnded = new Uint8Array(slotEnd);
-    for (const slot of slots) isEnded[slot] = 1;
-    const ended = new Uint32Array(slots.length);
+    const marks = new Uint32Array(slotEnd);
+    numberSlots(slots, marks, 1);
+    const found = new Uint32Array(slots.length);
+    const start = this.#chunkAt(this.#table.span(slots[0] ?? noKey));
     let count = 0;
-    for (const chunk of this.#chunks) {
-      const before = count;
-      for (let i = 0; i < chunk.count; i++) {
-        const slot = chunk.slots[i] ?? noKey;
-        if (isEnded[slot] === 1) ended[count++] = slot;
+    const visit = (chunks: readonly Chunk[]): void => {
+      for (const chunk of chunks) {
+        if (count === slots.length) return;
+        count = endMarked(chunk, marks, found, count);
       }
-      chunk.dead += count - before;
-    }
+    };
+    visit(this.#chunks.slice(start));
+    const upper = count;
+    visit(this.#chunks.slice(0, start));
     assert(count === slots.length, "a known key has a chunk");
+    const ended = new Uint32Array(count);
+    ended.set(found.subarray(upper));
+    ended.set(found.subarray(0, upper), count - upper);
     return ended;
   }
 
@@ -229,11 +236,13 @@ export class SortedKeys {
     const from = spanOf(range.from);
     const to = range.to && spanOf(range.to);
     const first = this.#chunkAt(from);
+    let last = first;
     for (let at = Math.max(0, first); at < this.#chunks.length; at++) {
       const chunk = this.#chunks[at];
       if (chunk === undefined) return;
-      // Find the end of the range once per chunk, not at each key.
-      const end = this.#endWithin(at, chunk, to);
+      // A range that turns out to be long looks for its last chunk, and compares no key before it.
+      if (at === first + 2 && to !== undefined) last = this.#chunkAt(to);
+      const end = at < last ? chunk.count : this.#endWithin(at, chunk, to);
       if (!visit(chunk, at === first ? this.#lowerBound(chunk, from) : 0, end)) return;
       if (end < chunk.count) return;
     }
@@ -323,6 +332,18 @@ export class SortedKeys {
     }
     return from;
   }
+}
+
+/** Writes the marked slots of a chunk to `found`, from `from` on. @returns the end of them. */
+function endMarked(chunk: Chunk, marks: Uint32Array, found: Uint32Array, from: number): number {
+  const { slots, count } = chunk;
+  let to = from;
+  for (let i = 0; i < count; i++) {
+    const slot = slots[i] ?? noKey;
+    if (marks[slot] !== 0) found[to++] = slot;
+  }
+  chunk.dead += to - from;
+  return to;
 }
 
 function chunkOf(slots: ArrayLike<number>, dead: number): Chunk {

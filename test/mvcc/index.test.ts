@@ -169,3 +169,16 @@ test("a hash depends on every byte, on the length and on the seed", () => {
   assert.equal(new Set(hashes).size, hashes.length);
   assert.equal(of("key"), of("key"));
 });
+
+test("slots that end together come in the order of their keys, wherever the first one lies", () => {
+  for (const first of [0, 300, 666]) {
+    const index = new Index();
+    const all = Array.from({ length: 2_000 }, (_, i) =>
+      index.put(spanOf(bytes(`${1_000 + i}`)), 2, i),
+    );
+    const some = all.filter((_, i) => i % 3 === 0);
+    const slots = Uint32Array.of(...some.slice(first), ...some.slice(0, first));
+    assert.deepEqual([...index.endMany(slots, { main: 3, sub: 0 })], some);
+    assert.equal(index.countAlive({ from: bytes("0"), to: undefined }), all.length - some.length);
+  }
+});
