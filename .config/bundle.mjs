@@ -51,19 +51,22 @@ const seldomUsed = /^(ws|piscina|pino|node:(child_process|(dns|fs)\/promises|htt
 /**
  * Loads modules of Node, ws, Piscina and pino with `require`. An `import` reads every
  * export, and those of node:http load all of `fetch`: 45 ms a thread on Node 24. Seldom used modules are loaded when
- * one of their exports is first read.
+ * one of their exports is first read. node:assert is left alone, since it is a function.
  */
 const required = {
   name: "required",
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /^(ws$|piscina$|pino$|node:)/, namespace: "file" }, ({ kind, path }) =>
-      kind === "import-statement" ? { path, namespace: "required", sideEffects: false } : undefined,
+      kind === "import-statement" && !path.startsWith("node:assert")
+        ? { path, namespace: "required", sideEffects: false }
+        : undefined,
     );
     onLoad({ filter: /./, namespace: "required" }, ({ path }) => {
       const loaded = `require("${path}")`;
-      // esbuild copies the own properties of a module at once, and keeps its prototype.
-      const later = `Object.create(new Proxy({}, { get: (_, name) => ${loaded}[name] }))`;
-      return { contents: `module.exports = ${seldomUsed.test(path) ? later : loaded};`, resolveDir: resolve() };
+      const later = `new Proxy({}, { get: (_, name) => ${loaded}[name] })`;
+      // For each importer esbuild copies the own properties of a module, and only keeps its prototype.
+      const contents = `module.exports = Object.create(${seldomUsed.test(path) ? later : loaded});`;
+      return { contents, resolveDir: resolve() };
     });
   },
 };

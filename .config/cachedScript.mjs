@@ -17,7 +17,10 @@ export function runScript(file, variant = 0) {
   const cacheFile = `${file}.${process.version}-${process.arch}-${variant}.cache`;
   const cachedData = readCache(cacheFile);
   const { Script } = require("node:vm");
-  const text = `(function (module, require, __filename) {${fs.readFileSync(file, "utf8")}\n})`;
+  const bytes = fs.readFileSync(file);
+  // Decoding a megabyte as UTF-8 takes 4 ms.
+  const body = bytes.toString(require("node:buffer").isAscii(bytes) ? "latin1" : "utf8");
+  const text = `(function (module, require, __filename) {${body}\n})`;
   const script = new Script(text, { filename: file, cachedData });
   if (cachedData === undefined || script.cachedDataRejected) {
     // V8 compiles a function at its first call, so the cache is fullest at the end.

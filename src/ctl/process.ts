@@ -2,19 +2,17 @@
 import type { ClientLine } from "./clientLine.ts";
 import type { LineReader } from "./lineReader.ts";
 import { run } from "./run.ts";
+import { StandardOutput } from "./standardOutput.ts";
 import type { World } from "./world.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
-  const { stdout } = process;
-  // Exit if the reader of the output has exited, as `head` does.
-  stdout.on("error", () => process.exit(0));
-  const code = await run(line, worldOfProcess());
-  // Exit only after a pipe has accepted the output.
-  stdout.write("", () => process.exit(code));
+  const stdout = new StandardOutput();
+  const code = await run(line, worldOfProcess(stdout));
+  stdout.flush(() => process.exit(code));
 }
 
 /** Streams are opened when they are first used, since each takes a millisecond. */
-function worldOfProcess(): World {
+function worldOfProcess(stdout: StandardOutput): World {
   let interruption: AbortController | undefined;
   let lines: LineReader | undefined;
   const reader = async (): Promise<LineReader> => {
@@ -25,19 +23,21 @@ function worldOfProcess(): World {
   return {
     environment: process.env,
     input: { [Symbol.asyncIterator]: () => process.stdin[Symbol.asyncIterator]() },
-    isTerminal: process.stdout.isTTY === true,
-    write: (output) => void process.stdout.write(output),
+    get isTerminal() {
+      return stdout.isTerminal;
+    },
+    write: (output) => stdout.write(output),
     complain: (text) => void process.stderr.write(`${text}\n`),
     readLine: async () => await (await reader()).next(),
     askSecret: async (prompt) => {
       const input = await reader();
-      const ask = (): void => void process.stdout.write(prompt);
+      const ask = (): void => stdout.write(prompt);
       const { stdin } = process;
       if (!stdin.isTTY) ask();
       const typed = stdin.isTTY
         ? await input.secret(stdin, ask)
         : (await input.next())?.replace(/\r?\n$/, "");
-      process.stdout.write("\n");
+      stdout.write("\n");
       return typed;
     },
     onKey: (listener) => {

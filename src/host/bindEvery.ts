@@ -1,6 +1,7 @@
 // Binds all addresses of a name, such as 127.0.0.1 and ::1 for localhost, since clients may use any
 // of them.
 import { lookup } from "node:dns/promises";
+import { isIPv4 } from "node:net";
 import { type Address, addressText } from "../cluster/address.ts";
 import { BindError, binding } from "./bindError.ts";
 
@@ -62,6 +63,7 @@ async function bindAll<T extends Bound>(
 }
 
 async function addressesOf(host: string): Promise<readonly string[]> {
+  if (isIPv4(host)) return [host];
   const found = await lookup(host, { all: true });
   // A hosts file may list the same address more than once.
   return [...new Set(found.map(({ address }) => address))];

@@ -1,0 +1,41 @@
+// Standard output of the process. Most commands print once, and opening Node's stream for that would
+// take a tenth of their own time.
+import { writeSync } from "node:fs";
+
+export class StandardOutput {
+  #stream: NodeJS.WriteStream | undefined;
+  /** The console of Windows needs the stream, which converts UTF-8. */
+  #isDirect = process.platform !== "win32";
+
+  get isTerminal(): boolean {
+    return this.#opened().isTTY === true;
+  }
+
+  write(output: string | Uint8Array): void {
+    const bytes = typeof output === "string" ? Buffer.from(output) : output;
+    const written = this.#isDirect ? tryWrite(bytes) : 0;
+    this.#isDirect = false;
+    if (written < bytes.length) this.#opened().write(bytes.subarray(written));
+  }
+
+  /** Calls `done` when a pipe has accepted everything. */
+  flush(done: () => void): void {
+    if (this.#stream === undefined) done();
+    else this.#stream.write("", done);
+  }
+
+  #opened(): NodeJS.WriteStream {
+    // Exit if the reader of the output has exited, as `head` does.
+    this.#stream ??= process.stdout.on("error", () => process.exit(0));
+    return this.#stream;
+  }
+}
+
+/** @returns the bytes written. The stream deals with a pipe that is full or closed. */
+function tryWrite(bytes: Uint8Array): number {
+  try {
+    return writeSync(1, bytes);
+  } catch {
+    return 0;
+  }
+}
