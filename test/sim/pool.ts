@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { Piscina } from "piscina";
+import { threadFlags } from "../../src/cluster/memberThread.ts";
 import { projectRoot } from "../support/paths.ts";
 import type { Focus } from "./focus.ts";
 import type { Verdict } from "./runSeed.ts";
@@ -111,7 +112,8 @@ async function runOne(
 /** The compiled worker, or its source with what reads TypeScript in front. */
 function workerFile(tree: string): { readonly filename: string; readonly execArgv?: string[] } {
   const compiled = join(tree, ".build/workers/seed.js");
-  if (existsSync(compiled)) return { filename: compiled };
+  // A thread cannot load the TypeScript that a test run without a build imports first.
+  if (existsSync(compiled)) return { filename: compiled, execArgv: threadFlags(process.execArgv) };
   return {
     filename: join(tree, "workers/seed.ts"),
     execArgv: ["--import", import.meta.resolve("tsx")],
