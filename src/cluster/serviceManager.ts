@@ -132,7 +132,7 @@ export class ServiceManager {
       if (failure === "missing") continue;
       if (failure !== undefined) return `cannot report the start to systemd: ${failure.message}`;
       const isHeard = program !== "systemd-notify" || this.#isRoot;
-      return isHeard ? undefined : "a unit with Type=notify and User= needs NotifyAccess=all";
+      return isHeard ? undefined : "if systemd keeps waiting, the unit lacks NotifyAccess=all";
     }
     return "cannot report the start to systemd: neither systemd-notify nor perl is installed; use Type=exec";
   }

@@ -94,7 +94,7 @@ test("who is not root learns what the unit needs", async () => {
   machine.manager.ready("serves");
   await machine.manager.stopping();
   assert.deepEqual(machine.complaints, [
-    "a unit with Type=notify and User= needs NotifyAccess=all",
+    "if systemd keeps waiting, the unit lacks NotifyAccess=all",
   ]);
   assert.equal(findServiceManager({}, { complain: assert.fail }), undefined, "nobody listens");
 });
