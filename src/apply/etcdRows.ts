@@ -2,7 +2,7 @@
 // begin. The counterpart of etcdFile.ts, which names the buckets.
 import { roleKey, switchKey, switchRow, userKey } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
-import { LogIndex, noLease, Term } from "../base/brand.ts";
+import { LogIndex, type MemberId, noLease, Term } from "../base/brand.ts";
 import {
   asBuffer,
   compareBytes,
@@ -18,6 +18,7 @@ import { revisionKeyBytes, writeKeyOf } from "../mvcc/revision.ts";
 import { RowFlag, StoredHead } from "../mvcc/row.ts";
 import { type Applied, encodeSavedState, savedStateKey } from "../mvcc/savedState.ts";
 import { decodeRole, decodeUser } from "../proto/authCodec.ts";
+import { AlarmKind } from "../proto/maintenanceCodec.ts";
 import { Malformed, Reader } from "../proto/reader.ts";
 import { rowFieldBytesMax, writeTombstone } from "../proto/row.ts";
 import { type EngineRow, Table, type TableRow } from "../storage/engine.ts";
@@ -41,6 +42,8 @@ export interface NewCluster {
    * does the history.
    */
   readonly bumpRevision: number;
+  /** Takes over the alarms NOSPACE, since a member only ends its own. Missing: they keep their ids. */
+  readonly noSpaceHeir?: MemberId | undefined;
 }
 
 /** Where the log of each member begins: etcd's has one entry for each of them. */
@@ -137,7 +140,7 @@ export class EtcdRows {
       case "lease":
         return { table: Table.lease, ...this.#leaseRow(value) };
       case "alarm":
-        return { table: Table.alarm, ...alarmOf(key) };
+        return { table: Table.alarm, ...alarmOf(key, this.#cluster) };
       case "authUsers":
         checkNamed(key, decodeUser(Buffer.from(value)));
         return { table: Table.auth, key: userKey(utf8Text(key)), value: copyBytes(value) };
@@ -249,7 +252,7 @@ function tombstoneOf({ key }: StoredHead, main: number): Uint8Array {
 }
 
 /** etcdserverpb.AlarmMember: member and kind. */
-function alarmOf(key: Uint8Array): EngineRow {
+function alarmOf(key: Uint8Array, { noSpaceHeir }: NewCluster): EngineRow {
   const reader = new Reader(key);
   let [memberId, kind] = [0n, 0];
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -258,6 +261,7 @@ function alarmOf(key: Uint8Array): EngineRow {
     else reader.skip(tag, 2);
   }
   if (reader.fault !== undefined || kind < 1 || kind > 255) throw damaged("an alarm that is none");
+  if (kind === AlarmKind.noSpace) memberId = noSpaceHeir ?? memberId;
   return alarmRow({ memberId, kind });
 }
 

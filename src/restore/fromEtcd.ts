@@ -118,6 +118,8 @@ async function beginWithFile(file: string, wanted: TakeOver): Promise<number> {
     begunWith,
     skipHashCheck: !hasSum,
     bumpRevision: 0,
+    // All members must choose the same one, in whatever order they were named.
+    noSpaceHeir: seed.members.map(({ id }) => id).sort((a, b) => Number(a - b))[0],
   });
 }
 

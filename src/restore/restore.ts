@@ -30,7 +30,7 @@ import { syncDirectoryAside } from "../storage/syncDirectory.ts";
 import { SnapshotFile } from "./snapshotFile.ts";
 import { writeRows } from "./writeRows.ts";
 
-export interface Restoration {
+export interface Restoration extends Pick<NewCluster, "noSpaceHeir"> {
   readonly file: string;
   /** Missing or empty. */
   readonly dataDir: string;
@@ -113,6 +113,7 @@ async function fill(restoration: Restoration, bolt: BoltFile): Promise<number> {
         clientUrls: [],
       })),
       bumpRevision,
+      noSpaceHeir: restoration.noSpaceHeir,
     };
     const rows = new EtcdRows(bolt, cluster);
     const owner = { clusterId, memberId: self.id };

@@ -8,6 +8,7 @@ import { tokenFor } from "../../src/cluster/identity.ts";
 import { takeOverEtcd } from "../../src/restore/fromEtcd.ts";
 import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
 import { etcdFileOf, type Row, revisionOf, writeWithSum } from "./etcdFileOf.ts";
+import { moveFrom, UserSession } from "./movedCluster.ts";
 
 const members = ["m1", "m2"].map((name, i) => ({ name, peerUrls: [`http://127.0.0.1:${i + 1}`] }));
 
@@ -56,4 +57,18 @@ test("members that begin with other states never form one cluster", async (t) =>
     assert.equal(newer, one, version);
   }
   assert.equal(tokenFor("t", undefined), "t");
+});
+
+test("the alarms of an etcd that was full end where there is room", {
+  timeout: 60_000,
+}, async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-from-full-"));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const source = join(folder, "full.db");
+  const alarm = [7, 8].map((member): Row => [Uint8Array.of(0x08, member, 0x10, 1), ""]);
+  writeWithSum(source, etcdFileOf({ alarm }));
+  await using moved = await moveFrom([source]);
+  using client = new UserSession(moved.endpoints[0] ?? "");
+  while ((await client.call("Maintenance/Alarm")).alarms !== undefined) t.signal.throwIfAborted();
+  await client.put("a");
 });
