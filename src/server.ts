@@ -41,7 +41,7 @@ async function runDev(config: DevConfig): Promise<void> {
   const { members, host, clientPorts, watchProgressMs, leaseReads, logLevel, dataDir } = config;
   const { manager, departure } = asServer();
   const starting = Cluster.start({
-    members,
+    ...(config.isCountSaid && { members }),
     host,
     clientPorts,
     requests: config.requests,

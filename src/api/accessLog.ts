@@ -1,9 +1,10 @@
 // Writes a line of JSON with client, request and outcome for every change, and optionally for every
 // read.
+import { utf8Text } from "../base/bytes.ts";
 import { type EtcdError, statusNames } from "../base/errors.ts";
 import { findMethod, type MessageDescriptor } from "../proto/descriptors.ts";
 import { Reader } from "../proto/reader.ts";
-import { type Fact, type Facts, factsOf } from "./accessFacts.ts";
+import { type Fact, type Facts, factsOf, keyBytesMax } from "./accessFacts.ts";
 import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "./call.ts";
 import { type Asked, plainTelling, ToldCall, ToldStream, watchTelling } from "./toldCalls.ts";
 
@@ -102,10 +103,17 @@ class Teller {
   }
 
   begin(call: CallMetadata, message: Uint8Array): Asked {
-    const facts = this.#request === undefined ? {} : factsOf(message, this.#request);
+    const facts = this.#factsOf(message);
     // For a watch, log the fields of the inner request.
     const request = isFacts(facts.create_request) ? facts.create_request : facts;
     return new Question(this, { call, request, user: this.#nameOf(call) });
+  }
+
+  #factsOf(message: Uint8Array): Facts {
+    if (this.#request !== undefined) return factsOf(message, this.#request);
+    // The requests of the live page are JSON. A search may hold a part of a value.
+    const isTold = /^Inspect\/(?!Search)/.test(this.#method) && message.length > 0;
+    return isTold ? { json: utf8Text(message.subarray(0, keyBytesMax)) } : {};
   }
 
   tell({ call, request, user }: Asking, answer: Answer): void {

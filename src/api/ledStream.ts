@@ -29,6 +29,10 @@ class LedStream implements StreamCall, StreamHandler {
     this.#handler = method(this);
   }
 
+  get address(): string {
+    return this.#call.address ?? "";
+  }
+
   get cancelled(): boolean {
     return this.#over || this.#call.cancelled;
   }

@@ -21,6 +21,8 @@ export const devMembersMax = 9;
 
 export interface DevConfig {
   readonly members: number;
+  /** Whether the command line says how many. If not, a data directory keeps the members it has. */
+  readonly isCountSaid: boolean;
   /** undefined: keep the data in memory. */
   readonly dataDir: string | undefined;
   /** undefined: keep the logs in the data directory. */
@@ -50,7 +52,7 @@ export interface Commands {
 }
 
 interface DevFlags {
-  readonly members: number;
+  readonly members?: number;
   readonly dataDir: string;
   readonly clientPorts?: readonly number[];
   readonly host: string;
@@ -142,9 +144,10 @@ function addDev(program: Command, commands: Commands): void {
     .command("dev")
     .description("run a whole cluster in this process")
     .addOption(
-      new Option("--members <count>", "Raft members")
-        .default(3)
-        .argParser(integer(1, devMembersMax)),
+      new Option(
+        "--members <count>",
+        "Raft members (default: those of the data directory, or 3)",
+      ).argParser(integer(1, devMembersMax)),
     )
     .option("--data-dir <dir>", "directory of the data", ".quorlet")
     .addOption(
@@ -220,16 +223,18 @@ const logLevelOption = (): Option =>
 
 /** @throws {ConfigError} if flags contradict each other. */
 export function devConfig(flags: DevFlags): DevConfig {
-  const clientPorts = flags.clientPorts ?? defaultPorts(flags.members);
-  if (clientPorts.length !== flags.members) {
+  const { members = 3 } = flags;
+  const clientPorts = flags.clientPorts ?? defaultPorts(members);
+  if (clientPorts.length !== members) {
     throw new ConfigError(
-      `--client-ports names ${clientPorts.length} ports for ${flags.members} members`,
+      `--client-ports names ${clientPorts.length} ports for ${members} members`,
     );
   }
   const fixed = clientPorts.filter((port) => port !== 0);
   if (new Set(fixed).size !== fixed.length) throw new ConfigError("--client-ports repeats a port");
   return Object.freeze({
-    members: flags.members,
+    members,
+    isCountSaid: flags.members !== undefined || flags.clientPorts !== undefined,
     dataDir: flags.memory === true ? undefined : flags.dataDir,
     walDir: flags.walDir,
     clientPorts,

@@ -54,17 +54,25 @@ export class Activity {
     member.observe(probe);
     this.#toldRevision = 0;
     this.#takeSyncs();
-    this.#timer = setInterval(() => this.#pulse(probe), pulseMs);
+    this.#pulseLater(probe);
+  }
+
+  /** All members pulse at the same times of day, so that their indexes can be compared. */
+  #pulseLater(probe: Probe): void {
+    // From half an interval to one and a half, since a timer may be a little early or late.
+    const delayMs = 1.5 * pulseMs - ((Date.now() + pulseMs / 2) % pulseMs);
+    this.#timer = setTimeout(() => this.#pulse(probe), delayMs);
   }
 
   #leave(call: StreamCall): void {
     this.#readers.delete(call);
     if (this.#readers.size > 0) return;
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
     this.#parts.member.observe(undefined);
   }
 
   #pulse(probe: Probe): void {
+    this.#pulseLater(probe);
     const whole = this.#take(probe);
     for (const [call, access] of this.#readers) {
       // Rights are checked for each pulse, since they may change while the page is open.

@@ -42,6 +42,7 @@ export function listQueues(look: Look, { from }: RequestOf<"Queues">): AnswerOf<
 
 /** What a key of a lease costs, for the budget. */
 const usualKeyBytes = 64;
+const visitedPerSkipped = 0.02;
 
 /** @returns the position at which to continue, if the budget ended the walk. */
 function walk(
@@ -53,7 +54,8 @@ function walk(
   for (const lease of lessor.all()) {
     if (++position < from) continue;
     // Skipping takes time, too: visit enough leases that a walk over all of them stays linear.
-    if (budget.isFull || (budget.isSpent && position >= from * 1.02)) return position;
+    if (budget.isFull || (budget.isSpent && position >= from * (1 + visitedPerSkipped)))
+      return position;
     const keyCount = lessor.keyCountOf(lease.id);
     budget.onStep(keyCount * usualKeyBytes);
     visit(lease, keyCount);

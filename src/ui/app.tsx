@@ -44,6 +44,7 @@ export function App() {
     document.title = `${view.title} · Quorlet`;
   }, [view]);
   const phase = view.standsAlone ? "open" : session.phase.value;
+  const isLive = phase === "open" && !view.standsAlone;
 
   return (
     <>
@@ -59,7 +60,7 @@ export function App() {
             </a>
           ))}
         </nav>
-        {session.phase.value === "open" && (
+        {isLive && (
           <div class="row">
             <Status session={session} />
             {credentials && (
@@ -72,7 +73,7 @@ export function App() {
       </header>
       <main>
         <h1 class="unseen">{view.title}</h1>
-        {phase === "open" && <Banners session={session} />}
+        {isLive && <Banners session={session} />}
         {phase === "open" && <view.Body session={session} subject={route.subject} />}
         {phase === "connecting" && <Empty>Connecting… {session.trouble}</Empty>}
         {phase === "needsLogin" && (

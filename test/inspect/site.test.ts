@@ -1,8 +1,9 @@
 // Who is served the page, and what its WebSocket may do.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { WebSocket } from "ws";
@@ -13,7 +14,9 @@ import { readersMax } from "../../src/inspect/activity.ts";
 import { inspectPath } from "../../src/inspect/protocol.ts";
 import { SiteRules } from "../../src/inspect/siteRules.ts";
 import { inspect } from "../../src/ui/live/inspect.ts";
-import { projectRoot } from "../support/paths.ts";
+import { Child } from "../support/child.ts";
+import { freePorts } from "../support/memberProcesses.ts";
+import { projectRoot, serverEntry } from "../support/paths.ts";
 import { pageChannel, pulseOf } from "./pageCalls.ts";
 
 const cluster = await Cluster.start({ members: 2, ui: "read", cors: ["*"] });
@@ -40,6 +43,50 @@ test("the page is off unless it is asked for, or dev listens on loopback", async
     await program.parseAsync(line.split(" "), { from: "user" });
   }
   assert.deepEqual(modes, ["read", "read", "off", "write"]);
+});
+
+test("a member with etcd's flags takes no orders, and logs who gave one", async (t) => {
+  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-page-"));
+  const [clients = "", peers] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const child = new Child({
+    command: process.execPath,
+    args: [
+      serverEntry,
+      "--ui=write",
+      "--access-log=stdout",
+      `--data-dir=${dataDir}`,
+      `--listen-client-urls=http://${clients}`,
+      `--advertise-client-urls=http://${clients}`,
+      `--listen-peer-urls=http://${peers}`,
+      `--initial-advertise-peer-urls=http://${peers}`,
+      `--initial-cluster=default=http://${peers}`,
+    ],
+  });
+  t.after(async () => {
+    await child.stop();
+    rmSync(dataDir, { recursive: true });
+  });
+  await child.line({ pattern: /^ready/, timeoutMs: 60_000 });
+  assert.ok(child.output.includes(`Live page: http://${clients}/ui/`));
+  using channel = pageChannel({ endpoints: [clients] });
+  await new Client(channel).put("a", "1");
+  await assert.rejects(
+    inspect(channel, "Order", { kind: "add" }),
+    /only the members of quorlet dev/,
+  );
+  await child.line({ pattern: /"remote":.*"Inspect\/Order".*add/, timeoutMs: 60_000 });
+});
+
+test("dev starts with the members of its data directory, which the page may have changed", async () => {
+  const said: boolean[] = [];
+  for (const line of ["dev", "dev --members 3", "dev --client-ports 0,0,0"]) {
+    const program = command({
+      dev: async ({ isCountSaid }) => void said.push(isCountSaid),
+      bench: async () => {},
+    });
+    await program.parseAsync(line.split(" "), { from: "user" });
+  }
+  assert.deepEqual(said, [false, true, true]);
 });
 
 test("files come with a strict policy, and only under known names", async () => {

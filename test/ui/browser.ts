@@ -66,6 +66,12 @@ export class Tab implements AsyncDisposable {
     await this.page.getByRole("navigation").getByRole("link", { name: view }).click();
   }
 
+  async logIn(user: string, password: string): Promise<void> {
+    await this.field("User").fill(user);
+    await this.field("Password").fill(password);
+    await this.button("Log in").click();
+  }
+
   /** Waits until a text is on screen. */
   async sees(text: string | RegExp, card?: string): Promise<void> {
     await (card === undefined ? this.page : this.card(card)).getByText(text).first().waitFor();

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { Cluster } from "../../src/cluster/cluster.ts";
+import { switchUsersOn } from "../../src/testing/users.ts";
 import { Server } from "../support/server.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
@@ -86,6 +87,24 @@ describe("the live cluster", { skip }, () => {
       await tab.button("Really remove?").click();
       await tab.sees("m4 was removed", "Events");
     });
+  });
+
+  test("a user sees a learner, and a watch goes on when its member dies", async () => {
+    await using cluster = await Cluster.start({ ui: "read", changePolicy: { strict: false } });
+    await cluster.addMember({ learner: true });
+    await cluster.asOwner((channel) => switchUsersOn(channel, { root: { password: "r" } }));
+    const leader = await cluster.leader();
+    await using tab = await Tab.open(browser, `http://${leader.endpoint}/ui/`);
+    await tab.logIn("root", "r");
+    await tab.sees("learner", "Members");
+    await tab.visit("Watch");
+    await tab.button("Watch").click();
+    await tab.sees("Waiting for a change…");
+    await leader.kill();
+    await cluster.leader({ except: leader.name });
+    const client = cluster.client({ user: "root", password: "r", retryForMs: 30_000 });
+    await client.put("later", "1", { repeatable: true });
+    await tab.sees("later", "Changes");
   });
 
   test("a page over TLS outlasts the death of its only member", async () => {

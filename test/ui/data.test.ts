@@ -80,6 +80,7 @@ test("the data of a cluster", { skip }, async (t) => {
     await tab.sees("Waiting for a change…");
     await client.put(markup, markup.repeat(50));
     await tab.sees("<…", "Who watches");
+    await tab.sees("127.0.0.1:", "Who watches");
     await tab.card("Changes").getByRole("link", { name: markup }).click();
     assert.equal(await tab.card("Value").textContent(), markup.repeat(50));
     await tab.sees(markup, "Difference");
@@ -114,7 +115,7 @@ test("the data of a cluster", { skip }, async (t) => {
   await t.test(
     "a lock shows its queue, and passes on when its holder's lease is revoked",
     async () => {
-      await client.lock("job", { ttl: 90 });
+      await client.lock("job", { ttl: 300 });
       const waiter = client.lock("job", { ttl: 100 });
       await client.election("chief").campaign("node-a");
       await tab.visit("Locks");
@@ -122,19 +123,13 @@ test("the data of a cluster", { skip }, async (t) => {
       await tab.sees(/leads\s*node-a/, "chief");
       await tab.visit("Leases");
       await page
-        .getByRole("row", { name: /\d+ s of 90 s job\// })
+        .getByRole("row", { name: /\d:\d\d of 5:00 job\// })
         .getByRole("button")
         .click();
       await tab.button("Really revoke?").click();
       await waiter;
     },
   );
-
-  const logIn = async (user: string, password: string): Promise<void> => {
-    await tab.field("User").fill(user);
-    await tab.field("Password").fill(password);
-    await tab.button("Log in").click();
-  };
 
   await t.test(
     "once there are users the open page asks for one, and a reader without rights sees no key",
@@ -145,9 +140,9 @@ test("the data of a cluster", { skip }, async (t) => {
         bob: { password: "b" },
       };
       await cluster.asOwner((channel) => switchUsersOn(channel, users));
-      await logIn("bob", "wrong");
+      await tab.logIn("bob", "wrong");
       await tab.sees("The user or the password is wrong.");
-      await logIn("bob", "b");
+      await tab.logIn("bob", "b");
       await page.goto(`${url}/keys/config`);
       await tab.sees("There are no keys that you may read.");
       await tab.sees("permission denied", "config");
@@ -159,7 +154,7 @@ test("the data of a cluster", { skip }, async (t) => {
   );
 
   await t.test("a reader sees its own keys and rights, and cannot write", async () => {
-    await logIn("ann", "a");
+    await tab.logIn("ann", "a");
     await page.goto(`${url}/keys/out/text`);
     await row("text").waitFor();
     assert.deepEqual(await page.getByRole("treeitem").allTextContents(), [

@@ -33,7 +33,7 @@ export function FaultButtons({
   );
   return (
     <fieldset
-      class="faults stack"
+      class="faults"
       aria-label={`Faults of ${name}`}
       aria-busy={action.isBusy}
       disabled={isPast}
@@ -46,7 +46,6 @@ export function FaultButtons({
         {button("Pause", { kind: "pause", member }, health === "up")}
         {button("Isolate", { kind: "isolate", member }, peer !== undefined)}
         <Confirm key={member} label="Remove" onConfirm={() => give({ kind: "remove", member })} />
-        <span class="apart">{button("Add a member", { kind: "add" })}</span>
       </div>
       {peer !== undefined && (
         <div class="row">
@@ -59,9 +58,12 @@ export function FaultButtons({
           />
           {button("Cut one way", { kind: "cutOneWay", member, peer })}
           {button("Cut both", { kind: "cut", member, peer })}
-          <span class="apart">{button("Mend all", { kind: "mend" })}</span>
         </div>
       )}
+      <div class="row">
+        {button("Mend all", { kind: "mend" })}
+        {button("Add a member", { kind: "add" })}
+      </div>
       <Problem text={action.problem} />
     </fieldset>
   );

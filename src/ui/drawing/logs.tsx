@@ -7,7 +7,7 @@ import { numberText } from "../text/numbers.ts";
 export const termClass = (term: number): string => `term-${term % 4}`;
 
 export function Logs({ scene: { members } }: { readonly scene: Scene }) {
-  const newest = Math.max(tailEntriesMax, ...members.map(({ raft }) => raft?.last ?? 0));
+  const newest = Math.max(...members.map(({ raft }) => raft?.last ?? 0));
   return (
     <Card title="Logs" class="logs" aside="An entry shows its term, and is filled once committed">
       <Table columns={["Member", "Newest entries", "Last", "Committed", "Applied"]}>

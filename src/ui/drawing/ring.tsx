@@ -2,17 +2,15 @@
 import type { Id, Scene } from "../../inspect/scene.ts";
 import { along, type Seat, seatRadius, seatsOf, type Track, tracksOf } from "./geometry.ts";
 import { cutsText, isCut, standingOf } from "./story.ts";
-import { cutShare, families, Traffic } from "./traffic.tsx";
+import { cutShare, families, Traffic, type TrafficProps } from "./traffic.tsx";
 
-interface RingProps {
-  readonly scene: Scene;
-  readonly isMoving: boolean;
+interface RingProps extends TrafficProps {
   /** Makes the members buttons. */
   readonly choice?: { readonly id: Id | undefined; choose(id: Id): void } | undefined;
 }
 
 export function Ring(props: RingProps) {
-  const { scene, isMoving } = props;
+  const { scene } = props;
   const cuts = cutsText(scene);
   return (
     <>
@@ -26,7 +24,7 @@ export function Ring(props: RingProps) {
             <Wire key={`${track.from} ${track.to}`} track={track} scene={scene} />
           ))}
         </svg>
-        <Traffic scene={scene} isMoving={isMoving} />
+        <Traffic {...props} />
         {seatsOf(scene).map((seat) => (
           <Member key={seat.member.id} {...props} seat={seat} />
         ))}

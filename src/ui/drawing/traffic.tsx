@@ -22,19 +22,19 @@ const familyOf: Readonly<Record<Flight["kind"], (typeof families)[number]>> = {
   readIndexReply: "heartbeat",
 };
 
-const travelMs = 700;
 const marksMax = 96;
 /** How far a message gets on a track that is cut. */
 export const cutShare = 0.35;
 const wantsRest = matchMedia("(prefers-reduced-motion: reduce)");
 
-export function Traffic({
-  scene,
-  isMoving,
-}: {
+export interface TrafficProps {
   readonly scene: Scene;
   readonly isMoving: boolean;
-}) {
+  /** Time of a mark from member to member. */
+  readonly travelMs?: number;
+}
+
+export function Traffic({ scene, isMoving, travelMs = 700 }: TrafficProps) {
   const layer = useRef<HTMLDivElement>(null);
   const moves = isMoving && !wantsRest.matches;
   useLayoutEffect(() => {

@@ -24,7 +24,13 @@ export function Editor({ client, seen, onDone }: EditorProps) {
   const [conflict, setConflict] = useState<Seen>();
   const action = useAction();
   const area = useRef<HTMLTextAreaElement>(null);
-  useLayoutEffect(() => area.current?.focus(), []);
+  useLayoutEffect(() => {
+    const opener = document.activeElement;
+    area.current?.focus();
+    return () => {
+      if (opener instanceof HTMLElement) opener.focus();
+    };
+  }, []);
 
   async function save(): Promise<void> {
     const other = await writeIfUnchanged(client, conflict ?? begun, bytesOfDraft(draft));

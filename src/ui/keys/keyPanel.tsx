@@ -59,7 +59,7 @@ export function KeyPanel({ session, name }: { readonly session: Session; readonl
 
   return (
     <>
-      <Card title={shownKey(name)} class="key" aside={!isEditing && buttons}>
+      <Card title={shownKey(name)} class="key" aside={buttons}>
         <Problem text={problem ?? action.problem} />
         {pair && <Facts pair={pair} />}
         {isEditing && <Editor client={client} seen={seen} onDone={onDone} />}

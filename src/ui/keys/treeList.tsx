@@ -124,7 +124,8 @@ function useRows(tree: KeyTree, drawn: readonly Row[], isLive: boolean): string 
   inSight.current = drawn;
   async function refresh(signal: AbortSignal): Promise<void> {
     if (!isLive) return;
-    const firstOfFolder = new Map<string, Place>([["", { prefix: "", from: "" }]]);
+    const firstOfFolder = new Map<string, Place>();
+    if (inSight.current.length === 0) firstOfFolder.set("", { prefix: "", from: "" });
     for (const row of inSight.current.toReversed()) {
       firstOfFolder.set(row.prefix, row);
       if (row.isOpen && row.entry)

@@ -1,6 +1,7 @@
 // Locks and elections: who holds each, and who waits. Both are queues of keys, the oldest first.
 import { useState } from "preact/hooks";
 import type { RangeResult } from "../../client/results.ts";
+import { pause } from "../../client/retry.ts";
 import { Card, Empty, Problem } from "../kit/parts.tsx";
 import { hrefOf } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
@@ -10,16 +11,27 @@ import { bytesOf, latin1Of, shownKey, shownValue } from "../text/byteText.ts";
 import { numberText } from "../text/numbers.ts";
 
 const listedAtOnce = 50;
+const restMsPerCall = 150;
 const placesShownMax = 20;
 
 interface Queue extends RangeResult {
   readonly name: string;
 }
 
+interface Queues {
+  readonly queues: readonly Queue[];
+  readonly hasMore: boolean;
+  /** Finding queues among very many leases takes many calls. The member rests for each of them. */
+  readonly restMs: number;
+}
+
 export function LocksView({ session }: ViewProps) {
   const [count, setCount] = useState(listedAtOnce);
   const { value, problem } = useLoaded(
-    (signal) => readQueues(session, count, signal),
+    async (signal, known: Queues | undefined) => {
+      await pause(known?.restMs ?? 0, signal);
+      return readQueues(session, count, signal);
+    },
     [session, count],
     refreshMs,
   );
@@ -66,8 +78,12 @@ function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue })
   );
 }
 
-async function readQueues(session: Session, count: number, signal: AbortSignal) {
-  const list = (from: number) => session.ask("Queues", { from });
+async function readQueues(session: Session, count: number, signal: AbortSignal): Promise<Queues> {
+  let restMs = 0;
+  function list(from: number) {
+    restMs += restMsPerCall;
+    return session.ask("Queues", { from });
+  }
   const { items, next } = await gather(list, { from: 0, count, signal });
   const names = [...new Set(items)].sort();
   const oldestFirst = {
@@ -84,5 +100,5 @@ async function readQueues(session: Session, count: number, signal: AbortSignal) 
     }),
   );
   const queues = (await Promise.all(read)).filter(({ pairs }) => pairs.length > 0);
-  return { queues, hasMore: next !== undefined || names.length > count };
+  return { queues, restMs, hasMore: next !== undefined || names.length > count };
 }

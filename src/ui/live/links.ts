@@ -20,7 +20,8 @@ export class Links implements Channel {
   readonly #open: (pageUrl: string) => MemberLink;
 
   constructor(credentials: Credentials | undefined, events: LinkEvents) {
-    this.#open = (pageUrl) => new MemberLink(pageUrl, credentials, events);
+    const issuer = (): MemberLink | undefined => (this.best().isHeard ? this.best() : undefined);
+    this.#open = (pageUrl) => new MemberLink(pageUrl, { credentials, issuer }, events);
     this.home = this.#open(location.href);
   }
 

@@ -5,7 +5,7 @@ import { dialWith, type WebSocketClass } from "../../client/browserSocket.ts";
 import type { Channel, Credentials } from "../../client/channel.ts";
 import { pause } from "../../client/retry.ts";
 import { SocketChannel } from "../../client/socketChannel.ts";
-import { asUser } from "../../client/userChannel.ts";
+import { asUser, type HeadedChannel } from "../../client/userChannel.ts";
 import { type Hello, inspectPath, type Pulse, pulseMs } from "../../inspect/protocol.ts";
 import { inspect } from "./inspect.ts";
 
@@ -13,10 +13,16 @@ const silentAfterMs = 6 * pulseMs;
 const retryMs = 300;
 
 export interface LinkEvents {
-  /** @returns whether this is a member of the cluster. Nobody else is sent the password. */
+  /** @returns whether this is a member of the cluster. Nobody else is sent a token. */
   onHello(hello: Hello): boolean;
-  onPulse(pulse: Pulse): void;
+  onPulse(pulse: Pulse, link: MemberLink): void;
   onError(error: unknown): void;
+}
+
+export interface LinkLogin {
+  readonly credentials: Credentials | undefined;
+  /** A learner, or a member that is cut off, issues no token. It accepts that of this one. */
+  readonly issuer: () => MemberLink | undefined;
 }
 
 export class MemberLink {
@@ -29,10 +35,22 @@ export class MemberLink {
   pulse: Pulse | undefined;
 
   /** @param pageUrl where this member serves the page. */
-  constructor(pageUrl: string, credentials: Credentials | undefined, events: LinkEvents) {
+  constructor(pageUrl: string, { credentials, issuer }: LinkLogin, events: LinkEvents) {
     const url = new URL("ws", pageUrl).href.replace(/^http/, "ws");
-    this.#socket = new SocketChannel([url], dialWith(WebSocket as WebSocketClass));
-    this.channel = asUser(this.#socket, credentials);
+    const socket = new SocketChannel([url], dialWith(WebSocket as WebSocketClass));
+    const socketFor = (path: string): Channel =>
+      path.endsWith("/Authenticate") ? (issuer() ?? this).#socket : socket;
+    const routed: HeadedChannel = {
+      get closed() {
+        return socket.closed;
+      },
+      unary: (path, message, options) => socketFor(path).unary(path, message, options),
+      stream: (path, reader, options) => socket.stream(path, reader, options),
+      header: (name, value) => socket.header(name, value),
+      close: () => socket.close(),
+    };
+    this.#socket = socket;
+    this.channel = asUser(routed, credentials);
     this.#events = events;
     void this.#run();
   }
@@ -71,6 +89,6 @@ export class MemberLink {
   #onPulse(pulse: Pulse): void {
     this.#heardMs = performance.now();
     this.pulse = pulse;
-    this.#events.onPulse(pulse);
+    this.#events.onPulse(pulse, this);
   }
 }

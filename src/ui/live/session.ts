@@ -49,7 +49,10 @@ export class Session {
   constructor(credentials: Credentials | undefined) {
     this.links = new Links(credentials, {
       onHello: (hello) => this.#onHello(hello),
-      onPulse: (pulse) => this.#onPulse(pulse),
+      onPulse: (pulse, link) => {
+        // Two addresses may lead to one member, whose work must count once.
+        if (this.links.of(link.id ?? "") === link) this.#onPulse(pulse);
+      },
       onError: (error) => this.#onError(messageOf(error)),
     });
     this.client = new Client(this.links);

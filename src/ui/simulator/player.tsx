@@ -11,7 +11,9 @@ import { Card, Problem, Scroller } from "../kit/parts.tsx";
 import { numberText } from "../text/numbers.ts";
 import { type Playback, usePlayback } from "./playback.ts";
 
-const speeds = [0.01, 0.1, 0.3, 1, 3];
+const speeds = [0.01, 0.05, 0.2, 1, 3];
+/** What a message of the tour takes at the usual speed, so that it arrives before its answer leaves. */
+const travelMs = 300;
 const tracedStepsMax = 30;
 
 const secondsText = (atMs: number): string => `${(atMs / 1000).toFixed(3)} s`;
@@ -25,7 +27,7 @@ export function Player({
 }) {
   const { steps, chapters, failure, droppedSteps } = recording;
   const last = steps.length - 1;
-  const [speed, setSpeed] = useState(0.3);
+  const [speed, setSpeed] = useState(0.2);
   const playback = usePlayback(steps, { start: failure === undefined ? 0 : last, speed });
   const { position, from, atMs, isPlaying, go } = playback;
   const [reigns, happenings] = useMemo(
@@ -88,7 +90,7 @@ export function Player({
       </Card>
       <div class="stage">
         <Card title="Members" class="members">
-          <Ring scene={scene} isMoving={isPlaying} />
+          <Ring scene={scene} isMoving={isPlaying} travelMs={travelMs} />
         </Card>
         <Logs scene={scene} />
         <Events

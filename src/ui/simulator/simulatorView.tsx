@@ -24,7 +24,7 @@ export function SimulatorView({ subject }: { readonly subject: string }) {
         <Field
           label="Seed"
           class="inline"
-          placeholder="17"
+          placeholder="a number"
           value={seed}
           onInput={setSeed}
           required

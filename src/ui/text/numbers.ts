@@ -15,8 +15,12 @@ export const counted = (count: number, noun: string): string =>
 
 export const clockText = (atMs: number): string => clock.format(atMs);
 
+/** "45 s", "4:05", "2:00:00" */
 export function durationText(sec: number): string {
-  if (sec < 120) return `${sec} s`;
-  if (sec < 7_200) return `${Math.floor(sec / 60)} min ${sec % 60} s`;
-  return `${numberText(Math.floor(sec / 3_600))} h ${Math.floor(sec / 60) % 60} min`;
+  if (sec < 60) return `${sec} s`;
+  const parts = [Math.floor(sec / 3_600), Math.floor(sec / 60) % 60, sec % 60];
+  return parts
+    .map((part) => `${part}`.padStart(2, "0"))
+    .join(":")
+    .replace(/^[0:]+/, "");
 }
