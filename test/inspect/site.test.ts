@@ -77,7 +77,7 @@ test("a member with etcd's flags takes no orders, and logs who gave one", async 
   await child.line({ pattern: /"remote":.*"Inspect\/Order".*add/, timeoutMs: 60_000 });
 });
 
-test("dev starts with the members of its data directory, which the page may have changed", async () => {
+test("dev insists on a number of members only if it is said, since the page may change it", async () => {
   const said: boolean[] = [];
   for (const line of ["dev", "dev --members 3", "dev --client-ports 0,0,0"]) {
     const program = command({

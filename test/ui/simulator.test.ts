@@ -9,7 +9,7 @@ import { runSeed } from "../sim/runSeed.ts";
 import { recordTour } from "../sim/tour.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
-/** QUORLET_PAGE_SEEDS=200 compares more of them. */
+/** QUORLET_PAGE_SEEDS=50 compares more of them. */
 const seeds = Array.from({ length: Number(process.env.QUORLET_PAGE_SEEDS ?? 2) }, (_, i) => i + 1);
 
 /** Runs before the page's own script, and keeps what its workers answer. */

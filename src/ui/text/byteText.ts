@@ -18,7 +18,8 @@ export function bytesOf(latin1: string): Uint8Array {
 export function latin1Of(bytes: Uint8Array): string {
   let text = "";
   for (let at = 0; at < bytes.length; at += charsAtOnce) {
-    text += String.fromCharCode(...bytes.subarray(at, at + charsAtOnce));
+    // A spread would run an iterator over each byte.
+    text += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(at, at + charsAtOnce));
   }
   return text;
 }

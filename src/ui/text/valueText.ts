@@ -62,15 +62,13 @@ function indented(json: string): string {
 }
 
 function hexDump(bytes: Uint8Array): string {
+  const hexes = Array.from({ length: 256 }, (_, byte) => `${hexOf(byte)} `);
+  const letters = latin1Of(bytes).replace(/[^ -~]/g, ".");
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += bytesPerLine) {
-    const part = bytes.subarray(at, at + bytesPerLine);
-    const hex = Array.from(part, hexOf)
-      .join(" ")
-      .padEnd(3 * bytesPerLine);
-    lines.push(
-      `${at.toString(16).padStart(6, "0")}  ${hex} ${latin1Of(part).replace(/[^ -~]/g, ".")}`,
-    );
+    let line = `${at.toString(16).padStart(6, "0")}  `;
+    for (let i = at; i < at + bytesPerLine; i++) line += hexes[bytes[i] ?? -1] ?? "   ";
+    lines.push(`${line} ${letters.slice(at, at + bytesPerLine)}`);
   }
   return lines.join("\n");
 }
