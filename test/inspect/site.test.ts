@@ -1,10 +1,10 @@
 // Who is served the page, and what its WebSocket may do.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { WebSocket } from "ws";
 import { Client } from "../../src/client/client.ts";
@@ -186,16 +186,16 @@ test("a member serves a bounded number of pages", async () => {
   await assert.rejects(pulseOf(channel), /too many requests/);
 });
 
-test("a member's start loads nothing of the page", () => {
-  const folder = join(projectRoot, ".build/bundle");
-  const textOf = (name: string): string => readFileSync(join(folder, name), "utf8");
-  const loaded = new Set(["member.js", "server.js"]);
-  for (const name of loaded) {
-    for (const [, next = ""] of textOf(name).matchAll(/(?:from|import) "\.\/(.+\.js)"/g))
-      loaded.add(next);
+test("a member's start runs no module of the page", () => {
+  const built = (path: string): string => join(projectRoot, ".build", path);
+  const started = new Set(["workers/member.js", "src/server.js"].map(built));
+  for (const file of started) {
+    const imports = readFileSync(file, "utf8").matchAll(/(?:from|import) "(\.[^"]+\.js)"/g);
+    for (const [, next = ""] of imports) started.add(join(dirname(file), next));
   }
-  const hasPage = (name: string): boolean =>
-    name.endsWith(".js") && /^\/\/ .*src\/(inspect|ui)\//m.test(textOf(name));
-  assert.ok(readdirSync(folder).some(hasPage));
-  assert.deepEqual([...loaded].filter(hasPage), []);
+  assert.ok(started.has(built("src/host/uiDoor.js")));
+  assert.deepEqual(
+    [...started].filter((file) => file.startsWith(built("src/inspect"))),
+    [],
+  );
 });
