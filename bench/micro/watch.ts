@@ -10,8 +10,12 @@ import { AuthState } from "../../src/auth/authState.ts";
 import { unreachable } from "../../src/base/assert.ts";
 import { MemberId, noLease, Revision, Term } from "../../src/base/brand.ts";
 import { fromLatin1 } from "../../src/base/bytes.ts";
+import { silentLog } from "../../src/base/ports.ts";
 import { Prng } from "../../src/base/prng.ts";
+import { systemClock } from "../../src/base/system.ts";
 import type { MemberService, MemberStatus } from "../../src/member/service.ts";
+import { MemberTally } from "../../src/member/tally.ts";
+import { RequestTimes } from "../../src/member/turn/requestTimes.ts";
 import { Store } from "../../src/mvcc/store.ts";
 import { pairOf } from "../../src/proto/row.ts";
 import { encodeEvent, encodeWatchRequest } from "../../src/proto/watchCodec.ts";
@@ -64,6 +68,7 @@ class World {
       id: MemberId(0x8000_0000_0000_0002n),
       term: Term(7),
       watches: hub,
+      times: new RequestTimes({ clock: systemClock, log: silentLog }, new MemberTally()),
       access: new Access(
         () => new AuthState(),
         anonymous,
