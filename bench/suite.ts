@@ -15,7 +15,7 @@ export async function runSuite(
   options: SuiteOptions,
   onResult: (result: BenchResult) => void,
 ): Promise<void> {
-  const { only = "", peer, startKeys, rounds } = options;
+  const { only = "", peer, startKeys } = options;
   if (peer?.startsWith("zookeeper")) throw new Error("--peer zookeeper goes with put and range");
   // Clusters that others have started, or whose folder is kept, cannot begin anew.
   const canStart = options.endpoints.length + options.against.length === 0 && !options.dataDir;
@@ -30,5 +30,5 @@ export async function runSuite(
   }
   const canRestart = canStart && !options.memory && (peer?.startsWith("etcd") ?? true);
   if (canRestart && startKeys > 0 && "start".includes(only))
-    for await (const result of startResults({ keys: startKeys, rounds, peer })) onResult(result);
+    for await (const result of startResults({ keys: startKeys, peer })) onResult(result);
 }

@@ -71,25 +71,24 @@ async function restarts(program: Program, options: Options): Promise<void> {
   }
 }
 
-/** The row of the suite: one member is killed and started. Its rate is in keys per second. */
+/** Rows of the suite: one member starts after a crash and after a stop. Rates are keys per second. */
 export async function* startResults(options: {
   readonly keys: number;
-  readonly rounds: number;
   readonly peer: string | undefined;
 }): AsyncGenerator<BenchResult> {
-  const { keys, rounds, peer } = options;
+  const { keys, peer } = options;
   for (const program of programsOf(peer)) {
     await using members = await Members.start(program, { count: 1, flags: [] });
     await fill(members, keys);
-    for (let round = 0; round < rounds; round++) {
+    for (const signal of ["SIGKILL", "SIGTERM"] as const) {
       await pause(settleMs);
-      const [ms = 0] = await restart(members, keys, "SIGKILL");
+      const [ms = 0] = await restart(members, keys, signal);
       const { userMs, systemMs, rssMiB } = usageOf(members.pids);
       yield {
         name: program.name,
-        row: `start over ${keys} keys`,
+        row: `start over ${keys} keys, ${signal}`,
         verb: "start",
-        round,
+        round: 0,
         clients: 1,
         conns: 0,
         done: keys,
