@@ -234,7 +234,13 @@ export class Cluster implements AsyncDisposable {
    * @throws {EtcdError} if the cluster refuses, because the remaining members would have no quorum.
    */
   async removeMember(id: bigint): Promise<void> {
-    await this.asOwner((channel) => askToRemove(channel, id));
+    const wasMember = this.#seeds.has(MemberId(id));
+    try {
+      await this.asOwner((channel) => askToRemove(channel, id));
+    } catch (error) {
+      // A member that removes itself may be disconnected before its answer arrives.
+      if (!wasMember || !this.#dismissals.has(MemberId(id))) throw error;
+    }
     await this.#dismiss(MemberId(id));
   }
 
