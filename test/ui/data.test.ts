@@ -17,15 +17,17 @@ test("the data of a cluster", { skip }, async (t) => {
   const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
 
   await t.test("100,000 keys load while one moves through them, and are searched", async () => {
-    for (let from = 100_000; from < 200_000; from += 125) {
+    const fills = Array.from({ length: 800 }, (_, part) => {
+      const from = 100_000 + 125 * part;
       const puts = Array.from({ length: 125 }, (_, i) =>
         op.put(`many/${from + i}`, `v${from + i}`),
       );
-      await client
+      return client
         .txn()
         .then(...puts)
         .commit();
-    }
+    });
+    await Promise.all(fills);
     await tab.visit("Keys");
     await row("many/ 100,000").waitFor();
     const tree = page.getByRole("tree");
@@ -165,6 +167,13 @@ test("the data of a cluster", { skip }, async (t) => {
     await tab.button("Edit").click();
     await tab.button("Save").click();
     await tab.sees("permission denied");
+    await tab.visit("Keys");
+    const buffer = Buffer.from('{"key":"out/new","value":""}');
+    await tab
+      .field("File of an export")
+      .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
+    await tab.button("Import 1 key").click();
+    await tab.sees(/stopped at out\/new: .*permission denied/);
     await tab.visit("Users");
     await tab.field("Try a key").fill("out/x");
     await tab.sees("ann may read it, by the role ann.");

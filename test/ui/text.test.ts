@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { KeyTree } from "../../src/ui/keys/keyTree.ts";
 import { parseLines } from "../../src/ui/keys/transfer.ts";
-import { bytesOf, escaped, latin1Of, typed } from "../../src/ui/text/byteText.ts";
+import { bytesOf, escaped, latin1Of, shownKey, typed } from "../../src/ui/text/byteText.ts";
 import { bytesOfDraft, draftOf, textIn } from "../../src/ui/text/valueText.ts";
 
 test("keys and drafts turn back into their bytes", () => {
@@ -28,6 +28,7 @@ test("keys and drafts turn back into their bytes", () => {
     assert.doesNotMatch(draft.text, /\r/);
   });
   fc.assert(property, { numRuns: 3_000 });
+  assert.equal(shownKey(" a b "), "\\x20a b\\x20");
 });
 
 test("JSON is indented and keeps its numbers", () => {
@@ -48,8 +49,13 @@ test("an import names the first line that is no pair", () => {
     '{"key":"","value":""}',
     '{"key":"a","valueBase64":"%"}',
   ]) {
-    assert.throws(() => parseLines(`{"key":"a","value":""}\n\n${line}`), /Line 3 /, line);
+    assert.throws(
+      () => parseLines(Buffer.from(`\ufeff{"key":"a","value":""}\n\n${line}`)),
+      /Line 3 /,
+      line,
+    );
   }
+  assert.throws(() => parseLines(Buffer.from('{"key":"a","value":"é"}', "latin1")), /UTF-8/);
 });
 
 test("a tree that is read again leaves no gap", async () => {

@@ -2,7 +2,7 @@
 // `valueBase64` for other bytes.
 import { utf8Bytes } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
-import { bytesOf } from "../text/byteText.ts";
+import { bytesOf, latin1Of, shownKey, utf8Of } from "../text/byteText.ts";
 
 export interface FilePair {
   readonly key: Uint8Array;
@@ -25,7 +25,10 @@ export async function* exportLines(client: Client, prefix: Uint8Array): AsyncGen
 }
 
 /** @throws {SyntaxError} naming the first line that is no pair. */
-export function parseLines(text: string): readonly FilePair[] {
+export function parseLines(file: Uint8Array): readonly FilePair[] {
+  // A lenient decoder would import other bytes than those of the file.
+  const text = utf8Of(file)?.replace(/^\ufeff/, "");
+  if (text === undefined) throw new SyntaxError("The file is not in UTF-8.");
   return text.split("\n").flatMap((line, i) => {
     if (line.trim() === "") return [];
     try {
@@ -47,8 +50,13 @@ export async function* importPairs(
 ): AsyncGenerator<ImportCounts> {
   const counts = { written: 0, kept: 0 };
   async function write({ key, value }: FilePair): Promise<void> {
-    const result = await (overwrites ? client.put(key, value) : client.create(key, value));
-    counts[result === undefined ? "kept" : "written"]++;
+    try {
+      const result = await (overwrites ? client.put(key, value) : client.create(key, value));
+      counts[result === undefined ? "kept" : "written"]++;
+    } catch (cause) {
+      const why = cause instanceof Error ? cause.message : String(cause);
+      throw new Error(`The import stopped at ${shownKey(latin1Of(key))}: ${why}`, { cause });
+    }
   }
   for (const group of groupsOf(pairs)) {
     const outcomes = await Promise.allSettled(group.map(write));

@@ -74,7 +74,7 @@ export function ImportCard({ session }: { readonly session: Session }) {
 
 async function pairsIn(file: File): Promise<readonly FilePair[]> {
   if (file.size > fileMiBMax << 20) throw new RangeError(tooLarge);
-  return parseLines(await file.text());
+  return parseLines(new Uint8Array(await file.arrayBuffer()));
 }
 
 function download(file: File): void {

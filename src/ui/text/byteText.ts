@@ -56,9 +56,9 @@ export function typed(text: string): string {
   );
 }
 
-/** Like `escaped`, cut to a length that a list can bear. */
+/** Like `escaped`, cut to a length that a list can bear. A space at either end is made visible. */
 export function shownKey(latin1: string): string {
-  if (latin1.length <= shownCharsMax) return escaped(latin1);
+  if (latin1.length <= shownCharsMax) return escaped(latin1).replace(/^ | $/g, "\\x20");
   // Do not cut within a character.
   return `${escaped(latin1.slice(0, shownCharsMax).replace(/[\xc0-\xff][\x80-\xbf]*$/, ""))}…`;
 }
