@@ -5,6 +5,7 @@ import type { Look } from "./look.ts";
 import type { AnswerOf, LeaseEntry, RequestOf } from "./protocol.ts";
 
 const shownKeysMax = 20;
+const shownBytesMax = 64 << 10;
 /** A lease with more keys is not searched for queues, and only root sees it. */
 const checkedKeysMax = 2_048;
 
@@ -16,9 +17,15 @@ export function listLeases(look: Look, { from }: RequestOf<"Leases">): AnswerOf<
   const next = walk(look, from, ({ id, ttlSec }, keyCount) => {
     if (!isRoot && (keyCount > checkedKeysMax || access.readLease(id) !== undefined)) return;
     const { count, at } = applier.lessor.listOf(id);
-    const keys = Array.from({ length: Math.min(count, shownKeysMax) }, (_, i) => at(i));
+    const keys: string[] = [];
+    let bytes = 0;
+    while (keys.length < Math.min(count, shownKeysMax) && bytes < shownBytesMax) {
+      const key = at(keys.length);
+      keys.push(key);
+      bytes += key.length;
+    }
     items.push({ id: `${id}`, ttlSec, keyCount: count, keys: keys.sort() });
-    budget.onItem(keys.join("").length);
+    budget.onItem(bytes);
   });
   return { items, next };
 }

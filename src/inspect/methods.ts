@@ -1,14 +1,15 @@
 // All that a page's WebSocket may call: some methods of etcd, and those of protocol.ts.
-import type { MethodTable, StreamMethod, UnaryMethod } from "../api/call.ts";
+import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../api/call.ts";
 import type { BoundMethods } from "../api/methods.ts";
 import type { Access } from "../auth/access.ts";
 import { utf8Bytes } from "../base/bytes.ts";
-import { EtcdError, errNoLeader, StatusCode } from "../base/errors.ts";
+import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../base/errors.ts";
 import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
 import { historyOf, listKeys, searchKeys } from "./keys.ts";
 import { listLeases, listQueues } from "./leases.ts";
 import type { Look } from "./look.ts";
+import { LookQueue } from "./lookQueue.ts";
 import { type AnswerOf, type CallName, type Harm, inspectPath, type Order } from "./protocol.ts";
 import { JsonRequest } from "./request.ts";
 import { listUsers } from "./users.ts";
@@ -52,9 +53,13 @@ const errNoFaults = new EtcdError(
 export function pageMethods(parts: InspectParts): MethodTable {
   const { methods, mayWrite } = parts;
   const activity = new Activity(parts);
+  const queue = new LookQueue();
   const own = methods.bindMore(({ access }) => {
     const stream: StreamMethod = (call) => activity.open(call, access);
-    return { unary: callsOf(parts, access), stream: new Map([[inspectPath("Activity"), stream]]) };
+    return {
+      unary: callsOf(parts, access, queue),
+      stream: new Map([[inspectPath("Activity"), stream]]),
+    };
   });
   const isOffered = ([path]: readonly [string, unknown]): boolean =>
     readPaths.has(path) || writePaths.has(path);
@@ -63,12 +68,26 @@ export function pageMethods(parts: InspectParts): MethodTable {
   return { unary, stream: new Map([...[...methods.stream].filter(isOffered), ...own.stream]) };
 }
 
-function callsOf(parts: InspectParts, access: Access): ReadonlyMap<string, UnaryMethod> {
+function callsOf(
+  parts: InspectParts,
+  access: Access,
+  queue: LookQueue,
+): ReadonlyMap<string, UnaryMethod> {
   const { member, clock, mayWrite, askOwner, onMistake } = parts;
 
-  function look(): Look {
-    refuse(access.existingUser() ?? (member.status().isRefilling ? errNoLeader : undefined));
-    return { ...member.insides, access, budget: new Budget(clock) };
+  function looking<Name extends CallName>(
+    name: Name,
+    answer: (look: Look, request: JsonRequest) => AnswerOf<Name>,
+  ): [string, UnaryMethod] {
+    return method(name, async (request, call) => {
+      // A stranger takes no place in the queue, and a user may be deleted while its call waits.
+      refuse(access.existingUser());
+      await queue.turn(request.bytes);
+      // The member may have closed its doors and its store meanwhile.
+      if (call.cancelled) throw errCanceled;
+      refuse(access.existingUser() ?? (member.status().isRefilling ? errNoLeader : undefined));
+      return answer({ ...member.insides, access, budget: new Budget(clock) }, request);
+    });
   }
 
   function ask(order: Order | undefined): Promise<Harm> {
@@ -79,11 +98,11 @@ function callsOf(parts: InspectParts, access: Access): ReadonlyMap<string, Unary
 
   function method<Name extends CallName>(
     name: Name,
-    answer: (request: JsonRequest) => AnswerOf<Name> | Promise<AnswerOf<Name>>,
+    answer: (request: JsonRequest, call: UnaryCall) => AnswerOf<Name> | Promise<AnswerOf<Name>>,
   ): [string, UnaryMethod] {
     const serve: UnaryMethod = async (call, message) => {
       try {
-        call.respond(utf8Bytes(JSON.stringify(await answer(new JsonRequest(message)))));
+        call.respond(utf8Bytes(JSON.stringify(await answer(new JsonRequest(message), call))));
       } catch (error) {
         if (error instanceof EtcdError) call.fail(error);
         else onMistake(error);
@@ -99,29 +118,29 @@ function callsOf(parts: InspectParts, access: Access): ReadonlyMap<string, Unary
       mayWrite,
       hasFaults: askOwner !== undefined,
     })),
-    method("List", (request) =>
-      listKeys(look(), {
+    looking("List", (look, request) =>
+      listKeys(look, {
         prefix: request.latin1("prefix"),
-        separator: request.latin1("separator"),
+        separator: request.pattern("separator"),
         from: request.latin1("from"),
         withDeleted: request.flag("withDeleted"),
       }),
     ),
-    method("Search", (request) =>
-      searchKeys(look(), {
-        text: request.latin1("text"),
+    looking("Search", (look, request) =>
+      searchKeys(look, {
+        text: request.pattern("text"),
         inValues: request.flag("inValues"),
         from: request.latin1("from"),
         withDeleted: request.flag("withDeleted"),
       }),
     ),
-    method("History", (request) =>
-      historyOf(look(), { key: request.latin1("key"), from: request.natural("from") }),
+    looking("History", (look, request) =>
+      historyOf(look, { key: request.latin1("key"), from: request.natural("from") }),
     ),
-    method("Leases", (request) => listLeases(look(), { from: request.natural("from") })),
-    method("Queues", (request) => listQueues(look(), { from: request.natural("from") })),
-    method("Watchers", () => listWatchers(look())),
-    method("Users", () => listUsers(look())),
+    looking("Leases", (look, request) => listLeases(look, { from: request.natural("from") })),
+    looking("Queues", (look, request) => listQueues(look, { from: request.natural("from") })),
+    looking("Watchers", listWatchers),
+    looking("Users", listUsers),
     method("Harm", () => ask(undefined)),
     method("Order", (request) => ask(request.order())),
   ]);

@@ -6,10 +6,20 @@ import type { Order } from "./protocol.ts";
 const errInvalid = (why: string): EtcdError =>
   new EtcdError(StatusCode.invalidArgument, `invalid request: ${why}`);
 
+/** Node searches for a longer text in a time that grows with the product of both lengths. */
+const patternBytesMax = 250;
+/** Bytes outside of strings. Megabytes of brackets would take a second to parse. */
+const syntaxBytesMax = 1_024;
+const quote = 0x22;
+const backslash = 0x5c;
+
 export class JsonRequest {
+  readonly bytes: number;
   readonly #fields: Readonly<Record<string, unknown>>;
 
   constructor(message: Uint8Array) {
+    this.bytes = message.length;
+    if (hasTooMuchSyntax(message)) throw errInvalid("it has too many parts");
     try {
       this.#fields = Object(JSON.parse(utf8Text(message)));
     } catch {
@@ -21,6 +31,13 @@ export class JsonRequest {
     const value = this.#fields[name];
     if (typeof value === "string" && !/[\u0100-\uffff]/.test(value)) return value;
     throw errInvalid(`${name} must be a latin1 string`);
+  }
+
+  /** A text to search for. */
+  pattern(name: string): string {
+    const value = this.latin1(name);
+    if (value.length <= patternBytesMax) return value;
+    throw errInvalid(`${name} must have at most ${patternBytesMax} bytes`);
   }
 
   natural(name: string): number {
@@ -54,4 +71,15 @@ export class JsonRequest {
         throw errInvalid("kind names no order");
     }
   }
+}
+
+function hasTooMuchSyntax(json: Uint8Array): boolean {
+  let syntaxBytes = 0;
+  let isInString = false;
+  for (let at = 0; at < json.length; at++) {
+    if (!isInString && ++syntaxBytes > syntaxBytesMax) return true;
+    if (json[at] === backslash) at++;
+    else if (json[at] === quote) isInString = !isInString;
+  }
+  return false;
 }

@@ -6,7 +6,7 @@ import { op } from "../../src/client/txn.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { changesPerPulseMax } from "../../src/inspect/activity.ts";
 import { itemsMax } from "../../src/inspect/budget.ts";
-import type { Slice } from "../../src/inspect/protocol.ts";
+import { inspectPath, type Slice } from "../../src/inspect/protocol.ts";
 import { encodePairRequest } from "../../src/proto/authCodec.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import { switchUsersOn } from "../../src/testing/users.ts";
@@ -81,6 +81,23 @@ test("a pulse holds a bounded sample of the changes", async () => {
     .then(...Array.from({ length: 100 }, (_, i) => op.put(`many/${i}`, "")))
     .commit();
   assert.equal((await pulseOf(root)).changes.length, changesPerPulseMax);
+});
+
+test("requests that would hold the member are refused", async () => {
+  const long = "a".repeat(251);
+  const fields = { prefix: "", from: '\\"['.repeat(2_000), inValues: true, withDeleted: false };
+  await inspect(root, "Search", { ...fields, text: long.slice(1) });
+  await assert.rejects(inspect(root, "Search", { ...fields, text: long }), /at most 250/);
+  await assert.rejects(inspect(root, "List", { ...fields, separator: long }), /at most 250/);
+  const nested = Buffer.from("[".repeat(2_000) + "]".repeat(2_000));
+  await assert.rejects(root.unary(inspectPath("Hello"), nested), /too many parts/);
+});
+
+test("a lease shows fewer keys if they are long", async () => {
+  await using lease = await client.lease({ ttl: 600 });
+  for (const letter of "xyz") await client.put(letter.repeat(70_000), "", { lease: lease.id });
+  const [shown] = (await inspect(root, "Leases", { from: 0 })).items;
+  assert.deepEqual([shown?.keyCount, shown?.keys.length], [3, 1]);
 });
 
 test("without a login nothing is told", async () => {
