@@ -1,6 +1,6 @@
 // The answer to a write with very many rows: a long deletion with `prev_kv`, or a txn with one or
 // with a long range. The rows are read and encoded in steps after the write.
-import { type OpOutcome, type Outcome, unreadOf } from "../apply/outcome.ts";
+import { closeUnread, type OpOutcome, type Outcome, unreadOf } from "../apply/outcome.ts";
 import { type EtcdError, errAnswerTooLarge, errCanceled } from "../base/errors.ts";
 import type { ReadCompletion } from "../member/service.ts";
 import { encodeDeletedRows, encodeRows, type RowParts } from "../proto/rangeParts.ts";
@@ -41,7 +41,7 @@ export class UnreadOutcome implements ReadCompletion {
 
   onRefused(error: EtcdError): void {
     this.hasMore = false;
-    for (let op = unreadOf(this.#outcome); op; op = unreadOf(this.#outcome)) op.unread?.close();
+    closeUnread(this.#outcome);
     this.#call.fail(error);
   }
 

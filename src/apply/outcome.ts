@@ -138,6 +138,11 @@ export type Outcome =
   | DowngradeResult
   | RefusedResult;
 
+/** Gives up the rows that were not read. Compaction waits for them until then. */
+export function closeUnread(outcome: Outcome): void {
+  for (let op = unreadOf(outcome); op; op = unreadOf(outcome)) op.unread?.close();
+}
+
 /**
  * @returns the first operation whose rows must be read before the outcome can be encoded;
  * undefined if there is none.

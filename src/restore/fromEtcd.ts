@@ -81,8 +81,8 @@ async function beginWithDirectory(file: string, wanted: TakeOver): Promise<numbe
     const { replayEtcd } = await import("./replay.ts");
     const requests = log?.requests() ?? [];
     return await withScratch(folder, async () => {
-      const replayed = await replayEtcd({ database, requests, folder, storeEngine, onProgress });
-      return beginWithFile(replayed, wanted);
+      const replay = { database, requests, folder, storeEngine, onProgress, say };
+      return beginWithFile(await replayEtcd(replay), wanted);
     });
   } finally {
     opened.close();

@@ -8,7 +8,9 @@ import { CalledWriter } from "../apply/calledCommand.ts";
 import { BatchBuilder, CommandKind } from "../apply/command.ts";
 import { EtcdFile } from "../apply/etcdFile.ts";
 import { EtcdRows } from "../apply/etcdRows.ts";
+import { closeUnread } from "../apply/outcome.ts";
 import { LogIndex, MemberId } from "../base/brand.ts";
+import { errAuthOldRevision, errPermissionDenied, errUserEmpty } from "../base/errors.ts";
 import type { OnProgress } from "../base/ports.ts";
 import { DbFileWriter, headPages } from "../bolt/dbFile.ts";
 import type { BoltFile } from "../bolt/fileReader.ts";
@@ -25,6 +27,7 @@ const unflushedBytesMax = 4 << 20;
 const stepRowsMax = 10_000;
 /** No member ever opens this store. */
 const owner = { clusterId: 1n, memberId: MemberId(1n) };
+const denials = new Set([errPermissionDenied, errUserEmpty, errAuthOldRevision]);
 
 export interface EtcdReplay {
   readonly database: BoltFile;
@@ -34,6 +37,8 @@ export interface EtcdReplay {
   readonly folder: string;
   readonly storeEngine: StoreEngine;
   readonly onProgress: OnProgress | undefined;
+  /** Receives lines for the operator. */
+  readonly say: ((line: string) => void) | undefined;
 }
 
 /**
@@ -41,14 +46,19 @@ export interface EtcdReplay {
  * @throws {BoltFileError | SnapshotFileError | EngineFault}
  */
 export async function replayEtcd(replay: EtcdReplay): Promise<string> {
-  const { database, requests, folder, storeEngine, onProgress } = replay;
+  const { database, requests, folder, storeEngine, onProgress, say } = replay;
   const { name } = chooseAddon(storeEngine, undefined);
   const directory = path.join(folder, "store");
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
   try {
     const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
     await writeRows(engine, rows.rows(), { fileBytes: database.bytes, onProgress });
-    await applyAll(engine, requests);
+    const deniedCount = await applyAll(engine, requests);
+    if (deniedCount > 0) {
+      say?.(
+        `requests left out for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, start it once more and begin with its snapshot`,
+      );
+    }
     const file = path.join(folder, "db");
     await writeDatabase(engine, file);
     return file;
@@ -57,9 +67,11 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
   }
 }
 
-async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise<void> {
+/** @returns the number of requests whose caller lacked the permission. */
+async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise<number> {
   const applier = Applier.open(engine);
   const builder = new BatchBuilder();
+  let deniedCount = 0;
   for (const request of requests) {
     const command = etcdCommandOf(request);
     if (command === undefined) continue;
@@ -67,14 +79,19 @@ async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise
     builder.add(CommandKind.called, new CalledWriter(caller).write(kind, body, 0));
     const index = LogIndex(applier.applied + 1);
     const data = builder.finish({ member: owner.memberId, incarnation: 1, sequence: index });
+    const entry = { kind: EntryKind.normal, index, term: applier.appliedTerm, data };
     // The log also has the requests that etcd refused; they are refused again.
-    applier.apply({ kind: EntryKind.normal, index, term: applier.appliedTerm, data }, false);
+    for (const outcome of applier.apply(entry, true) ?? []) {
+      if (outcome.kind === "refused" && denials.has(outcome.error)) deniedCount++;
+      closeUnread(outcome);
+    }
     if (applier.unflushedBytes > unflushedBytesMax) await flush(applier, engine);
   }
   do {
     applier.sweep(stepRowsMax);
     await flush(applier, engine);
   } while (!applier.compactionSettled);
+  return deniedCount;
 }
 
 async function flush(applier: Applier, engine: Engine): Promise<void> {
