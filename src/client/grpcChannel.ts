@@ -35,6 +35,11 @@ const callsAtOnceMax = 2_000;
 /** The header grpc-timeout has at most eight digits. */
 const timeoutDigitsMax = 99_999_999;
 
+interface GrpcDialOptions extends TlsOptions {
+  /** A unix socket to dial instead of the URL's host and port. */
+  readonly path?: string;
+}
+
 interface Open {
   readonly request: ClientHttp2Stream;
   readonly isStream: boolean;
@@ -57,10 +62,10 @@ export class GrpcSocket implements RawSocket, CallVisitor {
   #why = "the connection was lost";
 
   /** @param url http or https, with host and port. */
-  constructor(url: string, events: SocketEvents, tls: TlsOptions = {}) {
+  constructor(url: string, events: SocketEvents, options: GrpcDialOptions = {}) {
     this.#events = events;
     this.#session = connect(new URL(url).origin, {
-      ...tls,
+      ...options,
       maxSessionMemory: sessionMemoryMiB,
       settings: { initialWindowSize: streamWindowBytes, enablePush: false },
     });

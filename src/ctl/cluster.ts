@@ -75,7 +75,7 @@ export class Cluster {
     }
     for (const text of settings.endpoints) {
       if (this.#places.some(({ endpoint }) => endpoint === text)) continue;
-      this.#whys.set(text, "not an address: host:port, or a URL of http or https");
+      this.#whys.set(text, "not an address: host:port, or a URL of http, https, unix or unixs");
     }
   }
 
@@ -135,7 +135,7 @@ export class Cluster {
     const [place] = this.#places;
     if (place === undefined) return undefined;
     const { readPage } = await import("./page.ts");
-    return await readPage(`${place.origin}${path}`, this.#settings.tls);
+    return await readPage(place, path, this.#settings.tls);
   }
 
   close(): void {

@@ -16,6 +16,7 @@ const plainWhys: Readonly<Record<string, string>> = {
   ECONNREFUSED: "nobody listens there",
   ECONNRESET: "the connection was cut",
   EHOSTUNREACH: "there is no way to that host",
+  ENOENT: "there is no such socket",
   ENOTFOUND: "there is no host by that name",
 };
 
@@ -46,7 +47,7 @@ export class Connection {
   private constructor(place: Place, { tls, keepAlive }: DialOptions, onReady: () => void) {
     this.endpoint = place.endpoint;
     this.#url = new URL(place.origin);
-    this.#socket = dial(this.#url, tls);
+    this.#socket = dial(this.#url, place.socketPath, tls);
     this.#client = new Http2Client(this.#socket, onReady);
     if (keepAlive.afterMs > 0) this.#keepAlive(keepAlive);
   }
@@ -138,12 +139,18 @@ export class Connection {
   }
 }
 
-function dial({ protocol, hostname, port }: URL, tls: TlsOptions): Socket {
+function dial(
+  { protocol, hostname, port }: URL,
+  path: string | undefined,
+  tls: TlsOptions,
+): Socket {
   const host = hostname.startsWith("[") ? hostname.slice(1, -1) : hostname;
-  if (protocol === "http:") return connect({ host, port: Number(port || 80), noDelay: true });
+  const isPlain = protocol === "http:";
+  const address = path === undefined ? { port: Number(port || (isPlain ? 80 : 443)) } : { path };
+  if (isPlain) return connect({ host, ...address, noDelay: true });
   return connectSecurely({
     host,
-    port: Number(port || 443),
+    ...address,
     ALPNProtocols: ["h2"],
     ...(isIP(host) === 0 && { servername: host }),
     ...tls,

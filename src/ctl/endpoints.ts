@@ -57,17 +57,30 @@ export interface Place {
   readonly endpoint: string;
   readonly origin: string;
   readonly isSecure: boolean;
+  /** A unix socket to dial. The origin then only names the server. */
+  readonly socketPath?: string;
 }
 
 /**
- * @param hasTls whether an endpoint without a scheme uses TLS.
+ * @param hasTls whether an endpoint with `unix:` or without a scheme uses TLS.
  * @returns undefined if the address is invalid.
  */
 export function placeOf(endpoint: string, hasTls: boolean): Place | undefined {
+  const [, socketScheme, path] = /^(unixs?):(?:\/\/)?(.*)$/s.exec(endpoint) ?? [];
+  if (path !== undefined) return socketPlace(endpoint, path, hasTls || socketScheme === "unixs");
   const [, scheme = hasTls ? "https" : "http", rest = ""] =
     /^(?:(https?):\/\/)?(.*)$/is.exec(endpoint) ?? [];
   const isSecure = scheme.toLowerCase() === "https";
   const url = `${isSecure ? "https" : "http"}://${rest}`;
   if (rest === "" || rest.includes("://") || !URL.canParse(url)) return undefined;
   return { endpoint, origin: new URL(url).origin, isSecure };
+}
+
+/** As in etcd, the certificate must be for the name of the socket's file, without a `:port`. */
+function socketPlace(endpoint: string, socketPath: string, isSecure: boolean): Place | undefined {
+  if (socketPath === "") return undefined;
+  if (!isSecure) return { endpoint, origin: "http://localhost", isSecure, socketPath };
+  const name = socketPath.slice(socketPath.lastIndexOf("/") + 1).replace(/:\d*$/, "");
+  const isHost = /^([\w.-]+|\[[\da-f:]+\])$/i.test(name) && URL.canParse(`https://${name}`);
+  return { endpoint, origin: `https://${isHost ? name : "socket.invalid"}`, isSecure, socketPath };
 }

@@ -6,7 +6,7 @@ const snapshot = () => import("./verbs/snapshot.ts");
 
 export const offlineVerbs: VerbTable = {
   completion: {
-    usage: "<bash|fish|zsh>",
+    usage: "<bash|fish|powershell|zsh>",
     summary: "Print what lets a shell complete lines",
     example: "completion bash",
     load: async () => (await import("./verbs/completion.ts")).completion,

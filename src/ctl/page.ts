@@ -2,15 +2,20 @@
 import { request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
 import type { TlsOptions } from "../client/tlsOptions.ts";
+import type { Place } from "./endpoints.ts";
 
 const pageMsMax = 2_000;
 const pageBytesMax = 16 << 20;
 
 /** @returns undefined if that fails, since the other results are still useful. */
-export function readPage(url: string, tls: TlsOptions): Promise<string | undefined> {
+export function readPage(
+  { origin, isSecure, socketPath }: Place,
+  path: string,
+  tls: TlsOptions,
+): Promise<string | undefined> {
   return new Promise((resolve) => {
-    const request = url.startsWith("https") ? requestSecure : requestPlain;
-    const asked = request(url, { ...tls, timeout: pageMsMax, agent: false });
+    const request = isSecure ? requestSecure : requestPlain;
+    const asked = request(origin, { ...tls, path, socketPath, timeout: pageMsMax, agent: false });
     asked.on("response", (response) => {
       let text = "";
       response.setEncoding("utf8");

@@ -1,8 +1,10 @@
 // The typed client over gRPC, for commands that run for long. It keeps leases alive and reconnects
 // to members.
+import { unreachable } from "../base/assert.ts";
 import { Client } from "../client/client.ts";
 import { GrpcSocket } from "../client/grpcChannel.ts";
 import { SocketChannel } from "../client/socketChannel.ts";
+import type { DialSocket } from "../client/socketPort.ts";
 import { asUser } from "../client/userChannel.ts";
 import type { ClusterSettings } from "./cluster.ts";
 import { placeOf } from "./endpoints.ts";
@@ -14,8 +16,14 @@ export function typedClient({
   credentials,
   token,
 }: ClusterSettings): Client {
-  const origins = endpoints.flatMap((text) => placeOf(text, isSecure)?.origin ?? []);
-  const channel = new SocketChannel(origins, (url, events) => new GrpcSocket(url, events, tls), {
+  const urls = endpoints
+    .flatMap((text) => placeOf(text, isSecure) ?? [])
+    .map(({ endpoint, origin, socketPath }) => (socketPath === undefined ? origin : endpoint));
+  const dial: DialSocket = (url, events) => {
+    const { origin, socketPath } = placeOf(url, isSecure) ?? unreachable("it was checked");
+    return new GrpcSocket(origin, events, { ...tls, ...(socketPath && { path: socketPath }) });
+  };
+  const channel = new SocketChannel(urls, dial, {
     ...(token !== "" && { headers: { token } }),
   });
   const who = credentials && { user: credentials.name, password: credentials.password };

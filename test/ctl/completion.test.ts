@@ -70,3 +70,33 @@ for (const [shell, { script, rc, start }] of Object.entries(shells)) {
     await terminal.shows("ended: ");
   });
 }
+
+const noPowerShell = spawnSync("pwsh", ["--version"]).status !== 0 && "no pwsh";
+test("PowerShell completes verbs, flags and files", { skip: noPowerShell }, async (t) => {
+  const home = mkdtempSync(join(tmpdir(), "quorlet-shell-"));
+  t.after(() => rmSync(home, { recursive: true, force: true }));
+  const completed = {
+    lea: "lease ",
+    "lease ": "grant ",
+    "get --lim": "--limit=",
+    "get -w js": "json ",
+    "--endpoints=127.0.0.1:1,h:2 memb": "member ",
+    "snapshot status back": "./backup.db",
+  };
+  const { stdout: script } = await ownCtl({ tool: "quorlet", args: ["completion", "powershell"] });
+  const tabs = Object.keys(completed).map(
+    (typed) =>
+      `$line = 'quorlet ${typed}'; (TabExpansion2 $line $line.Length).CompletionMatches[0].CompletionText`,
+  );
+  writeFileSync(join(home, "quorlet"), command, { mode: 0o755 });
+  writeFileSync(join(home, "backup.db"), "");
+  writeFileSync(join(home, "tabs.ps1"), [script, ...tabs].join("\n"));
+  const env = {
+    ...process.env,
+    HOME: home,
+    PATH: `${home}:${process.env.PATH}`,
+    POWERSHELL_TELEMETRY_OPTOUT: "1",
+  };
+  const { stdout } = spawnSync("pwsh", ["tabs.ps1"], { cwd: home, env, encoding: "utf8" });
+  assert.deepEqual(stdout.trimEnd().split("\n"), Object.values(completed));
+});

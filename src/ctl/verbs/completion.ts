@@ -26,6 +26,22 @@ function __${tool}_find
 end
 complete -c ${tool} -n __${tool}_find -f -a '$__${tool}_found'
 `,
+  powershell: (tool) => `# ${tool} completion powershell | Out-String | Invoke-Expression
+Register-ArgumentCompleter -Native -CommandName ${tool} -ScriptBlock {
+  param($typed, $command, $cursor)
+  $before = @($command.CommandElements | Select-Object -Skip 1 |
+    Where-Object { $_.Extent.EndOffset -lt $cursor } | ForEach-Object { $_.Extent.Text })
+  # Only this way of passing arguments exists in all versions. It drops an empty one without quotes.
+  $PSNativeCommandArgumentPassing = 'Legacy'
+  if (-not $typed) { $typed = '""' }
+  $program = Get-Command ${tool} -CommandType Application | Select-Object -First 1
+  & $program __complete @before $typed 2>$null | ForEach-Object {
+    $parts = $_ -split '\\t'
+    $text = if ($parts[0].EndsWith('=')) { $parts[0] } else { $parts[0] + ' ' }
+    [Management.Automation.CompletionResult]::new($text, $parts[0], 'ParameterValue', $parts[-1])
+  }
+}
+`,
   zsh: (tool) => `#compdef ${tool}
 # ${tool} completion zsh > "\${fpath[1]}/_${tool}"
 _${tool}() {
