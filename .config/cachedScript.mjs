@@ -31,21 +31,28 @@ export function runScript(file, variant = 0) {
   return module.exports;
 }
 
+/**
+ * V8 verifies no checksum, and damaged bytecode crashes the process. So the file holds the bytecode twice: unlike a
+ * checksum, a comparison needs neither node:zlib nor node:crypto to be loaded.
+ */
 function readCache(file) {
   try {
-    return fs.readFileSync(file);
+    const both = fs.readFileSync(file);
+    const bytecode = both.subarray(0, both.length >>> 1);
+    return bytecode.length > 0 && bytecode.equals(both.subarray(bytecode.length)) ? bytecode : undefined;
   } catch {
     return undefined;
   }
 }
 
-/** V8 verifies no checksum, so the file gets its name only when all of it is on disk. */
+/** The file gets its name only when all of it is on disk. */
 function writeCache(file, script) {
   const draft = `${file}.${Math.random().toString(36).slice(2)}.cache`;
   try {
     const descriptor = fs.openSync(draft, "wx", 0o644);
     try {
-      fs.writeFileSync(descriptor, script.createCachedData());
+      const bytecode = script.createCachedData();
+      fs.writeFileSync(descriptor, Buffer.concat([bytecode, bytecode]));
       fs.fsyncSync(descriptor);
       fs.renameSync(draft, file);
     } finally {

@@ -123,6 +123,10 @@ test("a run leaves bytecode for the next, which replaces it only if it is of no 
   truncateSync(file, 1_000);
   assert.deepEqual(await help(), plain);
   assert.ok(statSync(file).size > 1_000);
+  const damaged = readFileSync(file).fill(0, 4_096, 8_192);
+  writeFileSync(file, damaged);
+  assert.deepEqual(await help(), plain);
+  assert.ok(!readFileSync(file).equals(damaged));
 });
 
 test("pages need one file", async () => {
