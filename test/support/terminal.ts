@@ -33,7 +33,10 @@ export class Terminal implements Disposable {
       { stdio: ["pipe", "pipe", "inherit"] },
     );
     if (this.#tmux.stdout === null) throw new Error("tmux has no output");
+    // Keys that come before the session exists would be lost.
+    this.#tmux.stdin?.cork();
     createInterface({ input: this.#tmux.stdout }).on("line", (told) => {
+      if (told.startsWith("%session-changed")) this.#tmux.stdin?.uncork();
       const text = /^%output %\d+ (.*)$/s.exec(told)?.[1];
       if (text === undefined) return;
       this.#output += text.replaceAll(/\\(\d{3})/g, (_, octal) =>
