@@ -60,6 +60,8 @@ export class Cluster {
   #connection: Connection | undefined;
   #token: string | undefined;
   #hasAsked = false;
+  /** The open request for a token. Every call waits for it. */
+  #login: Promise<void> | undefined;
   /** The last error of each endpoint. */
   readonly #whys = new Map<string, string>();
 
@@ -159,7 +161,12 @@ export class Cluster {
         throw new Failure(error.message, ExitCode.badConnection, { cause: error });
       });
     }
-    if (!this.#hasAsked) await this.#authenticate(this.#connection);
+    if (!this.#hasAsked) {
+      this.#login = this.#authenticate(this.#connection).finally(() => {
+        this.#login = undefined;
+      });
+    }
+    await this.#login;
     return this.#connection;
   }
 

@@ -6,6 +6,7 @@ import { createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { after, test } from "node:test";
 import { framed } from "../../src/client/grpcMessages.ts";
+import { Cluster } from "../../src/ctl/cluster.ts";
 import { Connection } from "../../src/ctl/connection.ts";
 import { discoverEndpoints } from "../../src/ctl/srvEndpoints.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../support/certificates.ts";
@@ -54,6 +55,30 @@ test("a member that has gone silent is given up", async (t) => {
     { tls: {}, keepAlive: { afterMs: 5, answerMsMax: 5 }, signal: t.signal },
   );
   await assert.rejects(connection.stream("/etcdserverpb.Watch/Watch").next(), { code: 14 });
+});
+
+test("calls that begin together all wait for the token", async (t) => {
+  await using server = await Server.start({ members: 1 });
+  for (const line of ["user add root:secret", "user grant-role root root", "auth enable"]) {
+    const args = [...line.split(" "), "--endpoints", server.endpoints.join()];
+    assert.equal((await ownCtl({ args })).code, 0);
+  }
+  const cluster = new Cluster({
+    endpoints: server.endpoints,
+    isSecure: false,
+    tls: {},
+    keepAlive: { afterMs: 0, answerMsMax: 0 },
+    credentials: { name: "root", password: "secret" },
+    token: "",
+    dialTimeoutMs: 60_000,
+    commandTimeoutMs: 60_000,
+    explains: true,
+  });
+  t.after(() => cluster.close());
+  const users = () => cluster.call("/etcdserverpb.Auth/UserList", new Uint8Array());
+  for (const answer of await Promise.all([users(), users()])) {
+    assert.ok(Buffer.from(answer).includes("root"));
+  }
 });
 
 test("variables stand for flags, and only the short name takes both", async () => {
