@@ -25,7 +25,14 @@ test("a member's thread is told how it is to answer, compact and keep time", () 
   const timing = { tickMs: 20, electionTicks: 50, heartbeatTicks: 5 };
   const door = { hostWhitelist: ["example.org"] };
   const changePolicy = { strict: false, learnersMax: 3, promoteLearners: true };
-  const told = { timing, door, changePolicy, leaseReads: true, watchProgressMs: 5 } as const;
+  const told = {
+    timing,
+    door,
+    changePolicy,
+    leaseReads: true,
+    warmUp: true,
+    watchProgressMs: 5,
+  } as const;
   const more = { ...told, metrics: "extensive", logLevel: "warn" } as const;
   const bounds = { snapshotEntries: 11, catchUpEntries: 4 };
   assert.deepEqual(threadDataOf({ ...plain, ...more, ...bounds, peerTls: { auto: true } }), {
@@ -41,6 +48,7 @@ test("what it was not told is as etcd has it, and reads ask a quorum", () => {
     ...always,
     timing: defaultTiming,
     leaseReads: false,
+    warmUp: false,
     compaction: {},
     logLevel: "silent",
   });
