@@ -308,6 +308,9 @@ test("a lease that is kept alive lives; its keys go with it, in one revision, an
     await ask(wire, grant(5, 2));
     const prefix = { key: Buffer.from("mine/"), range_end: Buffer.from("mine0") };
     for (const key of ["mine/b", "mine/a"]) await ask(wire, put(key, 5));
+    // A member that has not applied the puts yet would report them to the watcher.
+    const reader = new WireClient(second);
+    await ask(reader, everything).finally(() => reader.close());
     watch.create(prefix);
     await watch.until("the watch", () => watch.answers.length === 1);
     const begunMs = performance.now();

@@ -5,7 +5,7 @@ import { after, before, suite, test } from "node:test";
 import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
 import { encodeMessage } from "../support/messages.ts";
 import { type RunningCluster, Server } from "../support/server.ts";
-import { turnsUntil } from "../support/turns.ts";
+import { untilAnswered } from "../support/turns.ts";
 import { WatchClient, type WireWatchAnswer } from "../support/watchClient.ts";
 import { WireClient } from "../support/wireClient.ts";
 
@@ -333,17 +333,18 @@ test("a client that does not read holds up nobody and costs no memory; it gets e
   slow.pause();
   const value = "x".repeat(100_000);
   const puts = 1600;
-  // First the caches of rows and log entries fill up, 40 MiB.
-  for (let i = 0; i < 600; i++) await put(kv, "k", value);
-  const before = rssMib(server);
-  for (let i = 600; i < puts; i++) await put(kv, "k", value);
+  for (let i = 0; i < puts; i++) await put(kv, "k", value);
   const revisions = (stream: WatchClient): number[] =>
     stream.answers.flatMap(({ events = [] }) =>
       events.map(({ kv: pair }) => Number(pair?.mod_revision)),
     );
   await fast.until("all events", () => revisions(fast).length === puts);
-  // What the collector has not come to yet counts at first.
-  await turnsUntil(() => rssMib(server) - before < 50, "100 MB that are not read cost no memory");
+  // Heap and buffers, of which code and caches take about 50 MiB; garbage counts at first. Resident
+  // memory would also count the store's mapped file, and what the allocator keeps for later.
+  await untilAnswered(async () => {
+    const usedMib = (await metric(endpoint, "go_memstats_alloc_bytes")) / 2 ** 20;
+    assert.ok(usedMib < 100, `${usedMib} MiB are in use`);
+  }, "160 MB that are not read cost no memory");
   slow.resume();
   await slow.until("all events", () => revisions(slow).length === puts);
   assert.deepEqual(revisions(slow), revisions(fast));
@@ -353,11 +354,15 @@ test("a client that does not read holds up nobody and costs no memory; it gets e
 /** The server hears of the end of a stream a moment later. */
 async function awaitWatchers(endpoint: string, count: number): Promise<void> {
   for (const endMs = performance.now() + 30_000; ; ) {
-    const page = await (await fetch(`http://${endpoint}/metrics`)).text();
-    const found = Number(/^etcd_debugging_mvcc_watcher_total (\d+)$/m.exec(page)?.[1]);
+    const found = await metric(endpoint, "etcd_debugging_mvcc_watcher_total");
     if (found === count) return;
     assert.ok(performance.now() < endMs, `${found} watchers are left, not ${count}`);
   }
+}
+
+async function metric(endpoint: string, name: string): Promise<number> {
+  const page = await (await fetch(`http://${endpoint}/metrics`)).text();
+  return Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1]);
 }
 
 function rssMib(server: Server): number {
