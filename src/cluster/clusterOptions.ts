@@ -45,8 +45,8 @@ export interface ClusterOptions {
    */
   readonly leaseReads?: boolean;
   /**
-   * Lets each member spend some seconds of idle CPU after its start, so that its first calls are as
-   * quick as later ones. Default: false.
+   * Lets each member spend some seconds of idle CPU after its start, so that its first calls are
+   * quicker. Default: false.
    */
   readonly warmUp?: boolean;
   /**
