@@ -9,6 +9,7 @@ import { assert } from "../base/assert.ts";
 import { LeaseId, LogIndex } from "../base/brand.ts";
 import { asBuffer } from "../base/bytes.ts";
 import { type Engine, Table } from "../storage/engine.ts";
+import { Attachments, type Holder } from "./attachments.ts";
 
 /** The public data of a lease. */
 export interface GrantedLease {
@@ -40,25 +41,23 @@ export interface KeysOfSlots {
   readonly isSettled: boolean;
 }
 
-interface LeaseRecord {
+interface LeaseRecord extends Holder {
   readonly id: LeaseId;
   readonly ttlSec: number;
   remainingSec: number;
   changedIndex: LogIndex;
-  /** Slots of the attached keys. Most leases have only one, which needs no set. */
-  slots: number | Set<number> | undefined;
 }
 
 const formatVersion = 1;
 const rowBytes = 23;
 const lowestKey = new Uint8Array(8);
-const noSlots: Iterable<number> = [];
+const noSlots: readonly number[] = [];
 const noKeys: KeysOfSlots = { text: () => "", isAlive: () => false, isSettled: true };
 
 export class Lessor {
   readonly #leases = new Map<LeaseId, LeaseRecord>();
-  /** By slot of the key. After a long deletion, it may still contain deleted keys for some time. */
-  readonly #leaseOf = new Map<number, LeaseRecord>();
+  /** After a long deletion, it may still contain deleted keys for some time. */
+  readonly #attached = new Attachments<LeaseRecord>();
   #keys = noKeys;
   #sink: LeaseSink | undefined;
 
@@ -87,7 +86,7 @@ export class Lessor {
 
   /** Number of keys attached to any lease. */
   get attachedCount(): number {
-    return this.#leaseOf.size;
+    return this.#attached.count;
   }
 
   get(id: LeaseId): GrantedLease | undefined {
@@ -176,46 +175,29 @@ export class Lessor {
    * is no worse than one without a lease.
    */
   attach(id: LeaseId, slot: number): void {
-    const before = this.#leaseOf.get(slot);
     const lease = this.#leases.get(id);
-    if (before !== undefined) {
-      if (before === lease) return;
-      this.#detachFrom(before, slot);
-    }
-    if (lease === undefined) return;
-    this.#leaseOf.set(slot, lease);
-    if (lease.slots === undefined) lease.slots = slot;
-    else if (typeof lease.slots === "number") lease.slots = new Set([lease.slots, slot]);
-    else lease.slots.add(slot);
+    if (this.#attached.leaseOf(slot) === lease) return;
+    this.#attached.detach(slot);
+    if (lease !== undefined) this.#attached.attach(lease, slot);
   }
 
   /** Detaches the key of a slot. */
   detach(slot: number): void {
-    const lease = this.#leaseOf.get(slot);
-    if (lease !== undefined) this.#detachFrom(lease, slot);
+    this.#attached.detach(slot);
   }
 
   visitAttached(visit: (lease: LeaseId, slot: number) => void): void {
-    for (const [slot, { id }] of this.#leaseOf) visit(id, slot);
+    for (const id of this.#leases.keys()) for (const slot of this.#slotsOf(id)) visit(id, slot);
   }
 
-  #slotsOf(id: LeaseId): Iterable<number> {
+  #slotsOf(id: LeaseId): readonly number[] {
     const slots = this.#leases.get(id)?.slots;
     return typeof slots === "number" ? [slots] : (slots ?? noSlots);
   }
 
   /** Includes the slots of deleted keys. */
   #attachedCountOf(id: LeaseId): number {
-    const slots = this.#leases.get(id)?.slots;
-    return typeof slots === "object" ? slots.size : Number(slots !== undefined);
-  }
-
-  #detachFrom(lease: LeaseRecord, slot: number): void {
-    this.#leaseOf.delete(slot);
-    if (typeof lease.slots === "object") {
-      lease.slots.delete(slot);
-      if (lease.slots.size === 0) lease.slots = undefined;
-    } else lease.slots = undefined;
+    return this.#slotsOf(id).length;
   }
 }
 
