@@ -2,12 +2,13 @@
 // read in steps while other work continues. Their history is kept until they are read or no longer
 // needed.
 import { errTimeoutLeaderFail } from "../base/errors.ts";
+import type { SlotList } from "./endedKeys.ts";
 import type { StoreState } from "./state.ts";
 
 interface Unread {
   readonly state: StoreState;
   /** In ascending order of keys. */
-  readonly slots: Uint32Array;
+  readonly slots: SlotList;
   /** Revision of the first tombstone; the others follow with consecutive sub-revisions. */
   readonly main: number;
   readonly sub: number;
@@ -31,7 +32,7 @@ export class DeletedRows {
   /** Adds a long deletion, which must be the only one. */
   addLong(
     state: StoreState,
-    slots: Uint32Array,
+    slots: SlotList,
     first: { readonly main: number; readonly sub: number },
   ): void {
     const letGo = state.holds.hold(first.main - 1);
@@ -57,7 +58,7 @@ export class DeletedRows {
     let bytes = 0;
     for (; unread.next < end && bytes < bytesMax; unread.next++) {
       const tombstone = { main, sub: sub + unread.next };
-      const version = state.index.before(slots[unread.next] ?? 0, tombstone);
+      const version = state.index.before(slots.at(unread.next), tombstone);
       if (version === undefined) continue;
       const row = state.rows.read(version.modified, version.sub);
       bytes += row.length;

@@ -6,6 +6,7 @@ import { assert } from "../base/assert.ts";
 import type { ReadBlock, WriteBlock } from "../base/blocks.ts";
 import { Revision } from "../base/brand.ts";
 import { type ByteSpan, fromLatin1, spanOf } from "../base/bytes.ts";
+import type { SlotList } from "./endedKeys.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type Drop, KeyHistories, type KeyVersion } from "./keyHistory.ts";
 import { KeyTable, noKey, type SoughtKey } from "./keyTable.ts";
@@ -35,13 +36,14 @@ export class Index {
    * Long deletions that are not entered completely. The table still contains the previous state of
    * their slots.
    */
-  readonly #owed = new LongDeletes();
+  readonly #owed: LongDeletes;
 
   /** @param seed for the hashes; it has no visible effect. */
   constructor(seed: HashSeed = noSeed) {
     this.#table = new KeyTable(seed);
     this.#histories = new KeyHistories(this.#table, this.#runs);
     this.#sorted = new SortedKeys(this.#table, (slot) => this.isAlive(slot));
+    this.#owed = new LongDeletes(this.#table, this.#sorted);
   }
 
   /** @throws {DamagedBlocks} */
@@ -102,19 +104,18 @@ export class Index {
    * remaining work.
    *
    * @param first revision of the first tombstone; the others follow in the order of keys.
-   * @returns the slots of the keys, which must not be changed.
+   * @param count `countAlive` of the range.
    */
-  endAll(range: KeyBounds, first: RevisionOf): Uint32Array {
-    const slots = this.#sorted.endAll(range);
-    this.#owed.add(slots, first, this.#table.slotEnd);
-    return slots;
+  endAll(range: KeyBounds, first: RevisionOf, count: number): SlotList {
+    const ended = this.#owed.begin(count, first);
+    this.#sorted.endAll(range, ended);
+    return ended;
   }
 
   /** The same for the keys in these slots, which may be in any order. */
-  endMany(slots: Uint32Array, first: RevisionOf): Uint32Array {
-    const { slotEnd } = this.#table;
-    const ended = this.#sorted.endMany(slots, slotEnd);
-    this.#owed.add(ended, first, slotEnd);
+  endMany(slots: Uint32Array, first: RevisionOf): SlotList {
+    const ended = this.#owed.begin(slots.length, first);
+    ended.set(this.#sorted.endMany(slots, this.#table.slotEnd), 0);
     return ended;
   }
 

@@ -1,7 +1,10 @@
 // Long deletions whose tombstones are not yet in the histories of their keys. A deletion takes
-// effect at once, by a mark for each slot. Its tombstones are entered later: in steps, or when the
-// history of a key is needed.
+// effect at once, by a note on each chunk of keys (endedKeys.ts). Later each key gets a mark, and
+// then its tombstone: in steps, or when the key is needed.
 import { assert } from "../base/assert.ts";
+import { EndedKeys } from "./endedKeys.ts";
+import type { KeyTable } from "./keyTable.ts";
+import type { SortedKeys } from "./sortedKeys.ts";
 
 /** Revision of a tombstone. */
 export interface OwedTombstone {
@@ -13,8 +16,7 @@ interface LongDelete {
   readonly main: number;
   /** Sub-revision of the first slot; the others follow consecutively. */
   readonly sub: number;
-  /** In ascending order of keys. */
-  readonly slots: Uint32Array;
+  readonly keys: EndedKeys;
   /** Number of places used by earlier deletions. */
   readonly before: number;
   /** Position of the next slot; all before it are settled. */
@@ -23,7 +25,14 @@ interface LongDelete {
 
 const noPlaces = new Uint32Array(0);
 
+/** A step marks one chunk for this many tombstones that it enters. */
+const slotsPerChunk = 8;
+
 export class LongDeletes {
+  readonly #table: KeyTable;
+  readonly #sorted: SortedKeys;
+  /** Deletions that may have unmarked keys. */
+  readonly #unmarked: EndedKeys[] = [];
   /**
    * For each slot, its place among the slots of all deletions, starting with 1; 0 if no tombstone
    * is missing.
@@ -33,28 +42,38 @@ export class LongDeletes {
   #deletes: LongDelete[] = [];
   #placeCount = 0;
 
+  constructor(table: KeyTable, sorted: SortedKeys) {
+    this.#table = table;
+    this.#sorted = sorted;
+  }
+
   get isEmpty(): boolean {
     return this.#deletes.length === 0;
   }
 
-  /**
-   * @param slots existing keys in ascending order. Takes ownership of the array.
-   * @param slotEnd greater than all slots.
-   */
-  add(slots: Uint32Array, first: OwedTombstone, slotEnd: number): void {
+  /** Begins a deletion of this many existing keys. The caller adds them to the result. */
+  begin(count: number, first: OwedTombstone): EndedKeys {
+    const { slotEnd } = this.#table;
     if (slotEnd > this.#places.length) {
       const places = new Uint32Array(slotEnd);
       places.set(this.#places);
       this.#places = places;
     }
     const before = this.#placeCount;
-    numberSlots(slots, this.#places, before + 1);
-    this.#placeCount += slots.length;
-    this.#deletes.push({ ...first, slots, before, next: 0 });
+    const keys = new EndedKeys(count, {
+      seemsAlive: (slot) => this.#seemsAlive(slot),
+      mark: (slots, position) => numberSlots(slots, this.#places, before + position + 1),
+    });
+    this.#placeCount += count;
+    this.#deletes.push({ ...first, keys, before, next: 0 });
+    this.#unmarked.push(keys);
+    return keys;
   }
 
   has(slot: number): boolean {
-    return this.#deletes.length > 0 && (this.#places[slot] ?? 0) !== 0;
+    if (this.#deletes.length === 0) return false;
+    if (this.#unmarked.some(isUnmarked) && this.#seemsAlive(slot)) this.#sorted.markAround(slot);
+    return (this.#places[slot] ?? 0) !== 0;
   }
 
   /** The missing tombstone of a key for which `has` is true. */
@@ -73,7 +92,11 @@ export class LongDeletes {
   /** The next slots of the oldest deletion, including those that were settled earlier. */
   next(slotsMax: number): Uint32Array {
     const oldest = this.#deletes[0];
-    return oldest?.slots.subarray(oldest.next, oldest.next + slotsMax) ?? noPlaces;
+    if (oldest === undefined) return noPlaces;
+    this.#unmarked[0]?.markNext(Math.ceil(slotsMax / slotsPerChunk));
+    while (this.#unmarked[0]?.isMarked === true) this.#unmarked.shift();
+    const { keys, next } = oldest;
+    return new Uint32Array(Math.min(slotsMax, keys.length - next)).map((_, i) => keys.at(next + i));
   }
 
   /** Called when this number of slots from `next` is settled. */
@@ -81,18 +104,25 @@ export class LongDeletes {
     const oldest = this.#deletes[0];
     if (oldest === undefined) return;
     oldest.next += slots;
-    if (oldest.next < oldest.slots.length) return;
+    if (oldest.next < oldest.keys.length) return;
     this.#deletes.shift();
     if (this.#deletes.length > 0) return;
     this.#places = noPlaces;
     this.#placeCount = 0;
+    this.#unmarked.length = 0;
+  }
+
+  #seemsAlive(slot: number): boolean {
+    return (this.#places[slot] ?? 0) === 0 && this.#table.version(slot) > 0;
   }
 }
+
+const isUnmarked = (keys: EndedKeys): boolean => !keys.isMarked;
 
 /**
  * Gives the slots consecutive numbers in `places`. A loop that runs once starts in the interpreter;
  * in a function this small, it is compiled soonest.
  */
-export function numberSlots(slots: Uint32Array, places: Uint32Array, first: number): void {
+function numberSlots(slots: Uint32Array, places: Uint32Array, first: number): void {
   for (let i = 0, { length } = slots; i < length; i++) places[slots[i] ?? 0] = first + i;
 }

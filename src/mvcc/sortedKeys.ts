@@ -3,10 +3,10 @@
 import { assert } from "../base/assert.ts";
 import { type ReadBlock, readNumbers, type WriteBlock, writeNumbers } from "../base/blocks.ts";
 import { type ByteSpan, spanOf } from "../base/bytes.ts";
+import type { EndedChunk, EndedKeys } from "./endedKeys.ts";
 import { type KeyTable, noKey } from "./keyTable.ts";
-import { numberSlots } from "./longDeletes.ts";
 
-interface Chunk {
+interface Chunk extends EndedChunk {
   /** The slots [0, count) in ascending order of keys; never empty. */
   readonly slots: Uint32Array;
   count: number;
@@ -52,6 +52,7 @@ export class SortedKeys {
       this.#firsts.push(slot);
       return;
     }
+    chunk.ending?.mark(chunk);
     const position = this.#within(chunk, key);
     chunk.slots.copyWithin(position + 1, position, chunk.count);
     chunk.slots[position] = slot;
@@ -79,10 +80,11 @@ export class SortedKeys {
     this.#mergeWithNext(at);
   }
 
-  /** Records that the key of a slot was deleted (1) or created again (-1). */
+  /** Records that the key of a slot was deleted (1) or is about to be created again (-1). */
   noteDead(slot: number, change: 1 | -1): void {
     const chunk = this.#chunks[this.#chunkAt(this.#table.span(slot))];
     assert(chunk !== undefined, "a known key has a chunk");
+    chunk.ending?.mark(chunk);
     chunk.dead += change;
   }
 
@@ -93,8 +95,7 @@ export class SortedKeys {
    * @returns the slots in ascending order of keys.
    */
   endMany(slots: Uint32Array, slotEnd: number): Uint32Array {
-    const marks = new Uint32Array(slotEnd);
-    numberSlots(slots, marks, 1);
+    const marks = bitsOf(slots, slotEnd);
     const found = new Uint32Array(slots.length);
     const start = this.#chunkAt(this.#table.span(slots[0] ?? noKey));
     let count = 0;
@@ -114,28 +115,29 @@ export class SortedKeys {
     return ended;
   }
 
-  /**
-   * Marks the existing keys of a range as deleted.
-   * @returns their slots in ascending order of keys.
-   */
-  endAll(range: KeyBounds): Uint32Array {
-    const ended = new Uint32Array(this.countAlive(range));
-    let count = 0;
+  /** Counts the existing keys of a range as deleted, and adds them to `ended`. */
+  endAll(range: KeyBounds, ended: EndedKeys): void {
+    let position = 0;
     this.#visitChunks(range, (chunk, from, to) => {
-      const before = count;
-      if (chunk.dead === 0) {
-        ended.set(chunk.slots.subarray(from, to), count);
-        count += to - from;
+      const before = chunk.dead;
+      if (before === chunk.count) return true;
+      if (to - from === chunk.count) {
+        ended.add(chunk, position);
+        chunk.dead = chunk.count;
       } else {
-        for (let i = from; i < to; i++) {
-          const slot = chunk.slots[i] ?? noKey;
-          if (this.#isAlive(slot)) ended[count++] = slot;
-        }
+        const alive = chunk.slots.subarray(from, to).filter(this.#isAlive);
+        ended.set(alive, position);
+        chunk.dead += alive.length;
       }
-      chunk.dead += count - before;
+      position += chunk.dead - before;
       return true;
     });
-    return ended;
+  }
+
+  /** Lets a deletion that has ended the chunk of this slot mark its keys. */
+  markAround(slot: number): void {
+    const chunk = this.#chunks[this.#chunkAt(this.#table.span(slot))];
+    chunk?.ending?.mark(chunk);
   }
 
   /**
@@ -334,13 +336,23 @@ export class SortedKeys {
   }
 }
 
+/** A bit for each slot, so that the marks of millions of keys fit the processor's cache. */
+function bitsOf(slots: Uint32Array, slotEnd: number): Uint8Array {
+  const bits = new Uint8Array((slotEnd >>> 3) + 1);
+  for (let i = 0, { length } = slots; i < length; i++) {
+    const slot = slots[i] ?? noKey;
+    bits[slot >>> 3] = (bits[slot >>> 3] ?? 0) | (1 << (slot & 7));
+  }
+  return bits;
+}
+
 /** Writes the marked slots of a chunk to `found`, from `from` on. @returns the end of them. */
-function endMarked(chunk: Chunk, marks: Uint32Array, found: Uint32Array, from: number): number {
+function endMarked(chunk: Chunk, marks: Uint8Array, found: Uint32Array, from: number): number {
   const { slots, count } = chunk;
   let to = from;
   for (let i = 0; i < count; i++) {
     const slot = slots[i] ?? noKey;
-    if (marks[slot] !== 0) found[to++] = slot;
+    if (((marks[slot >>> 3] ?? 0) & (1 << (slot & 7))) !== 0) found[to++] = slot;
   }
   chunk.dead += to - from;
   return to;
@@ -350,5 +362,5 @@ function chunkOf(slots: ArrayLike<number>, dead: number): Chunk {
   // One more slot than the limit, since a chunk is split only after it exceeded that.
   const own = new Uint32Array(chunkSlotsMax + 1);
   own.set(slots);
-  return { slots: own, count: slots.length, dead };
+  return { slots: own, count: slots.length, dead, ending: undefined, endingFrom: 0 };
 }

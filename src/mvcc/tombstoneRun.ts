@@ -1,6 +1,7 @@
 // The tombstones of a long deletion. They are stored as a list of slots, and each row is created
 // when it is needed.
 import type { ByteSpan } from "../base/bytes.ts";
+import type { SlotList } from "./endedKeys.ts";
 import type { RowRun } from "./recentRows.ts";
 import { RowWriter } from "./row.ts";
 
@@ -8,13 +9,13 @@ import { RowWriter } from "./row.ts";
 type KeyOfSlot = (slot: number) => ByteSpan;
 
 export class TombstoneRun implements RowRun {
-  readonly #slots: Uint32Array;
+  readonly #slots: SlotList;
   readonly #main: number;
   readonly #keyOf: KeyOfSlot;
   readonly #writer = new RowWriter();
 
   /** @param slots their keys must exist as long as this object is used. */
-  constructor(slots: Uint32Array, main: number, keyOf: KeyOfSlot) {
+  constructor(slots: SlotList, main: number, keyOf: KeyOfSlot) {
     this.#slots = slots;
     this.#main = main;
     this.#keyOf = keyOf;
@@ -25,11 +26,11 @@ export class TombstoneRun implements RowRun {
   }
 
   get bytes(): number {
-    return this.#slots.byteLength;
+    return this.#slots.length * Uint32Array.BYTES_PER_ELEMENT;
   }
 
   stored(position: number): Uint8Array {
-    const key = this.#keyOf(this.#slots[position] ?? 0);
+    const key = this.#keyOf(this.#slots.at(position));
     const { slab, from, to } = this.#writer.tombstone(key, this.#main);
     return new Uint8Array(slab.buffer, slab.byteOffset + from - 1, to - from + 1);
   }

@@ -1,11 +1,13 @@
 // Puts and deletes at one main revision, each with the next sub revision. Every change is visible
 // at once, but since a store has a single thread, only the transaction itself can see an
 // intermediate state.
+
 import { assert } from "../base/assert.ts";
 import { type LeaseId, noLease, Revision } from "../base/brand.ts";
 import { spanOf } from "../base/bytes.ts";
 import type { PairSpans } from "../proto/row.ts";
 import type { DeletedRows } from "./deletedRows.ts";
+import type { SlotList } from "./endedKeys.ts";
 import { noKey } from "./keyTable.ts";
 import { rowAt } from "./row.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
@@ -85,9 +87,10 @@ export class WriteTxn {
   deleteRange(range: KeyBounds, deleted?: DeletedRows): number {
     const { counters, index, longDeletes } = this.#state;
     counters.deletes++;
-    if (index.countAlive(range) >= longDeletes.keysMin) {
+    const count = index.countAlive(range);
+    if (count >= longDeletes.keysMin) {
       const first = { main: this.#before + 1, sub: this.#sub };
-      return this.#deleteLong(index.endAll(range, first), deleted);
+      return this.#deleteLong(index.endAll(range, first, count), deleted);
     }
     const doomed: number[] = [];
     index.visit(range, (slot) => {
@@ -153,7 +156,7 @@ export class WriteTxn {
    * @param slots slots that the index has marked as deleted.
    * @returns their number.
    */
-  #deleteLong(slots: Uint32Array, deleted: DeletedRows | undefined): number {
+  #deleteLong(slots: SlotList, deleted: DeletedRows | undefined): number {
     const state = this.#state;
     const { index } = state;
     const main = this.#before + 1;
@@ -161,8 +164,7 @@ export class WriteTxn {
     const count = slots.length;
     deleted?.addLong(state, slots, { main, sub });
     this.#sub += count;
-    const [first = noKey] = slots;
-    const last = slots.at(-1) ?? noKey;
+    const [first, last] = [slots.at(0), slots.at(count - 1)];
     this.#deleted.push({ first: index.text(first), last: index.text(last) });
     state.revision = main;
     const run = new TombstoneRun(slots, main, (slot) => index.key(slot));

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { spanOf } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
+import type { SlotList } from "../../src/mvcc/endedKeys.ts";
 import { Index } from "../../src/mvcc/index.ts";
 import { keyHash } from "../../src/mvcc/keyHash.ts";
 import { KeyTable, noKey } from "../../src/mvcc/keyTable.ts";
@@ -17,6 +18,8 @@ const range = (from: string, to: string | undefined) => ({
   to: to === undefined ? undefined : bytes(to),
 });
 const all = range("", undefined);
+
+const listed = (slots: SlotList) => Array.from({ length: slots.length }, (_, i) => slots.at(i));
 
 function keysIn(index: Index, from: string, to: string | undefined): string[] {
   const keys: string[] = [];
@@ -178,7 +181,52 @@ test("slots that end together come in the order of their keys, wherever the firs
     );
     const some = all.filter((_, i) => i % 3 === 0);
     const slots = Uint32Array.of(...some.slice(first), ...some.slice(0, first));
-    assert.deepEqual([...index.endMany(slots, { main: 3, sub: 0 })], some);
+    assert.deepEqual(listed(index.endMany(slots, { main: 3, sub: 0 })), some);
     assert.equal(index.countAlive({ from: bytes("0"), to: undefined }), all.length - some.length);
+  }
+});
+
+test("deletions of whole chunks equal those of single keys, whatever comes between their steps", () => {
+  const keyCount = 12 * chunkSlotsMax;
+  for (let seed = 1; seed <= 40; seed++) {
+    const random = new Prng(seed);
+    const someKey = () => `${10_000 + random.integer(keyCount)}`;
+    const [long, single] = [new Index(), new Index()];
+    const same = (ask: (index: Index) => unknown) =>
+      assert.deepEqual(ask(long), ask(single), `seed ${seed}`);
+    const lists: [SlotList, number[]][] = [];
+    const mainEnd = 40;
+    for (let main = 2; main < mainEnd; main += 2) {
+      const puts = main % 8 === 2 ? keyCount / 2 : random.integer(4);
+      for (let sub = 0; sub < puts; sub++) {
+        const key = span(someKey());
+        same((index) => index.put(key, main, sub));
+      }
+      const [from = "", to] = [someKey(), someKey()].sort();
+      const isOfLease = random.integer(4) === 0;
+      const doomed = keysIn(single, from, to)
+        .map((key) => single.findText(key))
+        .filter((slot) => single.isAlive(slot) && (!isOfLease || slot % 3 === 0));
+      same((index) => index.countAlive(range(from, to)));
+      if (doomed.length === 0) continue;
+      const first = { main: main + 1, sub: 0 };
+      for (const [sub, slot] of doomed.entries()) single.tombstone(slot, first.main, sub);
+      const ended = isOfLease
+        ? long.endMany(Uint32Array.from(doomed), first)
+        : long.endAll(range(from, to), first, doomed.length);
+      lists.push([ended, doomed]);
+      const position = random.integer(doomed.length);
+      assert.equal(ended.at(position), doomed[position], `seed ${seed}`);
+      const slot = 1 + random.integer(single.size);
+      same((index) => [index.isAlive(slot), index.main(slot), index.at(slot, main)]);
+      if (random.integer(3) === 0) long.settleNext(1 + random.integer(10));
+    }
+    while (!long.isSettled) long.settleNext(100);
+    for (const [ended, doomed] of lists) assert.deepEqual(listed(ended), doomed, `seed ${seed}`);
+    for (let slot = 1; slot <= single.size; slot++) {
+      const main = random.integer(mainEnd);
+      same((index) => [index.main(slot), index.sub(slot), index.at(slot, main)]);
+    }
+    same((index) => index.countDead(all));
   }
 });

@@ -1,0 +1,91 @@
+// The keys of one long deletion, in ascending order. At first the deletion only knows how many keys
+// it ends in each chunk of sorted keys. It lists and marks the keys of a chunk when somebody needs
+// them, so that millions of keys die at the cost of some thousand chunks.
+
+/** Slots by their position. */
+export interface SlotList {
+  readonly length: number;
+  at(position: number): number;
+}
+
+export interface EndedChunk {
+  readonly slots: Uint32Array;
+  readonly count: number;
+  /** The deletion that has yet to mark the keys of this chunk. The chunk must not change before. */
+  ending: EndedKeys | undefined;
+  /** Position of the first of those keys in that deletion. */
+  endingFrom: number;
+}
+
+export interface Marks {
+  /** Whether a key exists, apart from deletions that have not marked it. */
+  seemsAlive(slot: number): boolean;
+  mark(slots: Uint32Array, position: number): void;
+}
+
+export class EndedKeys implements SlotList {
+  /** 0 where a key is not listed yet. */
+  readonly #slots: Uint32Array;
+  readonly #marks: Marks;
+  readonly #chunks: EndedChunk[] = [];
+  /** Position of the first key of each chunk. */
+  readonly #starts: number[] = [];
+  /** The chunks before this one are marked. */
+  #next = 0;
+
+  constructor(length: number, marks: Marks) {
+    this.#slots = new Uint32Array(length);
+    this.#marks = marks;
+  }
+
+  get length(): number {
+    return this.#slots.length;
+  }
+
+  get isMarked(): boolean {
+    return this.#next === this.#chunks.length;
+  }
+
+  at(position: number): number {
+    if (this.#slots[position] === 0) this.#markAt(position);
+    return this.#slots[position] ?? 0;
+  }
+
+  /** Lists and marks keys at once. */
+  set(slots: Uint32Array, position: number): void {
+    this.#slots.set(slots, position);
+    this.#marks.mark(slots, position);
+  }
+
+  /** Adds all living keys of a chunk, from this position on. */
+  add(chunk: EndedChunk, position: number): void {
+    chunk.ending = this;
+    chunk.endingFrom = position;
+    this.#chunks.push(chunk);
+    this.#starts.push(position);
+  }
+
+  markNext(chunksMax: number): void {
+    for (let left = chunksMax; left > 0 && !this.isMarked; left--) {
+      const chunk = this.#chunks[this.#next++];
+      if (chunk?.ending === this) this.mark(chunk);
+    }
+  }
+
+  mark(chunk: EndedChunk): void {
+    chunk.ending = undefined;
+    const alive = chunk.slots.subarray(0, chunk.count).filter(this.#marks.seemsAlive);
+    this.set(alive, chunk.endingFrom);
+  }
+
+  #markAt(position: number): void {
+    let [low, high] = [this.#next, this.#chunks.length];
+    while (high - low > 1) {
+      const middle = (low + high) >>> 1;
+      if ((this.#starts[middle] ?? 0) <= position) low = middle;
+      else high = middle;
+    }
+    const chunk = this.#chunks[low];
+    if (chunk?.ending === this) this.mark(chunk);
+  }
+}
