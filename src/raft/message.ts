@@ -5,7 +5,7 @@ import type { Entry, SnapshotMeta } from "./types.ts";
 interface Envelope {
   readonly from: MemberId;
   readonly to: MemberId;
-  /** Sender's term; for a pre-vote the term it would campaign in; 0 for forwarded requests. */
+  /** Sender's term; for a pre-vote the term it would campaign in; 0 for forwarded proposals. */
   readonly term: Term;
 }
 

@@ -186,7 +186,9 @@ export class RaftNode {
     }
     const dropped = core.forwarded.add(requestId);
     if (dropped !== undefined) lost.push(dropped);
-    core.send({ kind: "readIndex", from: core.id, to: core.leader, term: Term(0), requestId });
+    // A member that refills its log may have forgotten a later term.
+    const term = core.refill === undefined ? core.term : Term(0);
+    core.send({ kind: "readIndex", from: core.id, to: core.leader, term, requestId });
   }
 
   /** @returns false unless this member leads and `to` is another voter. */

@@ -71,6 +71,17 @@ export function jointVote(
   return incoming === "won" && leaving === "won" ? "won" : "pending";
 }
 
+/** Whether these members include a majority of both halves. */
+export function areQuorum(ids: readonly MemberId[], { voters, outgoing }: Membership): boolean {
+  return areMajority(ids, voters) && (outgoing.length === 0 || areMajority(ids, outgoing));
+}
+
+function areMajority(ids: readonly MemberId[], voters: readonly MemberId[]): boolean {
+  let count = 0;
+  for (const id of voters) if (ids.includes(id)) count++;
+  return count >= majorityOf(voters);
+}
+
 const majorityOf = (voters: readonly MemberId[]): number => Math.floor(voters.length / 2) + 1;
 
 function majorityNumber(acked: ReadonlyMap<MemberId, number>, voters: readonly MemberId[]): number {
@@ -80,10 +91,8 @@ function majorityNumber(acked: ReadonlyMap<MemberId, number>, voters: readonly M
   for (const id of voters) {
     const number = acked.get(id) ?? 0;
     let at = ascending.length;
-    for (let below = ascending[at - 1]; below !== undefined && below > number; ) {
-      ascending[at--] = below;
-      below = ascending[at - 1];
-    }
+    for (; at > 0 && (ascending[at - 1] ?? 0) > number; at--)
+      ascending[at] = ascending[at - 1] ?? 0;
     ascending[at] = number;
   }
   const majority = majorityOf(voters);

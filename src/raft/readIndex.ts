@@ -1,7 +1,8 @@
 // How a leader finds the index for linearizable reads (thesis 6.4, leases 6.4.1).
 import type { LogIndex, MemberId } from "../base/brand.ts";
 import type { Core, LeaderState } from "./core.ts";
-import { jointNumber } from "./quorum.ts";
+import type { ReadIndexMessage } from "./message.ts";
+import { areQuorum, jointNumber } from "./quorum.ts";
 import type { ReadRequest } from "./reads.ts";
 
 /**
@@ -24,6 +25,19 @@ export function openReadRound(core: Core, leadership: LeaderState): boolean {
   rounds.open({ index: log.commit, tick: timeOf(core) });
   settle(core, leadership);
   return rounds.waiting;
+}
+
+/**
+ * A peer asks after its reads began, so its term tells what its answer to a heartbeat would. If it
+ * and the leader are a quorum, as among three voters, no later leader was elected before the reads,
+ * and they need no round. Earlier releases ask with term 0.
+ */
+export function takePeerRead(core: Core, leadership: LeaderState, message: ReadIndexMessage): void {
+  const { from, term, requestId } = message;
+  const { commit } = core.log;
+  const isConfirmed = term === core.term && areQuorum([core.id, from], core.membership);
+  if (isConfirmed && commit >= leadership.barrierIndex) answer(core, [{ from, requestId }], commit);
+  else core.rounds.gather({ from, requestId });
 }
 
 const timeOf = ({ time, now }: Core): number => time ?? now;

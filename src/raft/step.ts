@@ -12,6 +12,7 @@ import type {
   ReadIndexMessage,
   ReadIndexReplyMessage,
 } from "./message.ts";
+import { takePeerRead } from "./readIndex.ts";
 import type { SnapshotMeta } from "./types.ts";
 
 export function step(core: Core, message: Message): void {
@@ -148,9 +149,9 @@ function onForward(core: Core, { from, datas }: ForwardMessage): void {
   if (core.leadership?.peers.has(from)) proposeAsLeader(core, core.leadership, datas);
 }
 
-function onReadIndex(core: Core, { from, requestId }: ReadIndexMessage): void {
-  if (!isCount(requestId) || !core.leadership?.peers.has(from)) return;
-  core.rounds.gather({ from, requestId });
+function onReadIndex(core: Core, message: ReadIndexMessage): void {
+  if (!isCount(message.requestId) || !core.leadership?.peers.has(message.from)) return;
+  takePeerRead(core, core.leadership, message);
 }
 
 function onReadIndexReply(core: Core, { requestId, index }: ReadIndexReplyMessage): void {

@@ -237,6 +237,14 @@ const reads: readonly Mutant[] = [
     focus: oldNews,
   },
   {
+    name: "any peer's question confirms its own read",
+    trap: freshReads,
+    file: "src/raft/readIndex.ts",
+    find: `term === core.term && areQuorum([core.id, from], core.membership);`,
+    replace: `term === core.term;`,
+    focus: oldNews,
+  },
+  {
     name: "a lease without end answers reads",
     trap: "own",
     file: "src/raft/readIndex.ts",
