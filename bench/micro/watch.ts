@@ -83,6 +83,8 @@ class World {
         stepRange: never,
         beginTxn: never,
         stepTxn: never,
+        hasLongCompares: never,
+        stepCompares: never,
         beginStream: never,
         stepStream: never,
       },

@@ -3,6 +3,7 @@
 // Each call creates only one small object.
 
 import { CommandKind } from "../apply/command.ts";
+import { mayHaveLongCompares } from "../apply/longCompares.ts";
 import {
   type DeleteRangeOutcome,
   type Outcome,
@@ -41,6 +42,7 @@ import { encodeWriteParts } from "../proto/rangeParts.ts";
 import { Malformed, nestedTooDeep } from "../proto/reader.ts";
 import type { Writer } from "../proto/writer.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
+import { CheckedTxn } from "./checkedTxn.ts";
 import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
@@ -98,8 +100,9 @@ export class KvService {
     if (request === nestedTooDeep) return call.fail(errTooManyOps);
     if (request instanceof Malformed) return call.fail(errMalformed(request.why));
     const refusal = checkTxn(request, this.#limits.txnOpsMax);
-    if (refusal !== undefined || !isReadOnly(request)) {
-      this.#propose(call, CommandKind.txn, message, refusal);
+    if (refusal !== undefined) return call.fail(refusal);
+    if (!isReadOnly(request)) {
+      this.#proposeTxn(call, request, message);
     } else if (isSerializable(request)) {
       readNow(new TxnRead(this.#reading, call, Buffer.from(message)), this.#reading);
     } else {
@@ -117,6 +120,16 @@ export class KvService {
       : new Proposal(this.#answers, call);
     this.#member.propose(CommandKind.compact, message, completion);
   };
+
+  #proposeTxn(call: UnaryCall, request: TxnRequest, message: Uint8Array): void {
+    const member = this.#member;
+    const refusal = checkSize(message, this.#limits.requestBytesMax);
+    const completion = new Proposal(this.#answers, call);
+    if (refusal !== undefined) call.fail(refusal);
+    else if (mayHaveLongCompares(request) && member.state.hasLongCompares(request))
+      member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
+    else member.propose(CommandKind.txn, message, completion);
+  }
 
   #propose(
     call: UnaryCall,

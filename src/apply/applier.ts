@@ -24,6 +24,7 @@ import {
   decodePutRequest,
   decodeTxnRequest,
 } from "../proto/decodeRequests.ts";
+import type { Findings } from "../proto/findings.ts";
 import type {
   CompactionRequest,
   DeleteRangeRequest,
@@ -54,6 +55,7 @@ import { Downgrade } from "./downgrade.ts";
 import { type Command, firstRefusal, type Gate, type Gates, orderedGates } from "./gates.ts";
 import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseDuties.ts";
 import { checkpoint, expire, grant, grantRefusal, revoke } from "./leases.ts";
+import { hasLongCompares, type LongCompares } from "./longCompares.ts";
 import { beginRange, type LongRange } from "./longRange.ts";
 import { beginTxn, type LongTxn } from "./longTxn.ts";
 import { type ChangeContext, decodeAttributes } from "./memberRecord.ts";
@@ -238,6 +240,14 @@ export class Applier {
 
   stepTxn(txn: LongTxn): LongTxnOutcome | undefined {
     return txn.step(this.store);
+  }
+
+  hasLongCompares(request: TxnRequest): boolean {
+    return hasLongCompares(this.store, request, this.#readBounds);
+  }
+
+  stepCompares(compares: LongCompares): Findings | undefined {
+    return compares.step(this.store, this.#readBounds.step);
   }
 
   /**

@@ -1,11 +1,13 @@
 // Evaluates the compares of a txn: attributes of keys against operands (docs/semantics.md, Txn).
+
 import { noLease } from "../base/brand.ts";
 import { compareBytes, emptyBytes } from "../base/bytes.ts";
+import type { Interval } from "../base/rangeTree.ts";
 import type { KeyVersion } from "../mvcc/keyHistory.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { StepBounds } from "../mvcc/rangeSteps.ts";
 import type { Store } from "../mvcc/store.ts";
-import { type Compare, CompareResult, CompareTarget } from "../proto/kv.ts";
+import { type Compare, CompareResult, CompareTarget, type TxnRequest } from "../proto/kv.ts";
 import { rowLease, rowValue } from "../proto/row.ts";
 
 /** Whether all compares hold in the present state; true without any. */
@@ -64,21 +66,21 @@ export class GuardRun {
   }
 
   #judge(guard: Compare, { rows, bytes }: StepBounds): boolean {
-    const readsRows = guard.target === CompareTarget.value || guard.target === CompareTarget.lease;
-    const to = readsRows ? this.#judged + rows : this.#found.length;
+    const to = readsRows(guard) ? this.#judged + rows : this.#found.length;
     let readBytes = 0;
     while (this.#judged < Math.min(to, this.#found.length) && readBytes < bytes) {
       const version = this.#found[this.#judged++];
       if (version === undefined) continue;
-      if (readsRows) readBytes += this.#store.read.rowOf(version).length;
-      if (!holdsFor(this.#store, guard, version)) return false;
+      const row = readsRows(guard) ? this.#store.read.rowOf(version) : undefined;
+      readBytes += row?.length ?? 0;
+      if (!(row ? holdsForRow(guard, row) : holdsFor(this.#store, guard, version))) return false;
     }
     return true;
   }
 }
 
 /** A compare over a range must hold for every key in it. */
-function holds(store: Store, guard: Compare): boolean {
+export function holds(store: Store, guard: Compare): boolean {
   if (guard.rangeEnd.length === 0) {
     const version = store.read.version(guard.key);
     return version === undefined ? holdsForNone(guard) : holdsFor(store, guard, version);
@@ -90,7 +92,7 @@ function holds(store: Store, guard: Compare): boolean {
 }
 
 /** Attributes of a missing key are 0. It has no value, so no compare with a value holds. */
-function holdsForNone(guard: Compare): boolean {
+export function holdsForNone(guard: Compare): boolean {
   switch (guard.target) {
     case CompareTarget.value:
       return false;
@@ -101,7 +103,7 @@ function holdsForNone(guard: Compare): boolean {
   }
 }
 
-function holdsFor(store: Store, guard: Compare, version: KeyVersion): boolean {
+export function holdsFor(store: Store, guard: Compare, version: KeyVersion): boolean {
   switch (guard.target) {
     case CompareTarget.version:
       return verdict(guard.result, order(version.version, numberOperand(guard)));
@@ -110,16 +112,37 @@ function holdsFor(store: Store, guard: Compare, version: KeyVersion): boolean {
     case CompareTarget.mod:
       return verdict(guard.result, order(version.modified, numberOperand(guard)));
     case CompareTarget.value:
-      return verdict(
-        guard.result,
-        compareBytes(rowValue(store.read.rowOf(version)), valueOperand(guard)),
-      );
     case CompareTarget.lease:
-      return verdict(guard.result, order(rowLease(store.read.rowOf(version)), leaseOperand(guard)));
+      return holdsForRow(guard, store.read.rowOf(version));
     default:
       return verdict(guard.result, 0);
   }
 }
+
+/** Whether the compare needs more of a key than the index has. */
+export const readsRows = ({ target }: Compare): boolean =>
+  target === CompareTarget.value || target === CompareTarget.lease;
+
+/** For a compare that reads rows. */
+export function holdsForRow(guard: Compare, row: Uint8Array): boolean {
+  const ordered =
+    guard.target === CompareTarget.value
+      ? compareBytes(rowValue(row), valueOperand(guard))
+      : order(rowLease(row), leaseOperand(guard));
+  return verdict(guard.result, ordered);
+}
+
+/** The compares of a txn, then those nested in its branches. Findings in the log have this order. */
+export function comparesOf(request: TxnRequest, guards: Compare[] = []): readonly Compare[] {
+  for (const guard of request.compare) guards.push(guard);
+  for (const op of [...request.success, ...request.failure]) {
+    if (op.kind === "txn") comparesOf(op.request, guards);
+  }
+  return guards;
+}
+
+export const isWithin = (key: string, { from, to }: Interval): boolean =>
+  key >= from && (to === undefined || key < to);
 
 /** The operand; 0 if it does not fit the target. */
 function numberOperand({ target, operand }: Compare): number {

@@ -1,5 +1,6 @@
 // A txn with many reads, executed in steps: its compares and ranges all see the state at one
 // revision.
+
 import type { Revision } from "../base/brand.ts";
 import { AnswerBytes } from "../mvcc/answerBytes.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
@@ -8,6 +9,7 @@ import type { Store } from "../mvcc/store.ts";
 import type { Compare, RangeRequest, RequestOp, TxnRequest } from "../proto/kv.ts";
 import { sendBytesMax } from "../proto/writer.ts";
 import { GuardRun } from "./compare.ts";
+import { hasLongCompares, mayHaveLongCompares } from "./longCompares.ts";
 import { keysToLookAt, RangeReading } from "./longRange.ts";
 import type { LongRangeOutcome, LongTxnOutcome, TxnOutcome } from "./outcome.ts";
 import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
@@ -124,7 +126,10 @@ export function beginTxn(
   { bytesMax, bounds = defaultReadBounds }: { bytesMax: number; bounds?: ReadBounds },
 ): TxnOutcome | LongTxn {
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
-  if (txnKeysToLookAt(store, request) >= bounds.keysAtOnce) return new LongTxn(request, parts);
+  const isLong =
+    txnKeysToLookAt(store, request) >= bounds.keysAtOnce ||
+    (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
+  if (isLong) return new LongTxn(request, parts);
   const answer = new AnswerBytes(Math.min(parts.bytesMax, bounds.bytesAtOnce));
   try {
     return readTxn(store, request, answer);

@@ -1,10 +1,12 @@
 // Executes a txn completely or not at all, in three steps: choose all branches by the state before
 // it, check everything in the chosen ones, then execute them. The last step cannot fail.
+
 import { Revision } from "../base/brand.ts";
 import { type EtcdError, errCompacted, errFutureRevision } from "../base/errors.ts";
 import type { AnswerBytes } from "../mvcc/answerBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { RangeRequest, RequestOp, TxnRequest } from "../proto/kv.ts";
+import { byFindings, type Decide } from "./checkedCompares.ts";
 import { allHold } from "./compare.ts";
 import { keysToLookAt } from "./longRange.ts";
 import type { OpOutcome, RefusedResult, TxnOutcome } from "./outcome.ts";
@@ -42,7 +44,7 @@ export function txn(
   wanted: boolean,
   bounds: ReadBounds,
 ): TxnOutcome | RefusedResult | undefined {
-  const plan = planOf(store, request);
+  const plan = planOf(store, request, byFindings(store, request));
   const error = putRefusal(store, plan) ?? rangeRefusal(store, plan);
   if (error !== undefined) return wanted ? { kind: "refused", error } : undefined;
   store.write.begin();
@@ -64,14 +66,14 @@ export function readTxn(store: Store, request: TxnRequest, answer: AnswerBytes):
   return { kind: "txn", revision: store.revision, succeeded: plan.succeeded, results };
 }
 
-function planOf(store: Store, request: TxnRequest): Plan {
-  const succeeded = allHold(store, request.compare);
+function planOf(store: Store, request: TxnRequest, decide?: Decide): Plan {
+  const succeeded = decide ? request.compare.every(decide) : allHold(store, request.compare);
   const ops = succeeded ? request.success : request.failure;
-  return { succeeded, steps: ops.map((op) => stepOf(store, op)) };
+  return { succeeded, steps: ops.map((op) => stepOf(store, op, decide)) };
 }
 
-function stepOf(store: Store, op: RequestOp): Step {
-  return op.kind === "txn" ? { kind: "txn", plan: planOf(store, op.request) } : op;
+function stepOf(store: Store, op: RequestOp, decide: Decide | undefined): Step {
+  return op.kind === "txn" ? { kind: "txn", plan: planOf(store, op.request, decide) } : op;
 }
 
 /** etcd's order: check all puts before any range, and the key before the lease. */
@@ -133,8 +135,7 @@ function executeStep(store: Store, step: Step, wish: Wish): OpOutcome | undefine
       return { kind: "txn", revision: noRevision, succeeded: step.plan.succeeded, results };
     }
     case "none":
-      // The doors refuse an empty operation. If the log contains one, it does nothing, on every
-      // member alike.
+      // The doors refuse an empty operation. In the log it carries findings, and does nothing.
       return undefined;
   }
 }

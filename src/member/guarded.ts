@@ -35,6 +35,10 @@ export function guarded(now: () => StateReader, access: Access): StateReader {
       refuse(access.refusal ?? access.txn(long.request));
       return now().stepTxn(long);
     },
+    // Read nothing for a caller without permission. Its txn is refused when it is applied.
+    hasLongCompares: (request) =>
+      (access.refusal ?? access.txn(request)) === undefined && now().hasLongCompares(request),
+    stepCompares: (compares) => now().stepCompares(compares),
   };
 }
 

@@ -8,5 +8,6 @@ export function refusing({ revision }: StateReader): StateReader {
   };
   const ranges = { range: refuse, beginRange: refuse, stepRange: refuse };
   const stream = { beginStream: refuse, stepStream: refuse };
-  return { revision, ...ranges, ...stream, beginTxn: refuse, stepTxn: refuse };
+  const compares = { hasLongCompares: () => false, stepCompares: refuse };
+  return { revision, ...ranges, ...stream, ...compares, beginTxn: refuse, stepTxn: refuse };
 }

@@ -3,6 +3,7 @@
 
 import type { AlarmRecord } from "../apply/alarms.ts";
 import type { CommandKind } from "../apply/command.ts";
+import type { LongCompares } from "../apply/longCompares.ts";
 import type { LongRange } from "../apply/longRange.ts";
 import type { LongTxn } from "../apply/longTxn.ts";
 import type {
@@ -19,6 +20,7 @@ import type { Access, Caller } from "../auth/access.ts";
 import type { AuthState } from "../auth/authState.ts";
 import type { LogIndex, MemberId, Revision, Term } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
+import type { Findings } from "../proto/findings.ts";
 import type { RangeRequest, TxnRequest } from "../proto/kv.ts";
 import type { RaftRole } from "../raft/types.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
@@ -135,6 +137,13 @@ export interface StateReader {
   /** The same for a transaction that contains only ranges. */
   beginTxn(request: TxnRequest, bytesMax: number): TxnOutcome | LongTxn;
   stepTxn(txn: LongTxn): LongTxnOutcome | undefined;
+  /** Whether the compares of a txn that writes should be checked in steps before it is proposed. */
+  hasLongCompares(request: TxnRequest): boolean;
+  /**
+   * @returns the findings in the last step. They are for the log, never for the caller.
+   * @throws {EtcdError} if the state cannot be read.
+   */
+  stepCompares(compares: LongCompares): Findings | undefined;
 }
 
 /** Details about a slow request for the log. */

@@ -1,5 +1,6 @@
 // Ranges at a revision, evaluated in etcd's order: fetch by key → filter → sort → limit → drop
 // values.
+
 import type { Revision } from "../base/brand.ts";
 import { compareBytes, copyOf, spanOf } from "../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../base/errors.ts";
@@ -7,6 +8,7 @@ import { rowValue, withoutValue } from "../proto/row.ts";
 import type { AnswerBytes } from "./answerBytes.ts";
 import type { KeyVersion } from "./keyHistory.ts";
 import { noKey } from "./keyTable.ts";
+import { keysPutAfter } from "./putKeys.ts";
 import {
   hasFilter,
   isByKey,
@@ -141,6 +143,11 @@ export class ReadView {
   ): void {
     const { index } = this.#state;
     index.visit(range, (slot) => visit(index.text(slot), index.current(slot)));
+  }
+
+  /** See putKeys.ts. */
+  keysPutAfter(since: Parameters<typeof keysPutAfter>[1]): ReadonlySet<string> | undefined {
+    return keysPutAfter(this.#state, since);
   }
 
   /** The last change of a key (latin1) up to a revision; `version` is 0 for a deletion. */

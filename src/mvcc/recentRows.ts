@@ -125,6 +125,11 @@ export class RecentRows {
     return this.#runs.length > 0;
   }
 
+  /** Number of rows of the run that starts here; 0 if none does. */
+  runRowsAt(main: number, sub: number): number {
+    return this.#runs.find((placed) => placed.main === main && placed.sub === sub)?.run.count ?? 0;
+  }
+
   /** A view of the row without its flag; undefined if it is not here. */
   get(main: number, sub: number): Uint8Array | undefined {
     const slot = this.#slotOf(main, sub);

@@ -1,7 +1,9 @@
 // Decoders of the KV requests. Byte strings are views into the input. If a message occurs twice in
 // a oneof, the later one replaces the earlier one, as in etcd.
+
 import { noLease } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
+import { findingsTag } from "./findings.ts";
 import type {
   CompactionRequest,
   Compare,
@@ -168,7 +170,8 @@ function readOp(reader: Reader): RequestOp {
   let op = noOp;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag !== 0x0a && tag !== 0x12 && tag !== 0x1a && tag !== 0x22) {
-      reader.skip(tag, 4);
+      if (tag === findingsTag && op === noOp) op = { kind: "none", findings: reader.bytes() };
+      else reader.skip(tag, 4);
       continue;
     }
     const outer = reader.enter();

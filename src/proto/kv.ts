@@ -52,8 +52,8 @@ export type RequestOp =
   | { readonly kind: "put"; readonly request: PutRequest }
   | { readonly kind: "deleteRange"; readonly request: DeleteRangeRequest }
   | { readonly kind: "txn"; readonly request: TxnRequest }
-  /** No member of the oneof was set. */
-  | { readonly kind: "none" };
+  /** No member of the oneof was set. For `findings` see findings.ts. */
+  | { readonly kind: "none"; readonly findings?: Uint8Array };
 
 export const CompareResult = { equal: 0, greater: 1, less: 2, notEqual: 3 } as const;
 export const CompareTarget = { version: 0, create: 1, mod: 2, value: 3, lease: 4 } as const;

@@ -3,6 +3,7 @@
 import type { UnaryCall } from "../../src/api/call.ts";
 import type { AlarmRecord } from "../../src/apply/alarms.ts";
 import type { CommandKind } from "../../src/apply/command.ts";
+import { hasLongCompares, type LongCompares } from "../../src/apply/longCompares.ts";
 import { beginRange, type LongRange } from "../../src/apply/longRange.ts";
 import { beginTxn, type LongTxn } from "../../src/apply/longTxn.ts";
 import type {
@@ -39,6 +40,7 @@ import type {
 import type { BackupRequests } from "../../src/member/snapshots/backupRequests.ts";
 import type { Watches } from "../../src/member/watches.ts";
 import type { Store } from "../../src/mvcc/store.ts";
+import type { Findings } from "../../src/proto/findings.ts";
 import type { RangeRequest, TxnRequest } from "../../src/proto/kv.ts";
 
 export interface Proposed {
@@ -210,6 +212,16 @@ class FakeState implements StateReader {
   beginRange(request: RangeRequest, bytesMax: number): RangeOutcome | LongRange {
     const { store } = this.#member;
     return store === undefined ? this.range(request) : beginRange(store, request, { bytesMax });
+  }
+
+  hasLongCompares(request: TxnRequest): boolean {
+    const { store } = this.#member;
+    return store !== undefined && hasLongCompares(store, request, defaultReadBounds);
+  }
+
+  stepCompares(compares: LongCompares): Findings | undefined {
+    const { store } = this.#member;
+    return store && compares.step(store, defaultReadBounds.step);
   }
 
   stepRange(long: LongRange): LongRangeOutcome | undefined {

@@ -75,6 +75,8 @@ function sourceOf(ailment: Ailment, tally: HealthTally): HealthSource {
     stepRange: () => assert.fail(),
     beginTxn: () => assert.fail(),
     stepTxn: () => assert.fail(),
+    hasLongCompares: () => assert.fail(),
+    stepCompares: () => assert.fail(),
     beginStream: () => assert.fail(),
     stepStream: () => assert.fail(),
   };

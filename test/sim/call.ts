@@ -1,4 +1,5 @@
 // One operation at one member: hands it over, and lets the checkers judge what comes back.
+import { CheckedTxn } from "../../src/api/checkedTxn.ts";
 import type { Outcome, RangeOutcome } from "../../src/apply/outcome.ts";
 import {
   EtcdError,
@@ -9,7 +10,7 @@ import {
   errUserEmpty,
 } from "../../src/base/errors.ts";
 import { defaultTiming, requestTicksMax } from "../../src/member/events.ts";
-import type { MemberService } from "../../src/member/service.ts";
+import type { MemberService, ProposalCompletion } from "../../src/member/service.ts";
 import type { Judges } from "./judges.ts";
 import {
   describeOperation,
@@ -18,7 +19,8 @@ import {
   type Operation,
   type OperationState,
 } from "./operation.ts";
-import { type Requests, rangeRequestOf } from "./requests.ts";
+import { judgeRangeGuard, rangeGuardOp } from "./rangeGuard.ts";
+import { listRequest, type Requests, rangeRequestOf } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
 import { StepwiseRead } from "./stepwiseRead.ts";
 import { check, Violation } from "./violation.ts";
@@ -34,6 +36,7 @@ export interface CallParts {
   readonly compacted: () => number;
   /** Users are switched on in the middle of the run. */
   readonly hasUsers: boolean;
+  readonly hasRangeGuards: boolean;
   /** What became of it; called once, in the member's thread. `error` when it was refused. */
   readonly onEnd: (call: Call, state: OperationState, error: EtcdError | undefined) => void;
 }
@@ -57,12 +60,17 @@ export class Call {
     this.#beginTick = this.at.ticks;
     this.#shown = this.#parts.judges.serializable.shownBy(this.at.id);
     const { action } = this.op;
-    const write = this.#parts.requests.write(action);
+    const more = this.#hasRangeGuard ? [rangeGuardOp(this.op, listRequest())] : [];
+    const write = this.#parts.requests.write(action, more);
     if (write !== undefined) {
-      service.propose(write.kind, write.body, {
+      const completion: ProposalCompletion = {
         onOutcome: (outcome) => this.#onOutcome(outcome),
         onRefused: (error) => this.#onRefused(error),
-      });
+      };
+      if (this.#hasRangeGuard) {
+        const [call, message] = [{ cancelled: false }, Buffer.from(write.body)];
+        service.readIndex(new CheckedTxn({ member: service, call, message, completion }));
+      } else service.propose(write.kind, write.body, completion);
       return;
     }
     const read = new StepwiseRead(service, rangeRequestOf(action), {
@@ -77,13 +85,18 @@ export class Call {
     }
   }
 
+  /** Such a call is a read and then a write, each with its own time limit. */
+  get #hasRangeGuard(): boolean {
+    return this.#parts.hasRangeGuards && this.op.action.kind === "swap";
+  }
+
   /** A member promises exactly one answer to each call, in time. */
   #answer(): void {
     check(!this.#answered, name, () => `${describeOperation(this.op)} is answered twice`);
     this.#answered = true;
     const ticks = this.at.ticks - this.#beginTick;
     check(
-      ticks <= answerTicksMax,
+      ticks <= (this.#hasRangeGuard ? 2 : 1) * answerTicksMax,
       name,
       () => `m${this.at.id} lets ${describeOperation(this.op)} wait for ${ticks} ticks`,
     );
@@ -177,6 +190,7 @@ export class Call {
     } else if (action.kind === "pair" && outcome.kind === "txn") {
       for (const key of action.keys) answers.put(op, key, action.value, revision);
     } else if (action.kind === "swap" && outcome.kind === "txn") {
+      if (this.#hasRangeGuard) judgeRangeGuard(op, outcome);
       op.swapped = outcome.succeeded;
       op.seen = answers.swap(op, action, outcome);
     } else if (action.kind !== "compact" || outcome.kind !== "compact") {

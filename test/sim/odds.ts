@@ -127,6 +127,8 @@ export interface LoadOdds {
   readonly lockClients: number;
   /** Users with rights that change; 0, as every seed draws it: nobody needs any. */
   readonly userClients: number;
+  /** 1: swaps also compare all keys, and are checked in steps before they are proposed. */
+  readonly rangeGuards: number;
   /** Goes on for so long when all heals; 0: what was lost must be sent again though nobody asks. */
   readonly afterUs: number;
   readonly watchClients: number;
@@ -194,6 +196,7 @@ function drawAll(random: Prng): Odds {
       leaseClients: pick(0, 0, 1, 4),
       lockClients: pick(0, 0, 0, 3),
       userClients: 0,
+      rangeGuards: 0,
       afterUs: pick(2_000_000, 2_000_000, 2_000_000, 0),
       watchClients: pick(0, 1, 2, 3),
       readUsMax: pick(1_000, 50_000, 700_000),

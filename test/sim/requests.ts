@@ -30,8 +30,8 @@ const bytesOf = (text: string): Uint8Array => Buffer.from(text, "latin1");
 export class Requests {
   readonly #writer = new Writer();
 
-  /** @returns undefined for an action that only reads. */
-  write(action: Action): WriteRequest | undefined {
+  /** @returns undefined for an action that only reads. A swap gets the operations in `more`. */
+  write(action: Action, more: readonly RequestOp[] = []): WriteRequest | undefined {
     const writer = this.#writer;
     switch (action.kind) {
       case "put":
@@ -54,7 +54,11 @@ export class Requests {
       case "swap": {
         const otherwise: RequestOp = { kind: "range", request: rangeRequest(action.key) };
         const { key, guard, value } = action;
-        return this.#txn([compareOf(key, guard)], [putOp(key, value)], [otherwise]);
+        return this.#txn(
+          [compareOf(key, guard)],
+          [...more, putOp(key, value)],
+          [otherwise, ...more],
+        );
       }
       case "compact": {
         const request = { revision: action.revision, physical: false };
@@ -99,7 +103,7 @@ const rangeOf = (key: Uint8Array, rangeEnd: Uint8Array, revision: number): Range
 });
 
 /** All keys of the load, ascending. */
-const listRequest = (revision = 0): RangeRequest =>
+export const listRequest = (revision = 0): RangeRequest =>
   rangeOf(bytesOf(keysFrom), bytesOf(keysTo), revision);
 
 /** Of an action that only reads. */

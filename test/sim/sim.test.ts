@@ -61,6 +61,18 @@ test(`${historySeeds} seeds in which leaders compact what is older than a second
   assert.ok(count > historySeeds, `${count} times`);
 });
 
+const guardSeeds = 10;
+
+test(`${guardSeeds} seeds in which compares are checked before their txn is proposed`, () => {
+  for (let seed = seedFirst; seed < seedFirst + guardSeeds; seed++) {
+    const { violation, odds } = runSeed(seed, {
+      odds: (drawn) => withFocus(drawn, { load: { rangeGuards: 1, clients: 5 } }),
+    });
+    if (violation === undefined) continue;
+    assert.fail(`seed ${seed}: ${violation.message}\n${[...odds, violation.stack].join("\n")}`);
+  }
+});
+
 const userSeeds = 20;
 
 test(`${userSeeds} seeds in which users' rights change while they write, read and watch`, () => {

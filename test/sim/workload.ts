@@ -43,6 +43,7 @@ export class Workload {
       judges,
       requests: new Requests(),
       hasUsers: world.odds.load.userClients > 0,
+      hasRangeGuards: world.odds.load.rangeGuards > 0,
       compacted: () => Math.max(this.#intents.compacted, this.#judges.watches.compacted),
       onEnd: (call, state, error) => this.#onEnd(call, state, error),
     };

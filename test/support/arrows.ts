@@ -118,6 +118,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "base",
     "proto",
     "apply/command",
+    "apply/longCompares",
     "apply/outcome",
     "auth",
     "member",
