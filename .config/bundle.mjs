@@ -145,6 +145,7 @@ async function bundleForNode() {
       ".build/src/testing/teardown.js",
       ".build/workers/load.js",
       ".build/workers/passwords.js",
+      ".build/workers/storeCheck.js",
       ".build/workers/logWriter.js",
       ".build/bench/path/pipelineThread.js",
     ],

@@ -8,15 +8,28 @@ import type { Caller } from "../load/caller.ts";
 import { putOf } from "../load/manyKeys.ts";
 import { callAll } from "./callers.ts";
 
+/** A prime, so that every key has its turn. */
+const shuffleStride = 86_028_121;
 const putsPerTxn = 100;
 /** On one connection: more than a slow machine does in seconds would time out. */
 const openTxnsMax = 32;
 
-/** `puts` over keys 0 to `keys`, in order, from the first again after the last. */
+/** `puts` over keys 0 to `keys`, in order unless `shuffled`, from the first again after the last. */
 export async function fillKeys(
   callers: readonly Caller[],
-  { puts, keys, lease }: { readonly puts: number; readonly keys: number; readonly lease?: LeaseId },
+  {
+    puts,
+    keys,
+    lease,
+    shuffled,
+  }: {
+    readonly shuffled?: boolean;
+    readonly puts: number;
+    readonly keys: number;
+    readonly lease?: LeaseId;
+  },
 ): Promise<void> {
+  const stride = shuffled ? shuffleStride : 1;
   const writer = new Writer();
   const messageOf = (i: number): Uint8Array => {
     const first = i * putsPerTxn;
@@ -24,7 +37,7 @@ export async function fillKeys(
     const length = Math.min(putsPerTxn, puts - first, keys);
     const success = Array.from(
       { length },
-      (_, n): RequestOp => ({ kind: "put", request: putOf((first + n) % keys, lease) }),
+      (_, n): RequestOp => ({ kind: "put", request: putOf(((first + n) * stride) % keys, lease) }),
     );
     return encodeTxnRequest(writer, { compare: [], success, failure: [] });
   };

@@ -26,6 +26,7 @@ interface Options {
   readonly members: number;
   readonly threads: boolean;
   readonly orderly: boolean;
+  readonly shuffled: boolean;
   readonly rounds: number;
   readonly settle: number;
   readonly peer?: string;
@@ -39,6 +40,7 @@ export function addRestart(program: Command): void {
     .addOption(count("--members <n>", "all killed and started at once", 1))
     .addOption(new Option("--threads", "ours: members are threads of one process").default(false))
     .addOption(new Option("--orderly", "stopped by SIGTERM instead of SIGKILL").default(false))
+    .addOption(new Option("--shuffled", "keys are written out of order").default(false))
     .addOption(count("--rounds <n>", "restarts", 3))
     .addOption(count("--settle <ms>", "for rows to reach the store, and garbage to go", settleMs))
     .addOption(new Option("--peer <etcd[=path]>", "an etcd does the same"))
@@ -54,7 +56,7 @@ async function restarts(program: Program, options: Options): Promise<void> {
   const { keys, rounds, orderly, settle } = options;
   const shape: Shape = options.threads ? "threads" : "processes";
   await using members = await Members.start(program, { count: options.members, flags: [], shape });
-  await fill(members, keys);
+  await fill(members, keys, options.shuffled);
   for (let round = 0; round < rounds; round++) {
     await pause(settle);
     const before = memoryText(members);
@@ -122,14 +124,14 @@ async function restart(members: Members, keys: number, signal: NodeJS.Signals): 
   return await Promise.all(members.all.map((at) => firstRead(members.endpoint(at), keys, startMs)));
 }
 
-async function fill(members: Members, keys: number): Promise<void> {
+async function fill(members: Members, keys: number, shuffled = false): Promise<void> {
   const callers = await Promise.all(
     Array.from({ length: fillConnections }, (_, i) =>
       GrpcConnection.open(members.endpoint(i % members.all.length)),
     ),
   );
   try {
-    await fillKeys(callers, { puts: keys, keys });
+    await fillKeys(callers, { puts: keys, keys, shuffled });
   } finally {
     for (const caller of callers) caller.close();
   }

@@ -78,6 +78,8 @@ import { txn } from "./txn.ts";
 import { deleteRange, keyRefusal, leaseRefusal, put, putPlain } from "./writes.ts";
 
 export interface ApplierOptions extends StoreOptions {
+  /** It has been given all leases of the engine. */
+  readonly lessor?: Lessor;
   readonly gates?: Gates;
   readonly tally?: ApplyTally;
   /** Measures commands, except plain puts, which cannot be slow by themselves. */
@@ -151,7 +153,7 @@ export class Applier {
   /** Loads the state of the engine's last batch. */
   static open(engine: Engine, options: ApplierOptions = {}): Applier {
     // Load leases first, since the store attaches keys to them.
-    const lessor = Lessor.load(engine);
+    const lessor = options.lessor ?? Lessor.load(engine);
     const store = Store.open(engine, { leases: lessor, ...options });
     const members = Members.load(engine);
     const origins = Origins.load(engine, "origin");

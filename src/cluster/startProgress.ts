@@ -1,7 +1,7 @@
 // Progress of a member's start as text, since loading millions of keys takes time.
 
 /** The steps that may take long, in their order. */
-export type StartStep = "log" | "check" | "convert" | "index" | "rows";
+export type StartStep = "log" | "check" | "convert" | "rows";
 
 export interface StartProgress {
   readonly step: StartStep;
@@ -14,7 +14,6 @@ const words: Readonly<Record<StartStep, { readonly does: string; readonly unit: 
   log: { does: "reads its log", unit: "segments" },
   check: { does: "checks its store", unit: "pages" },
   convert: { does: "converts its store", unit: "MiB" },
-  index: { does: "loads its saved index", unit: "MiB" },
   rows: { does: "reads its keys", unit: "revisions" },
 };
 

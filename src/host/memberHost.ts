@@ -30,6 +30,7 @@ import type { Member } from "../member/member.ts";
 import { NotForcedError } from "../member/membership/forceAlone.ts";
 import type { LinkInfo } from "../member/membership/roster.ts";
 import { DataDifferError } from "../member/store/dataChecks.ts";
+import type { IndexBuilder } from "../mvcc/indexBuilder.ts";
 import { BirthsFile } from "../storage/directory/birthsFile.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
 import { LifeGuard } from "../storage/directory/lifeGuard.ts";
@@ -46,13 +47,13 @@ import { AuthKeyError, authOptionsOf } from "./authOptions.ts";
 import { BindError } from "./bindError.ts";
 import { accessOf, bindClientDoor, http2LimitsOf } from "./clientDoor.ts";
 import { IdleMemory } from "./idleMemory.ts";
-import { KeysFile } from "./keysFile.ts";
 import { MemberNews } from "./memberNews.ts";
 import { MemberPages } from "./memberPages.ts";
-import { openStore } from "./openStore.ts";
+import { largeStoreFile, openStore } from "./openStore.ts";
 import { PeerDoor } from "./peerDoor.ts";
 import { isPermanent } from "./permanent.ts";
 import { StartReports } from "./startReports.ts";
+import { surveyStore } from "./storeSurvey.ts";
 import { UiDoor } from "./uiDoor.ts";
 
 /** Log entries kept in memory for peers that lag slightly. */
@@ -97,7 +98,8 @@ export class MemberHost {
   #accessLog: AccessFile | undefined;
   #raftLog: RaftLog | undefined;
   #home: StoreHome | undefined;
-  #keysFile: KeysFile | undefined;
+  /** Messages that wait for the member while its store is surveyed. */
+  #held: ToMember[] | undefined;
   #ticker: NodeJS.Timeout | undefined;
   #stopLooking = (): void => {};
   #turnRequested = false;
@@ -186,11 +188,15 @@ export class MemberHost {
 
   onMessage(message: ToMember): void {
     if (this.#leaving) return;
+    if (this.#held !== undefined && message.kind !== "stop" && message.kind !== "die") {
+      this.#held.push(message);
+      return;
+    }
     switch (message.kind) {
       case "start":
         // A slow disk may have delayed the start message of an earlier thread until this one was
         // running.
-        if (this.#raftLog === undefined) this.#start(message);
+        if (this.#raftLog === undefined) this.#start(message).catch((error) => this.crash(error));
         break;
       case "peer":
         this.#peers.attach(MemberId(message.peer), message.port);
@@ -236,26 +242,40 @@ export class MemberHost {
     return port;
   }
 
-  #start(message: StartMessage): void {
+  async #start(message: StartMessage): Promise<void> {
+    const { folders, incarnation } = message;
+    const held: ToMember[] = [];
+    this.#held = held;
     try {
-      this.#open(message);
+      const { accessLog: wanted } = this.#data;
+      this.#accessLog = wanted && new AccessFile(wanted, { log: this.#log, clock: systemClock });
+      const guard = folders && new LifeGuard(path.dirname(folders.store), incarnation);
+      const raftLog = this.#openLog(message, guard);
+      this.#raftLog = raftLog;
+      const file = folders && largeStoreFile(folders.store, raftLog);
+      const builder = file
+        ? await surveyStore(file, this.#log, this.#reports.of("check"))
+        : undefined;
+      if (this.#isStopping || this.#leaving) return;
+      this.#open(message, raftLog, guard, builder);
     } catch (error) {
       this.#fail(error, { permanent: isPermanent(error, "start") });
     }
+    this.#held = undefined;
+    for (const each of held) this.onMessage(each);
   }
 
-  #open(message: StartMessage): void {
+  #open(
+    message: StartMessage,
+    raftLog: RaftLog,
+    guard: LifeGuard | undefined,
+    builder: IndexBuilder | undefined,
+  ): void {
     const { id, clusterId, timing, watchProgressMs, compaction, autoCompaction, changePolicy } =
       this.#data;
-    const { accessLog: wanted } = this.#data;
-    const accessLog = wanted && new AccessFile(wanted, { log: this.#log, clock: systemClock });
-    this.#accessLog = accessLog;
+    const accessLog = this.#accessLog;
     const readMode = this.#data.leaseReads ? "lease" : "readIndex";
     const isAlone = message.folders === undefined && message.members.length === 1;
-    const guard =
-      message.folders && new LifeGuard(path.dirname(message.folders.store), message.incarnation);
-    const raftLog = this.#openLog(message, guard);
-    this.#raftLog = raftLog;
     const owner = { clusterId, memberId: id };
     this.#home = openStore({
       directory: message.folders?.store,
@@ -265,11 +285,10 @@ export class MemberHost {
       log: this.#log,
       gate: this.#gate,
       reports: this.#reports,
+      isIntact: builder !== undefined,
     });
     this.#openMesh(message);
     const link = this.#pages.watchLink(this.#peers.link);
-    this.#keysFile = message.folders && new KeysFile(message.folders.store, this.#log, this.#gate);
-    const savedIndex = this.#keysFile?.open(this.#reports.of("index"));
     const member = bootMember(
       {
         clusterId,
@@ -314,9 +333,8 @@ export class MemberHost {
         onLinks: (members) => this.#onLinks(members),
         onRemoved: () => this.#onRemoved(),
       },
-      savedIndex?.read,
+      builder,
     );
-    savedIndex?.close();
     this.#member = member;
     link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
     const auth = authOptionsOf(this.#data.auth, (error) => this.crash(error));
@@ -492,7 +510,6 @@ export class MemberHost {
     this.#sockets.goAway();
     this.#ui?.close();
     await (closed?.done ?? this.#listener.close({ graceMs }));
-    if (this.#member && !this.#isOut) await this.#keysFile?.save(this.#member, () => this.#leaving);
     this.#leave(0);
   }
 

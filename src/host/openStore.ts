@@ -2,13 +2,29 @@
 import type { Log } from "../base/ports.ts";
 import type { ThreadGate } from "../base/threadGate.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
+import { settleStore } from "../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes } from "../storage/lmdb/lmdbEngine.ts";
+import { faultOf } from "../storage/lmdb/lmdbFault.ts";
 import { openLmdbHome } from "../storage/lmdb/lmdbHome.ts";
 import type { StoreOwner } from "../storage/lmdb/lmdbOwner.ts";
 import type { RaftLog } from "../storage/log/log.ts";
 import { MemoryStoreHome } from "../storage/memory/memoryHome.ts";
 import type { StoreHome } from "../storage/storeHome.ts";
 import type { StartReports } from "./startReports.ts";
+import { surveyedBytesMin } from "./storeSurvey.ts";
+
+/**
+ * The file of the store, if it is worth a survey (storeSurvey.ts).
+ * @throws {EngineFault}
+ */
+export function largeStoreFile(directory: string, raftLog: RaftLog): string | undefined {
+  try {
+    const { file, bytes } = settleStore({ directory, logBase: raftLog.base() });
+    return bytes >= surveyedBytesMin ? file : undefined;
+  } catch (error) {
+    throw faultOf(error, directory);
+  }
+}
 
 /**
  * @throws {EngineFault} if the store belongs to another member, cannot be opened, or is lost for
@@ -25,6 +41,8 @@ export function openStore(parts: {
   /** See storage/lmdbEngine.ts. */
   readonly gate?: ThreadGate;
   readonly reports?: StartReports;
+  /** A survey found no damage. */
+  readonly isIntact?: boolean;
 }): StoreHome {
   const { directory, engine = "auto", raftLog, owner, log, gate, reports } = parts;
   if (directory === undefined) {
@@ -42,6 +60,7 @@ export function openStore(parts: {
     logBase,
     lastIndex,
     mayRebuild,
+    isIntact: parts.isIntact === true,
     owner,
     log,
     ...(gate && { gate }),

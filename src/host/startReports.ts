@@ -1,4 +1,4 @@
-// Reports the progress of a member's start to the main thread. The event loop is blocked until the
+// Reports the progress of a member's start to the main thread. The event loop may be blocked until the
 // start is over, but posted messages still arrive.
 import type { Clock, OnProgress } from "../base/ports.ts";
 import type { StartProgress, StartStep } from "../cluster/startProgress.ts";

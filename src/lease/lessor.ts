@@ -68,11 +68,16 @@ export class Lessor {
   static load(engine: Engine): Lessor {
     const lessor = new Lessor();
     engine.scan({ table: Table.lease, from: lowestKey }, (key, value) => {
-      const { id, ttlSec, remainingSec, changedIndex } = leaseOfRow(key, value);
-      lessor.#leases.set(id, { id, ttlSec, remainingSec, changedIndex, slots: undefined });
+      lessor.loadRow(key, value);
       return true;
     });
     return lessor;
+  }
+
+  /** @throws {Mistake} for an unknown format. */
+  loadRow(key: Uint8Array, value: Uint8Array): void {
+    const { id, ttlSec, remainingSec, changedIndex } = leaseOfRow(key, value);
+    this.#leases.set(id, { id, ttlSec, remainingSec, changedIndex, slots: undefined });
   }
 
   /** Must be called before keys are attached. */
@@ -184,10 +189,6 @@ export class Lessor {
   /** Detaches the key of a slot. */
   detach(slot: number): void {
     this.#attached.detach(slot);
-  }
-
-  visitAttached(visit: (lease: LeaseId, slot: number) => void): void {
-    for (const id of this.#leases.keys()) for (const slot of this.#slotsOf(id)) visit(id, slot);
   }
 
   #slotsOf(id: LeaseId): readonly number[] {

@@ -1,8 +1,9 @@
 // Builds a member from the data on its disk: first the state machine, then raft.
 
-import { Applier } from "../apply/applier.ts";
-import type { ReadBlock } from "../base/blocks.ts";
+import { Applier, type ApplierOptions } from "../apply/applier.ts";
 import { type MemberId, Term } from "../base/brand.ts";
+import type { IndexBuilder } from "../mvcc/indexBuilder.ts";
+import { drawHashSeed } from "../mvcc/keyHash.ts";
 import { encodeEvent } from "../proto/watchCodec.ts";
 import { RaftNode } from "../raft/node.ts";
 import { LogFault, type RaftLog } from "../storage/log/log.ts";
@@ -26,32 +27,33 @@ export const uncommittedBytesMax = 64 << 20;
 /**
  * Builds a member on an opened log and engine. Its first turns apply the committed entries.
  *
- * @param savedIndex see StoreOptions.
+ * @param builder see StoreOptions.
  * @throws {LogFault} if log and store do not match: then one of them has lost acknowledged data.
  */
 export function bootMember(
   config: MemberConfig,
   ports: MemberPorts,
-  savedIndex?: ReadBlock,
+  builder?: IndexBuilder,
 ): Member {
   const { recentBytesMax, readBounds, longDeletes } = config;
   const tally = new MemberTally(config.slowMs?.request);
   const times = new RequestTimes(ports, tally, config.slowMs?.apply);
+  const hashSeed = drawHashSeed(ports.random);
   const options = {
     ...(recentBytesMax !== undefined && { recentBytesMax }),
     ...(readBounds !== undefined && { readBounds }),
     ...(longDeletes && { longDeletes }),
-    hashSeed: { low: ports.random.integer(2 ** 32), high: ports.random.integer(2 ** 32) },
+    hashSeed,
     tally: tally.apply,
     times,
     ...(ports.onRowsRead && { onProgress: ports.onRowsRead }),
   };
-  const openApplier = (blocks?: ReadBlock): Applier => {
-    const applier = Applier.open(ports.home.engine, { ...options, savedIndex: blocks });
+  const openApplier = (built: ApplierOptions): Applier => {
+    const applier = Applier.open(ports.home.engine, { ...options, ...built });
     ports.onState?.(applier);
     return applier;
   };
-  const applier = openApplier(savedIndex);
+  const applier = openApplier({ builder });
   meet(config.id, ports.raftLog, applier);
   if (config.forceAlone === true) forceAlone(config.id, ports, bootRaft(config, ports, applier));
   const raft = bootRaft(config, ports, applier);
@@ -65,7 +67,7 @@ export function bootMember(
     progressTicks: progressTicksOf(config),
     ...(config.eventBytesMax !== undefined && { fragmentBytesMax: config.eventBytesMax }),
   });
-  return new Member(config, ports, { raft, applier, hub, tally, times, openApplier });
+  return new Member(config, ports, { raft, applier, hub, tally, times, hashSeed, openApplier });
 }
 
 function bootRaft(

@@ -3,6 +3,7 @@
 // turn.
 import { type AlarmRecord, wouldTakeSpace } from "../apply/alarms.ts";
 import type { Applier } from "../apply/applier.ts";
+import type { ArrivingState } from "../apply/arrivingState.ts";
 import type { CommandKind } from "../apply/command.ts";
 import { Access, anonymous, type Caller, memberItself } from "../auth/access.ts";
 import type { AuthState } from "../auth/authState.ts";
@@ -74,7 +75,7 @@ export class Member implements MemberService {
   readonly #config: MemberConfig;
   readonly #ports: MemberPorts;
   readonly #raft: RaftNode;
-  readonly #openApplier: () => Applier;
+  readonly #openApplier: MemberCore["openApplier"];
   #applier: Applier;
   readonly #pending: Pending;
   readonly #reads: Reads;
@@ -144,6 +145,7 @@ export class Member implements MemberService {
     });
     this.#snapshots = new SnapshotTransfers(config, ports, {
       raft,
+      hashSeed: core.hashSeed,
       oddities: this.#oddities,
       tally: this.#tally.snapshots,
       onBadFrame: (from) => this.#tally.onBadFrame(from),
@@ -186,7 +188,8 @@ export class Member implements MemberService {
       hooks: {
         apply: (entries) => this.#apply(entries),
         onReads: (ready) => this.#onReads(ready),
-        onSnapshotSaved: () => this.#snapshots.commit((error) => this.#onStoreReplaced(error)),
+        onSnapshotSaved: () =>
+          this.#snapshots.commit((error, state) => this.#onStoreReplaced(error, state)),
         wake: ports.requestTurn,
         fail: ports.fail,
       },
@@ -263,11 +266,6 @@ export class Member implements MemberService {
    */
   get openState(): StateReader {
     return this.#raft.isRefilling ? refusing(this.#applier) : this.#applier;
-  }
-
-  /** The index of keys, for saving it after a stop. */
-  get index(): Pick<Applier["store"], "keyCount" | "maySave" | "save"> {
-    return this.#applier.store;
   }
 
   get watches(): Watches {
@@ -380,16 +378,11 @@ export class Member implements MemberService {
     if (this.backups.turn(this.#storeWriter.isIdle)) this.#ports.requestTurn();
     // 15. Start no batch if the store is about to be replaced, since the replacement would have to
     //     wait for it.
-    this.writeStore();
+    if (!this.#pump.isHeld && !this.#defragment.holdsStore) this.#storeWriter.turn();
     // 16. Replace the store with its defragmented copy only while the writer is idle.
     this.#defragment.turn(this.#storeWriter.isIdle);
     // 17. Keep compacted rows while a defragmentation copies the store.
     if (this.#jobs.step(!this.#defragment.isUnderWay)) this.#ports.requestTurn();
-  }
-
-  /** Starts the next batch of the store, if one is due. It may be called after a stop. */
-  writeStore(): void {
-    if (!this.#pump.isHeld && !this.#defragment.holdsStore) this.#storeWriter.turn();
   }
 
   propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
@@ -651,13 +644,13 @@ export class Member implements MemberService {
   }
 
   /** Switches to the store of a snapshot, after which raft's log now starts. */
-  #onStoreReplaced(error: Error | undefined): void {
+  #onStoreReplaced(error: Error | undefined, state: ArrivingState): void {
     if (error !== undefined) {
       this.#ports.fail(error);
       return;
     }
     this.#applier.store.replaced();
-    this.#applier = this.#openApplier();
+    this.#applier = this.#openApplier(state.parts);
     const { applied, store } = this.#applier;
     this.#raft.applied(applied);
     this.#compaction.onRestored(applied);

@@ -1,8 +1,11 @@
 // The parts of a member: its settings, its ports to the outside, and what boot.ts has opened.
+
 import type { Applier } from "../apply/applier.ts";
+import type { ArrivingState } from "../apply/arrivingState.ts";
 import type { ReadBounds } from "../apply/readBounds.ts";
 import type { LeaseId, MemberId } from "../base/brand.ts";
 import type { Clock, Log, OnProgress, Random } from "../base/ports.ts";
+import type { HashSeed } from "../mvcc/keyHash.ts";
 import type { LongDeleteBounds } from "../mvcc/state.ts";
 import type { RaftConfig } from "../raft/config.ts";
 import type { RaftNode } from "../raft/node.ts";
@@ -113,6 +116,7 @@ export interface MemberCore {
   readonly hub: WatchHub;
   readonly tally: MemberTally;
   readonly times: RequestTimes;
+  readonly hashSeed: HashSeed;
   /** Opens the state in `home.engine`, which a snapshot replaces. */
-  readonly openApplier: () => Applier;
+  readonly openApplier: (built: ArrivingState["parts"]) => Applier;
 }

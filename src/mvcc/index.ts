@@ -3,13 +3,12 @@
 // change the chunks; only creating, deleting, restoring or removing one does.
 
 import { assert } from "../base/assert.ts";
-import type { ReadBlock, WriteBlock } from "../base/blocks.ts";
 import { Revision } from "../base/brand.ts";
 import { type ByteSpan, fromLatin1, spanOf } from "../base/bytes.ts";
 import type { SlotList } from "./endedKeys.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type Drop, KeyHistories, type KeyVersion } from "./keyHistory.ts";
-import { KeyTable, noKey, type SoughtKey } from "./keyTable.ts";
+import { KeyTable, noKey } from "./keyTable.ts";
 import { LongDeletes } from "./longDeletes.ts";
 import { NumberRuns } from "./numberRuns.ts";
 import { sortByKey } from "./sortByKey.ts";
@@ -44,18 +43,6 @@ export class Index {
     this.#histories = new KeyHistories(this.#table, this.#runs);
     this.#sorted = new SortedKeys(this.#table, (slot) => this.isAlive(slot));
     this.#owed = new LongDeletes(this.#table, this.#sorted);
-  }
-
-  /** @throws {DamagedBlocks} */
-  static load(read: ReadBlock): Index {
-    const index = new Index();
-    for (const part of [index.#table, index.#runs, index.#sorted]) part.load(read);
-    return index;
-  }
-
-  /** Only while it is settled. See savedIndex.ts. */
-  save(write: WriteBlock): void {
-    for (const part of [this.#table, this.#runs, this.#sorted]) part.save(write);
   }
 
   /** Number of keys, including deleted ones with history. */
@@ -257,11 +244,21 @@ export class Index {
   }
 
   /**
-   * Sets the slots of rows that are read at boot. Until `seal`, only `find` and the next two
-   * methods may be used.
+   * Finds the slots for the keys of stored rows; see KeyTable.findOrAddAll. The keys get their order
+   * either from `place` or from `seal`.
    */
-  restore(rows: readonly SoughtKey[]): void {
-    this.#table.findOrAddAll(rows);
+  restore(keys: Uint8Array, offsets: Int32Array, slots: Int32Array): void {
+    this.#table.findOrAddAll(keys, offsets, slots);
+  }
+
+  /** Keeps the order of keys up to date. Call it before each row is recorded. */
+  place(slot: number, isPut: boolean): void {
+    if (this.#table.main(slot) === 0) {
+      // A key joins the order alive.
+      this.#table.setVersion(slot, 1);
+      this.#sorted.add(slot);
+    }
+    if (this.isAlive(slot) !== isPut) this.#sorted.noteDead(slot, isPut ? -1 : 1);
   }
 
   /** Records a put from its row; earlier puts of the same life may have been compacted. */
@@ -279,9 +276,13 @@ export class Index {
 
   /** Sorts the restored keys. */
   seal(): void {
+    this.#table.filled();
     const slots = this.#table.slots();
+    const isDead = new Uint8Array(this.#table.slotEnd);
+    for (let slot = 1; slot < isDead.length; slot++)
+      if (this.#table.version(slot) === 0) isDead[slot] = 1;
     sortByKey(this.#table, slots);
-    this.#sorted.fill(slots);
+    this.#sorted.fill(slots, isDead);
   }
 
   #create(key: ByteSpan, main: number, sub: number): number {

@@ -6,14 +6,6 @@
 // The space of a removed key is reused for the next key with the same number of units.
 
 import { assert } from "../base/assert.ts";
-import {
-  type ReadBlock,
-  readNumbers,
-  readPages,
-  type WriteBlock,
-  writeNumbers,
-  writePages,
-} from "../base/blocks.ts";
 import type { ByteSpan } from "../base/bytes.ts";
 
 const unitsPerSlab = 65_536;
@@ -67,22 +59,6 @@ export class KeyBytes {
   /** The array that contains the bytes, starting at `offsetOf`. */
   slab(address: number): Uint8Array {
     return this.#slabs[address >>> 16] ?? noBytes;
-  }
-
-  save(write: WriteBlock): void {
-    writePages(write, this.#slabs);
-    writeNumbers(write, [this.#open, this.#free, this.#nextBytes]);
-    writeNumbers(write, this.#freedSlabs);
-    writeNumbers(write, [...this.#freed.keys()]);
-    for (const addresses of this.#freed.values()) writeNumbers(write, addresses);
-  }
-
-  /** Only while it is empty. */
-  load(read: ReadBlock): void {
-    for (const slab of readPages(read)) this.#slabs.push(new Uint8Array(slab));
-    [this.#open = 0, this.#free = 0, this.#nextBytes = 0] = readNumbers(read);
-    for (const number of readNumbers(read)) this.#freedSlabs.push(number);
-    for (const units of readNumbers(read)) this.#freed.set(units, readNumbers(read));
   }
 
   #place(length: number): number {

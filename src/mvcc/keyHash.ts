@@ -1,10 +1,15 @@
 // Hash function for the table of keys: HalfSipHash-1-3 (Aumasson and Bernstein, 2012, 32-bit
 // variant). Since clients choose the keys, a secret seed prevents them from creating collisions.
+import type { Random } from "../base/ports.ts";
 
 /** 64 secret bits, as two 32-bit numbers. */
 export interface HashSeed {
   readonly low: number;
   readonly high: number;
+}
+
+export function drawHashSeed(random: Random): HashSeed {
+  return { low: random.integer(2 ** 32), high: random.integer(2 ** 32) };
 }
 
 const finalRounds = 3;

@@ -9,17 +9,10 @@
 //
 //   buckets   0 ... split ... size | ... size + split
 //             <-- split --><- not yet ->|<- other halves ->
-import {
-  type ReadBlock,
-  readNumbers,
-  readPages,
-  type WriteBlock,
-  writeNumbers,
-  writePages,
-} from "../base/blocks.ts";
 import { type ByteSpan, latin1Of } from "../base/bytes.ts";
 import { KeyBytes, offsetOf } from "./keyBytes.ts";
 import { type HashSeed, keyHash } from "./keyHash.ts";
+import { SeenHashes } from "./seenHashes.ts";
 
 /** A slot is the number of a record, from 1; 0 means no key. */
 export const noKey = 0;
@@ -41,13 +34,8 @@ const freeLength = -1;
 const noDoubles = new Float64Array(0);
 const noWords = new Int32Array(0);
 
-export interface SoughtKey {
-  readonly key: ByteSpan;
-  slot: number;
-}
-
 export class KeyTable {
-  #seed: HashSeed;
+  readonly #seed: HashSeed;
   readonly #bytes = new KeyBytes();
   readonly #doubles: Float64Array[] = [];
   readonly #words: Int32Array[] = [];
@@ -68,6 +56,10 @@ export class KeyTable {
   /** For `findOrAddAll`: the hash of each key, and a record of its bucket. */
   #hashes = noWords;
   #fetched = noWords;
+  /** The reserved pages of `#heads` as one array, which spares a cache miss. */
+  #reservedHeads = noWords;
+  /** From `reserve` to `filled`. */
+  #seen: SeenHashes | undefined;
 
   constructor(seed: HashSeed) {
     this.#seed = seed;
@@ -82,12 +74,21 @@ export class KeyTable {
     return this.#used + 1;
   }
 
-  /** Prepares an empty table for this many keys, so that records do not move as it grows. */
+  /**
+   * Prepares an empty table for this many keys, so that records do not move as it grows. Until
+   * `filled`, only `findOrAddAll` may add keys.
+   */
   reserve(keys: number): void {
     while (this.#round < Math.min(keys, reservedMax)) this.#round *= 2;
-    while (this.#heads.length < this.#round >>> headPageBits) {
-      this.#heads.push(new Int32Array(headPageMask + 1));
+    this.#seen = new SeenHashes(this.#round);
+    this.#reservedHeads = new Int32Array(this.#round & ~headPageMask);
+    for (let at = 0; at < this.#reservedHeads.length; at += headPageMask + 1) {
+      this.#heads.push(this.#reservedHeads.subarray(at, at + headPageMask + 1));
     }
+  }
+
+  filled(): void {
+    this.#seen = undefined;
   }
 
   /** All slots in use, unordered. */
@@ -113,27 +114,45 @@ export class KeyTable {
     return this.#add(key, this.#hashOf(key));
   }
 
-  /** Sets the slot of each key, and adds those that are missing. */
-  findOrAddAll(sought: readonly SoughtKey[]): void {
-    const count = sought.length;
+  /**
+   * Writes the slot of each key to `slots`, and adds the keys that are missing.
+   * @param offsets key i is bytes [offsets[i], offsets[i + 1]).
+   */
+  findOrAddAll(bytes: Uint8Array, offsets: Int32Array, slots: Int32Array): void {
+    const count = offsets.length - 1;
     if (this.#hashes.length < count) {
       this.#hashes = new Int32Array(count);
       this.#fetched = new Int32Array(count);
     }
     const hashes = this.#hashes;
+    for (let i = 0; i < count; i++) {
+      hashes[i] = keyHash(this.#seed, bytes, offsets[i] ?? 0, offsets[i + 1] ?? 0);
+    }
+    // Until its look-up, a key's place in `slots` says whether the table may have it.
+    if (this.#seen === undefined) slots.fill(1);
+    else this.#seen.addAll(hashes, count, slots);
+    this.#fetch(count, slots);
+    for (let i = 0; i < count; i++) {
+      const key = { bytes, from: offsets[i] ?? 0, to: offsets[i + 1] ?? 0 };
+      const hash = hashes[i] ?? 0;
+      const found = slots[i] === 0 ? noKey : this.#find(key, hash);
+      slots[i] = found === noKey ? this.#add(key, hash) : found;
+    }
+  }
+
+  /**
+   * In a large table, each bucket and each record is a cache miss. These loops only fetch them: the
+   * processor overlaps the misses of a short loop, but not those of whole look-ups.
+   */
+  #fetch(count: number, wasSeen: Int32Array): void {
+    const hashes = this.#hashes;
     const fetched = this.#fetched;
-    let next = 0;
-    for (const { key } of sought) hashes[next++] = this.#hashOf(key);
-    // In a large table, each bucket and each record is a cache miss. These loops only fetch them:
-    // the processor overlaps the misses of a short loop, but not those of whole look-ups.
-    for (let i = 0; i < count; i++) fetched[i] = this.#head(hashes[i] ?? 0);
-    for (let i = 0; i < count; i++) fetched[i] = this.#word(fetched[i] ?? noKey, Word.next);
-    for (let i = 0; i < count; i++) fetched[i] = this.#word(fetched[i] ?? noKey, Word.next);
-    next = 0;
-    for (const each of sought) {
-      const hash = hashes[next++] ?? 0;
-      const found = this.#find(each.key, hash);
-      each.slot = found === noKey ? this.#add(each.key, hash) : found;
+    const heads = this.#reservedHeads;
+    if (heads.length === 0) return;
+    const mask = heads.length - 1;
+    for (let i = 0; i < count; i++) fetched[i] = heads[(hashes[i] ?? 0) & mask] ?? noKey;
+    for (let i = 0; i < count; i++) {
+      if (wasSeen[i] !== 0) fetched[i] = this.#word(fetched[i] ?? noKey, Word.next);
     }
   }
 
@@ -164,7 +183,6 @@ export class KeyTable {
     const slot = this.#freeSlot();
     const page = this.#words[slot >>> pageBits] ?? noWords;
     const at = words * (slot & pageMask);
-    for (let i = 0; i < words; i++) page[at + i] = 0;
     page[at + Word.hash] = hash;
     page[at + Word.address] = this.#bytes.add(key);
     page[at + Word.length] = key.to - key.from;
@@ -260,19 +278,9 @@ export class KeyTable {
     return slotLength - (to - from);
   }
 
-  /** Bytes [skip, skip + count) of the key as one number; a position after its end counts as 0. */
-  rank(slot: number, skip: number, count: number, base: number): number {
-    const page = this.#words[slot >>> pageBits] ?? noWords;
-    const at = words * (slot & pageMask);
-    const address = page[at + Word.address] ?? 0;
-    const slab = this.#bytes.slab(address);
-    const start = offsetOf(address);
-    const end = start + (page[at + Word.length] ?? 0);
-    let rank = 0;
-    for (let i = start + skip; i < start + skip + count; i++) {
-      rank = rank * base + (i < end ? (slab[i] ?? 0) + 1 : 0);
-    }
-    return rank;
+  /** Whether the key of a slot sorts before that of another. */
+  precedes(slot: number, other: number): boolean {
+    return this.compare(slot, this.span(other), 0) < 0;
   }
 
   /** Length of the common prefix found by the last `compare`. */
@@ -280,29 +288,11 @@ export class KeyTable {
     return this.#shared;
   }
 
-  save(write: WriteBlock): void {
-    writeNumbers(write, [this.#seed.low, this.#seed.high]);
-    writeNumbers(write, [this.#round, this.#split, this.#size, this.#used, this.#freed]);
-    writePages(write, this.#words);
-    writePages(write, this.#heads);
-    this.#bytes.save(write);
-  }
-
-  /** Only while it is empty. */
-  load(read: ReadBlock): void {
-    const [low = 0, high = 0] = readNumbers(read);
-    this.#seed = { low, high };
-    [this.#round = 0, this.#split = 0, this.#size = 0, this.#used = 0, this.#freed = 0] =
-      readNumbers(read);
-    for (const page of readPages(read)) this.#addPage(page);
-    for (const page of readPages(read)) this.#heads.push(new Int32Array(page));
-    this.#bytes.load(read);
-  }
-
   #freeSlot(): number {
     const slot = this.#freed;
     if (slot !== noKey) {
       this.#freed = this.#word(slot, Word.next);
+      for (let word = 0; word < words; word++) this.#setWord(slot, word, 0);
       return slot;
     }
     this.#used++;
@@ -310,7 +300,8 @@ export class KeyTable {
     return this.#used;
   }
 
-  #addPage(page = new ArrayBuffer(8 * doubles * (pageMask + 1))): void {
+  #addPage(): void {
+    const page = new ArrayBuffer(8 * doubles * (pageMask + 1));
     this.#doubles.push(new Float64Array(page));
     this.#words.push(new Int32Array(page));
   }
@@ -326,10 +317,15 @@ export class KeyTable {
   }
 
   #headOf(bucket: number): number {
+    if (bucket < this.#reservedHeads.length) return this.#reservedHeads[bucket] ?? noKey;
     return this.#heads[bucket >>> headPageBits]?.[bucket & headPageMask] ?? noKey;
   }
 
   #setHead(bucket: number, slot: number): void {
+    if (bucket < this.#reservedHeads.length) {
+      this.#reservedHeads[bucket] = slot;
+      return;
+    }
     const number = bucket >>> headPageBits;
     let page = this.#heads[number];
     if (page === undefined) {

@@ -21,7 +21,6 @@ export interface LeaseIndex {
   readonly attachedCount: number;
   /** Detaches the key of a slot. It may have no lease. */
   detach(slot: number): void;
-  visitAttached(visit: (lease: LeaseId, slot: number) => void): void;
 }
 
 /** For a store without leases: none exists, so nothing is ever attached. */
@@ -31,5 +30,4 @@ export const noLeases: LeaseIndex = {
   attachedCount: 0,
   attach() {},
   detach() {},
-  visitAttached() {},
 };

@@ -5,14 +5,6 @@
 //   address, 31 bits, never 0: | number of the page | place in it, in units of the shortest run |
 
 import { assert, unreachable } from "../base/assert.ts";
-import {
-  type ReadBlock,
-  readNumbers,
-  readPages,
-  type WriteBlock,
-  writeNumbers,
-  writePages,
-} from "../base/blocks.ts";
 
 /** Runs have space for at least 4 numbers. */
 export const runBitsMin = 2;
@@ -75,27 +67,6 @@ export class NumberRuns {
   /** The page that contains a run, starting at `placeOf`; valid until the run is freed. */
   page(address: number): Float64Array {
     return this.#pages[address >>> unitBits] ?? none;
-  }
-
-  save(write: WriteBlock): void {
-    writeNumbers(
-      write,
-      this.#uses.slice(1).flatMap((use) => (use ? [use.bits, use.taken, use.free] : [0, 0, 0])),
-    );
-    writePages(write, this.#pages.slice(1));
-  }
-
-  /** Only while it is empty. */
-  load(read: ReadBlock): void {
-    const uses = readNumbers(read);
-    for (const [i, page] of readPages(read).entries()) {
-      const number = this.#pages.push(new Float64Array(page)) - 1;
-      const [bits = 0, taken = 0, free = 0] = uses.slice(3 * i, 3 * i + 3);
-      const use = bits === 0 ? undefined : { number, bits, taken, free, openAt: 0 };
-      this.#uses.push(use);
-      if (use === undefined) this.#freedPages.push(number);
-      else if (free !== noPlace) use.openAt = this.#openOf(bits).push(use) - 1;
-    }
   }
 
   #openOf(bits: number): PageUse[] {

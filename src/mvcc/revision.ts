@@ -39,12 +39,12 @@ export function revisionKey(revision: RevisionPair): Buffer {
   return key;
 }
 
-export function mainOfKey(key: Uint8Array): Revision {
-  return Revision(u32(key, 0) * two32 + u32(key, 4));
+export function mainOfKey(key: Uint8Array, at = 0): Revision {
+  return Revision(u32(key, at) * two32 + u32(key, at + 4));
 }
 
-export function subOfKey(key: Uint8Array): number {
-  return u32(key, 8);
+export function subOfKey(key: Uint8Array, at = 0): number {
+  return u32(key, at + 8);
 }
 
 function u32(bytes: Uint8Array, at: number): number {

@@ -3,9 +3,7 @@
 import { type LeaseId, noLease } from "../base/brand.ts";
 import { type ByteSpan, emptyBytes } from "../base/bytes.ts";
 import {
-  afterField,
   afterVarint,
-  integerFrom,
   leaseFrom,
   type PairSpans,
   type RowHead,
@@ -123,29 +121,38 @@ export class StoredHead implements RowHead {
   version = 0;
   lease: LeaseId = noLease;
 
-  /** @param stored flag and row. */
-  read(stored: Uint8Array): void {
+  /** @param stored has flag and row in [start, end). */
+  read(stored: Uint8Array, start = 0, end: number = stored.length): void {
     this.created = this.main = this.version = 0;
     this.lease = noLease;
     this.key.bytes = stored;
     this.key.from = this.key.to = 0;
-    for (let at = 1; at < stored.length; ) {
+    for (let at = start + 1; at < end; ) {
       const tag = stored[at++] ?? 0;
-      if (tag === RowTag.key) {
-        const from = afterVarint(stored, at);
-        at = from + integerFrom(stored, at);
-        this.key.from = from;
-        this.key.to = at;
+      if (tag === RowTag.lease) {
+        this.lease = leaseFrom(stored, at);
+        at = afterVarint(stored, at);
         continue;
       }
-      if (tag === RowTag.create) this.created = integerFrom(stored, at);
-      else if (tag === RowTag.mod) this.main = integerFrom(stored, at);
-      else if (tag === RowTag.version) this.version = integerFrom(stored, at);
-      else if (tag === RowTag.lease) this.lease = leaseFrom(stored, at);
-      at = afterField(stored, tag, at);
+      // Every other field starts with a number: its value or its length.
+      let byte = stored[at++] ?? 0;
+      let number = byte & 0x7f;
+      for (let scale = 0x80; byte >= 0x80; scale *= 0x80) {
+        byte = stored[at++] ?? 0;
+        number += (byte & 0x7f) * scale;
+      }
+      if (tag === RowTag.key) {
+        this.key.from = at;
+        this.key.to = at + number;
+      } else if (tag === RowTag.create) this.created = number;
+      else if (tag === RowTag.mod) this.main = number;
+      else if (tag === RowTag.version) this.version = number;
+      if (hasLength(tag)) at += number;
     }
   }
 }
+
+const hasLength = (tag: number): boolean => (tag & 7) === 2;
 
 /** The row within a stored value, as a view. */
 export function rowOfStored(stored: Uint8Array): Uint8Array {

@@ -1,77 +1,195 @@
-// Sorts all keys at boot, possibly a million. The bytes after the common prefix become one number
-// per key, and the numbers are sorted natively. Groups with equal numbers are sorted in the same
-// way by the following bytes.
+// Sorts up to millions of keys, one byte after the other from the left (a stable radix sort). A
+// look at a key in the table is a cache miss, so each slot travels with a window into its key:
+//
+//   item, 4 words: | 11 bytes of the key, then zeros | bytes from there to its end, up to 12 | slot |
 import type { KeyTable } from "./keyTable.ts";
+import { sortNearlySorted } from "./nearlySorted.ts";
 
-/** For smaller groups, comparing keys is faster. */
+const windowBytes = 11;
+const itemWords = 4;
+const slotWord = 3;
+/** For smaller groups, comparing items is faster. */
 const groupMin = 24;
-/** 256 byte values, and one that sorts the end of a key before all bytes. */
-const base = 257;
+/** The keys of such a group lie close enough in the table to move their windows early. */
+const denseMin = 65_536;
 
-/** How a 53-bit number is divided between key bytes and the position in the group. */
-interface Step {
-  readonly bytes: number;
-  readonly positions: number;
+/** Items [from, to), whose windows start at byte `skip` of the keys and agree before `digit`. */
+interface Group {
+  readonly from: number;
+  readonly to: number;
+  readonly skip: number;
+  readonly digit: number;
 }
-const smallStep: Step = { bytes: 4, positions: 2 ** 20 };
-const largeStep: Step = { bytes: 3, positions: 2 ** 28 };
 
-/** Sorts slots by their keys, in place. */
+/** Sorts the slots of different keys, in place. */
 export function sortByKey(table: KeyTable, slots: Uint32Array): void {
-  if (!isSorted(table, slots)) sortGroup(table, slots, 0);
+  if (sortNearlySorted(table, slots)) return;
+  if (slots.length < groupMin) slots.sort((a, b) => table.compare(a, table.span(b), 0));
+  else new KeySort(table, slots.length).run(slots);
 }
 
-function sortGroup(table: KeyTable, slots: Uint32Array, sharedBytes: number): void {
-  if (slots.length < groupMin || slots.length > largeStep.positions) {
-    slots.sort((a, b) => table.compare(a, table.span(b), sharedBytes));
-    return;
+class KeySort {
+  readonly #table: KeyTable;
+  readonly #items: Int32Array;
+  readonly #spare: Int32Array;
+  /** By the value of a byte: first a number of items, then their place. Zeros between two splits. */
+  readonly #places = new Int32Array(256);
+  readonly #unsorted: Group[] = [];
+
+  constructor(table: KeyTable, count: number) {
+    this.#table = table;
+    this.#items = new Int32Array(itemWords * count);
+    this.#spare = new Int32Array(itemWords * count);
   }
-  const step = slots.length <= smallStep.positions ? smallStep : largeStep;
-  const skip = commonPrefix(table, slots, sharedBytes);
-  const ranks = new Float64Array(slots.length);
-  for (let i = 0; i < slots.length; i++) {
-    ranks[i] = table.rank(slots[i] ?? 0, skip, step.bytes, base) * step.positions + i;
+
+  run(slots: Uint32Array): void {
+    const items = this.#items;
+    for (let i = 0; i < slots.length; i++) items[itemWords * i + slotWord] = slots[i] ?? 0;
+    this.#moveWindows({ from: 0, to: slots.length, skip: 0, digit: 0 });
+    for (let group = this.#unsorted.pop(); group !== undefined; group = this.#unsorted.pop()) {
+      if (this.#isInOrder(group)) continue;
+      if (group.digit > windowBytes) this.#moveWindows(group);
+      else this.#split(group);
+    }
+    for (let i = 0; i < slots.length; i++) slots[i] = items[itemWords * i + slotWord] ?? 0;
   }
-  ranks.sort();
-  const before = slots.slice();
-  let from = 0;
-  let groupRank = -1;
-  for (let i = 0; i < ranks.length; i++) {
-    const packed = ranks[i] ?? 0;
-    const rank = Math.floor(packed / step.positions);
-    slots[i] = before[packed - rank * step.positions] ?? 0;
-    if (rank === groupRank) continue;
-    sortTies(table, slots, { from, to: i, skip });
-    from = i;
-    groupRank = rank;
+
+  /** Moves the windows behind the prefix that all keys of the group share. */
+  #moveWindows(group: Group): void {
+    const { from, to } = group;
+    const skip = this.#sharedBytes(group);
+    const items = this.#items;
+    for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
+      const { bytes, from: keyFrom, to: end } = this.#table.span(items[at + slotWord] ?? 0);
+      const start = keyFrom + skip;
+      items[at] = wordAt(bytes, start, end);
+      items[at + 1] = wordAt(bytes, start + 4, end);
+      items[at + 2] =
+        (wordAt(bytes, start + 8, end) & ~255) | Math.min(end - start, windowBytes + 1);
+    }
+    this.#unsorted.push({ from, to, skip, digit: 0 });
   }
-  sortTies(table, slots, { from, to: slots.length, skip });
+
+  #sharedBytes({ from, to, skip }: Group): number {
+    const table = this.#table;
+    const prefix = { ...table.span(this.#slot(from)) };
+    for (let i = from + 1; i < to && prefix.to > prefix.from + skip; i++) {
+      table.compare(this.#slot(i), prefix, skip);
+      prefix.to = prefix.from + table.shared;
+    }
+    return prefix.to - prefix.from;
+  }
+
+  /** Divides a group by the byte `digit` of its windows. */
+  #split(group: Group): void {
+    const { from, to, skip, digit } = group;
+    const places = this.#places;
+    const { low, high } = this.#count(group);
+    if (low === high) {
+      places[low] = 0;
+      // Zeros may be the ends of keys, beyond which no window moves.
+      if (to - from >= denseMin && low > 0) this.#moveWindows(group);
+      else this.#unsorted.push({ from, to, skip, digit: digit + 1 });
+      return;
+    }
+    for (let byte = low, place = 0; byte <= high; byte++) {
+      const count = places[byte] ?? 0;
+      places[byte] = place;
+      place += count;
+    }
+    this.#scatter(group);
+    for (let byte = low, start = from; byte <= high; byte++) {
+      const end = from + (places[byte] ?? 0);
+      places[byte] = 0;
+      if (end - start < groupMin) this.#sortFew(start, end, skip);
+      else this.#unsorted.push({ from: start, to: end, skip, digit: digit + 1 });
+      start = end;
+    }
+  }
+
+  /** @returns the lowest and highest byte. */
+  #count({ from, to, digit }: Group): { low: number; high: number } {
+    const items = this.#items;
+    const places = this.#places;
+    let low = 255;
+    let high = 0;
+    for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
+      const byte = byteOf(items, at, digit);
+      places[byte] = (places[byte] ?? 0) + 1;
+      if (byte < low) low = byte;
+      if (byte > high) high = byte;
+    }
+    return { low, high };
+  }
+
+  #scatter({ from, to, digit }: Group): void {
+    const items = this.#items;
+    const spare = this.#spare;
+    const places = this.#places;
+    for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
+      const byte = byteOf(items, at, digit);
+      const place = places[byte] ?? 0;
+      places[byte] = place + 1;
+      copyItem(items, at, spare, itemWords * place);
+    }
+    items.set(spare.subarray(0, itemWords * (to - from)), itemWords * from);
+  }
+
+  /** An insertion sort. */
+  #sortFew(from: number, to: number, skip: number): void {
+    const table = this.#table;
+    const items = this.#items;
+    const held = this.#spare;
+    for (let next = from + 1; next < to; next++) {
+      copyItem(items, itemWords * next, held, 0);
+      let i = next;
+      for (; i > from; i--) {
+        const order =
+          compareWindows(items, itemWords * (i - 1), held, 0) ||
+          table.compare(this.#slot(i - 1), table.span(held[slotWord] ?? 0), skip);
+        if (order < 0) break;
+        copyItem(items, itemWords * (i - 1), items, itemWords * i);
+      }
+      copyItem(held, 0, items, itemWords * i);
+    }
+  }
+
+  #isInOrder({ from, to }: Group): boolean {
+    const items = this.#items;
+    for (let at = itemWords * (from + 1); at < itemWords * to; at += itemWords) {
+      if (compareWindows(items, at - itemWords, items, at) >= 0) return false;
+    }
+    return true;
+  }
+
+  #slot(i: number): number {
+    return this.#items[itemWords * i + slotWord] ?? 0;
+  }
 }
 
-function sortTies(
-  table: KeyTable,
-  slots: Uint32Array,
-  { from, to, skip }: { from: number; to: number; skip: number },
-): void {
-  // These keys agree in all bytes of this step, which the next step therefore skips as a common
-  // prefix.
-  if (to - from > 1) sortGroup(table, slots.subarray(from, to), skip);
+/** Four bytes, big-endian; those from `end` on count as 0. */
+function wordAt(bytes: Uint8Array, from: number, end: number): number {
+  let word = 0;
+  for (let at = from; at < from + 4; at++) word = (word << 8) | (at < end ? (bytes[at] ?? 0) : 0);
+  return word;
 }
 
-/** Length of the prefix that all keys share; at least `from`. */
-function commonPrefix(table: KeyTable, slots: Uint32Array, from: number): number {
-  const first = table.span(slots[0] ?? 0);
-  let shared = first.to - first.from;
-  for (const slot of slots) {
-    table.compare(slot, first, from);
-    if (table.shared < shared) shared = table.shared;
-  }
-  return shared;
+function byteOf(items: Int32Array, at: number, digit: number): number {
+  return ((items[at + (digit >>> 2)] ?? 0) << (8 * (digit & 3))) >>> 24;
 }
 
-function isSorted(table: KeyTable, slots: Uint32Array): boolean {
-  for (let i = 1; i < slots.length; i++) {
-    if (table.compare(slots[i - 1] ?? 0, table.span(slots[i] ?? 0), 0) > 0) return false;
+function compareWindows(a: Int32Array, aAt: number, b: Int32Array, bAt: number): number {
+  for (let word = 0; word < slotWord; word++) {
+    const left = a[aAt + word] ?? 0;
+    const right = b[bAt + word] ?? 0;
+    if (left !== right) return left >>> 0 < right >>> 0 ? -1 : 1;
   }
-  return true;
+  return 0;
+}
+
+function copyItem(source: Int32Array, from: number, target: Int32Array, at: number): void {
+  target[at] = source[from] ?? 0;
+  target[at + 1] = source[from + 1] ?? 0;
+  target[at + 2] = source[from + 2] ?? 0;
+  target[at + 3] = source[from + 3] ?? 0;
 }

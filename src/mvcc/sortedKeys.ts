@@ -1,7 +1,6 @@
 // Slots in the order of their keys, divided into chunks, so that a new key moves only one chunk.
 
 import { assert } from "../base/assert.ts";
-import { type ReadBlock, readNumbers, type WriteBlock, writeNumbers } from "../base/blocks.ts";
 import { type ByteSpan, spanOf } from "../base/bytes.ts";
 import type { EndedChunk, EndedKeys } from "./endedKeys.ts";
 import { type KeyTable, noKey } from "./keyTable.ts";
@@ -191,42 +190,17 @@ export class SortedKeys {
   /**
    * Replaces all keys.
    * @param slots in ascending order of keys.
+   * @param isDead by slot, 1 or 0. Asking the table in this order would miss the cache each time.
    */
-  fill(slots: Uint32Array): void {
+  fill(slots: Uint32Array, isDead: Uint8Array): void {
     this.#chunks = [];
     this.#firsts = [];
     for (let from = 0; from < slots.length; from += sealedSlots) {
       const part = slots.subarray(from, from + sealedSlots);
       let dead = 0;
-      for (const slot of part) if (!this.#isAlive(slot)) dead++;
+      for (const slot of part) dead += isDead[slot] ?? 0;
       this.#chunks.push(chunkOf(part, dead));
       this.#firsts.push(part[0] ?? noKey);
-    }
-  }
-
-  save(write: WriteBlock): void {
-    const all = new Uint32Array(this.#table.size);
-    let at = 0;
-    for (const { slots, count } of this.#chunks) {
-      all.set(slots.subarray(0, count), at);
-      at += count;
-    }
-    write(all);
-    writeNumbers(
-      write,
-      this.#chunks.flatMap(({ count, dead }) => [count, dead]),
-    );
-  }
-
-  /** Only while it is empty. */
-  load(read: ReadBlock): void {
-    const all = new Uint32Array(read());
-    const counts = readNumbers(read);
-    for (let i = 0, at = 0; i < counts.length; i += 2) {
-      const part = all.subarray(at, at + (counts[i] ?? 0));
-      this.#chunks.push(chunkOf(part, counts[i + 1] ?? 0));
-      this.#firsts.push(part[0] ?? noKey);
-      at += part.length;
     }
   }
 

@@ -1,7 +1,7 @@
 // The store of one member: the history of keys in the engine, and the index and newest rows in
 // memory. Changes are visible at once. They reach the engine in batches that also contain the
 // applied index.
-import type { ReadBlock, WriteBlock } from "../base/blocks.ts";
+import { assert } from "../base/assert.ts";
 import { Revision } from "../base/brand.ts";
 import { toLatin1 } from "../base/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
@@ -12,16 +12,14 @@ import type { StoreCounters } from "./counters.ts";
 import { finished } from "./digest.ts";
 import { type HashKind, HashRun } from "./hash.ts";
 import { type VisitRevision, visitHistory } from "./history.ts";
-import { Index } from "./index.ts";
+import { IndexBuilder } from "./indexBuilder.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type LeaseIndex, noLeases } from "./leases.ts";
 import { ReadView } from "./readView.ts";
 import { RecentRows } from "./recentRows.ts";
-import { restoreIndex } from "./restore.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
 import { RowWriter } from "./row.ts";
 import { Rows } from "./rows.ts";
-import { loadIndex, saveIndex, stampOf } from "./savedIndex.ts";
 import {
   type Applied,
   decodeSavedState,
@@ -44,8 +42,8 @@ export interface StoreOptions {
   readonly hashSeed?: HashSeed;
   /** Called with the number of rows read from the engine. */
   readonly onProgress?: OnProgress;
-  /** What `save` wrote. If it fits the engine, no row is read. */
-  readonly savedIndex?: ReadBlock | undefined;
+  /** It has been given all rows of the engine, so none is read. */
+  readonly builder?: IndexBuilder | undefined;
 }
 
 /** A row of another table for the next batch; without a value it is deleted. */
@@ -104,32 +102,17 @@ export class Store {
     const bytes = engine.get(Table.meta, savedStateKey);
     const saved = bytes === undefined ? freshState : decodeSavedState(bytes);
     const leases = options.leases ?? noLeases;
-    const { savedIndex } = options;
-    const loaded =
-      savedIndex && loadIndex(savedIndex, stampOf(saved, engine.rowCount(Table.key)), leases);
-    const index = loaded ?? new Index(options.hashSeed);
-    leases.bind(index);
-    const { revision } = saved;
-    const leftovers = loaded
-      ? []
-      : restoreIndex(engine, { index, leases, revision }, options.onProgress);
+    const plan = { revision: saved.revision, hashSeed: options.hashSeed };
+    const builder = options.builder ?? IndexBuilder.read(engine, plan, options.onProgress);
+    const fits = builder.revision === saved.revision && builder.rows === engine.rowCount(Table.key);
+    assert(fits, "the index was built from the rows of this engine");
+    const index = builder.finish(leases);
     const recent = new RecentRows(saved.revision + 1, options.recentBytesMax ?? recentBytesMax);
     const rows = new Rows(engine, recent);
     const writer = new RowWriter();
     const { longDeletes = defaultLongDeletes } = options;
     const state = new StoreState({ engine, index, rows, writer, leases, saved, longDeletes });
-    return new Store(state, saved, leftovers);
-  }
-
-  /** Whether the index describes exactly the rows of the engine. */
-  get maySave(): boolean {
-    const isWritten = this.pendingBytes === 0 && this.waitingRows === 0 && !this.#isAhead;
-    return isWritten && this.compactionSettled && this.#state.index.isSettled;
-  }
-
-  /** Saves the index for the next `open`; only if `maySave`. */
-  save(write: WriteBlock): void {
-    saveIndex(write, stampOf(this.#saved, this.#state.engine.rowCount(Table.key)), this.#state);
+    return new Store(state, saved, builder.leftovers);
   }
 
   get revision(): Revision {

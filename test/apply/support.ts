@@ -160,7 +160,6 @@ export const leasesOf = (...ids: readonly bigint[]): LeaseIndex => ({
   exists: (lease) => ids.includes(lease),
   attach() {},
   detach() {},
-  visitAttached() {},
 });
 
 export function batchOf(commands: readonly Command[], origin: BatchOrigin): Uint8Array {

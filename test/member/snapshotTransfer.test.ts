@@ -1,6 +1,7 @@
 // One transfer without members: sender and receiver over a link that the test turns.
 import assert from "node:assert/strict";
 import test from "node:test";
+import { ArrivingState } from "../../src/apply/arrivingState.ts";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import {
@@ -134,6 +135,7 @@ function receiverOf({ home, toLeader }: World, offer: OfferFrame): SnapshotRecei
   return new SnapshotReceiver({
     from: MemberId(1n),
     offer,
+    state: new ArrivingState(),
     incoming: home.begin(),
     send: (frame) => void toLeader.push(frame),
     wake: () => {},

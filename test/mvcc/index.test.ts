@@ -153,6 +153,23 @@ test("sortByKey gets on with keys that differ in their lengths only", () => {
   });
 });
 
+test("sortByKey sorts large groups with long prefixes", () => {
+  const prefixes = ["a", "pods/\0\0", "pods/\0\0", "pods/\0\0/of/a/long/name/space/\xff"];
+  const keys = Array.from({ length: 100_000 }, (_, i) => `${prefixes[i % 4]}${(i * 61_803) % 1e5}`);
+  assert.deepEqual(sorted(keys), keys.toSorted());
+});
+
+test("sortByKey sorts keys of which some stretches came late", () => {
+  const moves = fc.array(fc.tuple(fc.nat(2_000), fc.nat(300), fc.nat(2_000)), { maxLength: 12 });
+  const ascending = Array.from({ length: 2_000 }, (_, i) => `k${i}`).sort();
+  const sorts = fc.property(moves, (some) => {
+    const keys = [...ascending];
+    for (const [from, count, to] of some) keys.splice(to, 0, ...keys.splice(from, count));
+    assert.deepEqual(sorted(keys), ascending);
+  });
+  fc.assert(sorts, { numRuns: 40 });
+});
+
 function sorted(keys: readonly string[]): string[] {
   const table = new KeyTable({ low: 1, high: 2 });
   for (const key of keys) table.add(span(key));

@@ -126,7 +126,6 @@ test("a reopened store holds the same history, lives and leases", () => {
     bind: (keys: KeysOfSlots) => {
       nameOf = (slot) => keys.text(slot);
     },
-    visitAttached() {},
     get attachedCount() {
       return attached.size;
     },

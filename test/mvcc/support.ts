@@ -130,7 +130,7 @@ export const textOf = (row: Uint8Array): string => toLatin1(row);
 
 /** The slot that a key gets at boot. */
 export function restoredSlot(index: Index, key: ByteSpan): number {
-  const row = { key, slot: 0 };
-  index.restore([row]);
-  return row.slot;
+  const slots = new Int32Array(1);
+  index.restore(key.bytes, Int32Array.of(key.from, key.to), slots);
+  return slots[0] ?? 0;
 }

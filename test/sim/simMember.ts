@@ -12,6 +12,7 @@ import type { MemberConfig } from "../../src/member/memberParts.ts";
 import type { MemberInfo } from "../../src/member/membership/memberInfo.ts";
 import type { MemberService } from "../../src/member/service.ts";
 import type { RaftLog } from "../../src/storage/log/log.ts";
+import { checkBuiltIndex } from "./checkers/builtIndex.ts";
 import type { SimDisk } from "./disk.ts";
 import type { Doubles } from "./doubles.ts";
 import type { EventOwner, EventQueue } from "./eventQueue.ts";
@@ -132,7 +133,9 @@ export class SimMember implements EventOwner {
       requestTurn: () => this.#requestTurn(),
       onState: (state) => {
         applier = state;
-        if (this.#life !== undefined) this.#onState(this.#life, state);
+        if (this.#life === undefined) return;
+        this.#onState(this.#life, state);
+        checkBuiltIndex(this.id, state, home.engine);
       },
       fail: (error) => this.#onFail(error),
       onRemoved: () => this.#onRemoved(),

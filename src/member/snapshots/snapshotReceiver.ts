@@ -1,8 +1,9 @@
 // The peer's side of one transfer: receives the chunks in order and writes their rows to a store
-// beside the one in use.
+// beside the one in use. It indexes each batch of rows while that is written.
 //
 //   building ── the end came, all agrees ──► finishing ── durable ──► finished ── raft takes it ──► taken
 //      └────────────┴── damaged, disk failed, a newer offer, leader silent ──┴──► over
+import type { ArrivingState } from "../../apply/arrivingState.ts";
 import type { MemberId, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
@@ -28,6 +29,7 @@ export interface ReceiverPorts {
   readonly from: MemberId;
   readonly offer: OfferFrame;
   readonly incoming: IncomingStore;
+  readonly state: ArrivingState;
   readonly send: (frame: Uint8Array) => void;
   /** Requests a turn. */
   readonly wake: () => void;
@@ -77,6 +79,11 @@ export class SnapshotReceiver {
 
   get step(): Step {
     return this.#step;
+  }
+
+  /** Complete from "finishing" on. */
+  get state(): ArrivingState {
+    return this.#ports.state;
   }
 
   /** Reason why the transfer ended, for the log; empty after success. */
@@ -209,6 +216,7 @@ export class SnapshotReceiver {
       else this.#note(decoded);
       this.#ports.wake();
     });
+    this.state.add(rows);
   }
 
   #note(written: number): void {
@@ -222,6 +230,11 @@ export class SnapshotReceiver {
     const isWhole = rows === end.rows && bytes === end.bytes && digest === end.digest;
     if (!isWhole || !this.#rows.isBetweenRows) {
       this.giveUp("the received rows differ from those that the leader sent", Refusal.damaged);
+      return;
+    }
+    if (this.state.step()) {
+      this.#silentTicks = 0;
+      this.#ports.wake();
       return;
     }
     this.#step = "finishing";

@@ -1,10 +1,12 @@
 // Transfers snapshots of the state between members. A leader sends them to peers that need entries
 // which its log no longer has. A follower builds a new store from the snapshot, after which raft's
 // log then starts. See docs/decisions/0008.
+import { ArrivingState } from "../../apply/arrivingState.ts";
 import { Mistake } from "../../base/assert.ts";
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import type { SeldomLog } from "../../base/seldomLog.ts";
+import type { HashSeed } from "../../mvcc/keyHash.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import type { IncomingStore, StoreHome } from "../../storage/storeHome.ts";
 import type { PeerLink } from "../../transport/link.ts";
@@ -40,6 +42,7 @@ const framesBesideCalls = 4;
 
 export interface SnapshotTransfersParts {
   readonly raft: RaftNode;
+  readonly hashSeed: HashSeed;
   readonly tally: SnapshotTally;
   /** Called when an invalid frame was dropped. */
   readonly onBadFrame: (from: MemberId) => void;
@@ -86,6 +89,7 @@ export class SnapshotTransfers {
     this.#parts = {
       self: config.id,
       raft: parts.raft,
+      hashSeed: parts.hashSeed,
       tally: parts.tally,
       onBadFrame: parts.onBadFrame,
       oddities: parts.oddities,
@@ -175,13 +179,13 @@ export class SnapshotTransfers {
    *
    * @param done called when `home.engine` is the new store. After an error, the member must stop.
    */
-  commit(done: (error: Error | undefined) => void): void {
+  commit(done: (error: Error | undefined, state: ArrivingState) => void): void {
     const receiver = this.#receiver;
     if (receiver === undefined) return;
     for (const sender of this.#senders.values()) this.#abort(sender);
     receiver.commit((error) => {
       if (error === undefined) this.#endReceiving(receiver);
-      done(error);
+      done(error, receiver.state);
     });
   }
 
@@ -287,7 +291,8 @@ export class SnapshotTransfers {
       return;
     }
     const send = (frame: Uint8Array): void => link.send(from, frame);
-    this.#receiver = new SnapshotReceiver({ from, offer, incoming, send, wake, clock });
+    const state = new ArrivingState(this.#parts.hashSeed);
+    this.#receiver = new SnapshotReceiver({ from, offer, incoming, state, send, wake, clock });
     log.info("receiving a snapshot", { from, index: offer.meta.index });
   }
 

@@ -13,6 +13,8 @@ import { checkLmdbFile } from "./lmdbCheck.ts";
 
 export const dataName = "data.mdb";
 export const markerName = "complete.json";
+/** An earlier release leaves its index of keys here. */
+const savedIndexName = "keys.cache";
 /** Older stores set aside beyond this number are removed: each may be as large as half the disk. */
 export const asideStoresMax = 1;
 
@@ -27,6 +29,18 @@ export interface StoreBootOptions {
   readonly log: Log;
   /** Called with the number of checked pages. */
   readonly onCheck?: OnProgress;
+  /** The file that `settleStore` named has passed its check. */
+  readonly isIntact?: boolean;
+}
+
+type StorePlace = Pick<StoreBootOptions, "directory" | "logBase">;
+
+/** Clears up after the last run. @returns the file of the store, and its size: 0 if it is missing. */
+export function settleStore(place: StorePlace): { readonly file: string; readonly bytes: number } {
+  settleIncoming(place);
+  fs.rmSync(path.join(place.directory, savedIndexName), { force: true });
+  const file = path.join(place.directory, dataName);
+  return { file, bytes: bytesOf(file) };
 }
 
 /**
@@ -37,10 +51,10 @@ export interface StoreBootOptions {
  */
 export function prepareStore(options: StoreBootOptions): boolean {
   const { directory, logBase, log } = options;
-  settleIncoming(options);
-  const file = path.join(directory, dataName);
+  if (options.isIntact === true) return true;
+  const { file, bytes } = settleStore(options);
   const saved = { from: logBase.index + 1, to: options.lastIndex };
-  if (bytesOf(file) === 0) {
+  if (bytes === 0) {
     // LMDB treats an empty file as a new one.
     if (logBase.index === 0) return false;
     const trouble = new EngineFault({ kind: "missing", file, saved });
@@ -73,7 +87,7 @@ function setAside(directory: string): string {
 }
 
 /** Completes or removes incoming stores that an earlier start left behind. */
-function settleIncoming({ directory, logBase }: StoreBootOptions): void {
+function settleIncoming({ directory, logBase }: StorePlace): void {
   for (const incoming of siblings(directory, "incoming")) {
     const isThere = fs.existsSync(path.join(incoming, dataName));
     const finished = isThere ? readMarker(incoming) : undefined;

@@ -4,6 +4,7 @@
 import fs from "node:fs";
 import { crc32c } from "../../base/crc.ts";
 import type { OnProgress } from "../../base/ports.ts";
+import { Table } from "../engine.ts";
 import { ownerTableName, rowHeadBytes, tableNames } from "../tables.ts";
 import { PageChecksums } from "./lmdbChecksums.ts";
 import { compareKeys, type Node, type NodeKey, NodePage } from "./lmdbNodes.ts";
@@ -35,14 +36,24 @@ export interface StoreDamage {
   readonly what: string;
 }
 
+export interface RowSink {
+  /** The row's key is bytes [at, from), and its value [from, to); valid only during the call. */
+  addWithin(bytes: Uint8Array, at: number, from: number, to: number): void;
+}
+
 /**
  * @param onProgress called with the number of pages read; free pages are not read.
+ * @param keyRows receives the rows of Table.key in order, each after it has passed.
  * @returns the first damage; undefined for an intact file.
  */
-export function checkLmdbFile(file: string, onProgress?: OnProgress): StoreDamage | undefined {
+export function checkLmdbFile(
+  file: string,
+  onProgress?: OnProgress,
+  keyRows?: RowSink,
+): StoreDamage | undefined {
   const fd = fs.openSync(file, "r");
   try {
-    new Check(fd, onProgress).run();
+    new Check(fd, onProgress).run(keyRows);
     return undefined;
   } catch (error) {
     if (error instanceof Damage) return error.found;
@@ -67,7 +78,7 @@ interface Bounds {
   readonly to: NodeKey | undefined;
 }
 
-interface Table {
+interface NamedTable {
   readonly name: string;
   readonly record: Database;
 }
@@ -112,7 +123,7 @@ class Check {
     this.#free = new Uint8Array(this.#seen.length);
   }
 
-  run(): void {
+  run(keyRows: RowSink | undefined): void {
     const { free, names } = this.#meta;
     this.#walk(free, freePages, (page) => {
       for (const node of page.nodes()) this.#takeFree(node, page);
@@ -121,7 +132,7 @@ class Check {
     if (this.#meta.lastPage + 1 > this.#filePages + this.#freeBeyond) {
       this.#fail(this.#filePages, "the file ends before its last page");
     }
-    const tables: Table[] = [];
+    const tables: NamedTable[] = [];
     this.#walk(names, "names", (page) => {
       for (const node of page.nodes()) {
         const isRecord = node.flags === NodeFlag.database && node.dataBytes === databaseBytes;
@@ -134,13 +145,14 @@ class Check {
     });
     this.#checkNames(tables);
     for (const { name, record } of tables) {
-      this.#walk(record, `table ${name}`, (page) => this.#checkRows(page));
+      const sink = name === tableNames[Table.key] ? keyRows : undefined;
+      this.#walk(record, `table ${name}`, (page) => this.#checkRows(page, sink));
     }
   }
 
   // LMDB would create a missing table, empty. A store without rows may lack tables: a crash
   // interrupted its creation.
-  #checkNames(tables: readonly Table[]): void {
+  #checkNames(tables: readonly NamedTable[]): void {
     const page = this.#meta.names.root;
     const known = Object.values(tableNames);
     const stranger = tables.find(({ name }) => name !== ownerTableName && !known.includes(name));
@@ -222,8 +234,10 @@ class Check {
   #checkOrder(page: NodePage, first: number, at: { isIndexed: boolean; bounds: Bounds }): void {
     const { from, to } = at.bounds;
     const compare = at.isIndexed ? compareIndexes : compareKeys;
+    // If the keys ascend, only the first and the last one can be out of bounds.
+    const step = !at.isIndexed && page.ascendsFrom(first) ? Math.max(1, page.count - 1 - first) : 1;
     let previous = from;
-    for (let i = first; i < page.count; i++) {
+    for (let i = first; i < page.count; i += step) {
       const key = page.key(i);
       if (at.isIndexed && key.to - key.from !== 8) this.#fail(page.number, "invalid key");
       const order = previous === undefined ? 1 : compare(key, previous);
@@ -264,9 +278,19 @@ class Check {
     }
   }
 
-  #checkRows(page: NodePage): void {
-    if (this.#passesAtOnce(page)) return;
-    for (const node of page.nodes()) this.#checkRow(node, page);
+  #checkRows(page: NodePage, sink: RowSink | undefined): void {
+    if (!this.#passesAtOnce(page)) {
+      for (const node of page.nodes()) {
+        const data = this.#checkedRow(node, page);
+        sink?.addWithin(data, rowHeadBytes, rowHeadBytes + node.key.length, data.length);
+      }
+      return;
+    }
+    for (let i = 0; sink !== undefined && i < page.count; i++) {
+      const dataAt = page.dataAt(i);
+      const keyAt = dataAt + rowHeadBytes;
+      sink.addWithin(page.bytes, keyAt, keyAt + page.keyBytes(i), dataAt + page.dataBytes(i));
+    }
   }
 
   /** @returns false if a row is damaged, or has pages of its own. */
@@ -280,8 +304,9 @@ class Check {
     return this.#checksums.passes(page.nodesFrom);
   }
 
-  #checkRow(node: Node, page: NodePage): void {
-    if (isWholeRow(node.key, this.#dataOf(node, page))) return;
+  #checkedRow(node: Node, page: NodePage): Buffer {
+    const data = this.#dataOf(node, page);
+    if (isWholeRow(node.key, data)) return data;
     const key = node.key.subarray(0, 32).toString("hex");
     this.#fail(page.number, `row ${key} fails its checksum`);
   }

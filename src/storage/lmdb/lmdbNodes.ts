@@ -73,6 +73,10 @@ export class NodePage {
     return { view: this.#view, from: this.nodeAt(i) + nodeHeadBytes, to: this.dataAt(i) };
   }
 
+  keyBytes(i: number): number {
+    return this.#u16(this.nodeAt(i) + 6);
+  }
+
   dataAt(i: number): number {
     const at = this.nodeAt(i);
     return at + nodeHeadBytes + this.#u16(at + 6);
@@ -89,12 +93,25 @@ export class NodePage {
 
   /** Whether the node's data lie in this page, and frame a row with the node's key. */
   isPlainRow(i: number): boolean {
-    const key = this.key(i);
-    const length = key.to - key.from;
+    const length = this.keyBytes(i);
+    const from = this.nodeAt(i) + nodeHeadBytes;
     if (this.#flags(i) !== 0 || this.dataBytes(i) < rowHeadBytes + length) return false;
-    const from = key.to + rowHeadBytes;
-    const repeated = { view: this.#view, from, to: from + length };
-    return this.#u16(key.to + 4) === length && compareKeys(key, repeated) === 0;
+    if (this.#u16(from + length + 4) !== length) return false;
+    return compareAt(this.#view, from, this.#view, from + length + rowHeadBytes, length) === 0;
+  }
+
+  /** Whether the keys from position `first` on ascend in byte order. */
+  ascendsFrom(first: number): boolean {
+    const view = this.#view;
+    for (let i = first + 1; i < this.count; i++) {
+      const before = this.keyBytes(i - 1);
+      const length = this.keyBytes(i);
+      const a = this.nodeAt(i - 1) + nodeHeadBytes;
+      const b = this.nodeAt(i) + nodeHeadBytes;
+      if ((compareAt(view, a, view, b, Math.min(before, length)) || before - length) >= 0)
+        return false;
+    }
+    return true;
   }
 
   nodes(): readonly Node[] {
@@ -117,11 +134,19 @@ export class NodePage {
 /** Compares in byte order: negative, 0 or positive. */
 export function compareKeys(a: NodeKey, b: NodeKey): number {
   const length = Math.min(a.to - a.from, b.to - b.from);
+  return compareAt(a.view, a.from, b.view, b.from, length) || a.to - a.from - (b.to - b.from);
+}
+
+function compareAt(a: DataView, aFrom: number, b: DataView, bFrom: number, length: number): number {
   let i = 0;
-  while (i + 4 <= length && a.view.getInt32(a.from + i) === b.view.getInt32(b.from + i)) i += 4;
+  for (; i + 4 <= length; i += 4) {
+    const left = a.getUint32(aFrom + i);
+    const right = b.getUint32(bFrom + i);
+    if (left !== right) return left < right ? -1 : 1;
+  }
   for (; i < length; i++) {
-    const difference = a.view.getUint8(a.from + i) - b.view.getUint8(b.from + i);
+    const difference = a.getUint8(aFrom + i) - b.getUint8(bFrom + i);
     if (difference !== 0) return difference;
   }
-  return a.to - a.from - (b.to - b.from);
+  return 0;
 }

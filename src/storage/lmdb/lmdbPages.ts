@@ -141,8 +141,8 @@ export function readNumber(bytes: Buffer, at: number): number {
 }
 
 /** Bytes per read: a tree that was written in order is also read in order. */
-const blockBytes = 256 * 1024;
-const blocksMax = 32;
+const blockBytes = 64 * 1024;
+const blocksMax = 4;
 
 /** Reads pages of a file through a small cache of blocks. */
 export class PageReader {

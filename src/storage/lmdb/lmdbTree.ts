@@ -230,6 +230,11 @@ export class TreeRows {
     this.#nodes = new TreeNodes(parts);
   }
 
+  /** Number of all rows, as the table's record states it. */
+  get total(): number {
+    return this.#parts.record.rows;
+  }
+
   /**
    * Visits the next rows until `visit` returns false; the next call continues after that row.
    *

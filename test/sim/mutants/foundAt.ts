@@ -101,5 +101,6 @@ export const foundAt: Readonly<Record<string, number>> = {
   "a key that is put again forgets its long deletion": 1,
   "half of a long deletion moves the saved state": 3,
   "what a crash left of a long deletion counts": 3,
+  "the deleted keys of a snapshot count": 2,
   "the past of a key is read without its long deletion": 1,
 };

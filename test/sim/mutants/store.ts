@@ -140,9 +140,9 @@ const state: readonly Mutant[] = [
   {
     name: "a deleted key comes back after a restart",
     trap: compaction,
-    file: "src/mvcc/restore.ts",
-    find: `      index.restoreTombstone(slot, main, sub);\n      leaseOf`,
-    replace: `      leaseOf`,
+    file: "src/mvcc/indexBuilder.ts",
+    find: `index.restoreTombstone(slot, main, sub);`,
+    replace: `continue;`,
   },
 ];
 
@@ -182,10 +182,17 @@ const longDeletions: readonly Mutant[] = [
   {
     name: "what a crash left of a long deletion counts",
     trap: "own",
-    file: "src/mvcc/restore.ts",
-    find: `    if (main > last) return ahead.push(main, sub) > 0;\n`,
+    file: "src/mvcc/indexBuilder.ts",
+    find: `    while (kept > 0 && mainOf(kept - 1) > this.revision) kept--;\n`,
     replace: ``,
     focus: long,
+  },
+  {
+    name: "the deleted keys of a snapshot count",
+    trap: "own",
+    file: "src/mvcc/index.ts",
+    find: `this.#sorted.noteDead(slot, isPut ? -1 : 1);`,
+    replace: `return;`,
   },
   {
     name: "the past of a key is read without its long deletion",

@@ -1,0 +1,24 @@
+// One bit for each range of hashes, while a table of keys is filled. It tells that most new keys
+// are new, which spares the look at the records in their buckets.
+export class SeenHashes {
+  readonly #bits: Int32Array;
+  readonly #shift: number;
+
+  /** @param buckets a power of two; each costs a byte. */
+  constructor(buckets: number) {
+    this.#bits = new Int32Array(Math.max(2, buckets >>> 2));
+    this.#shift = Math.clz32(this.#bits.length) + 1;
+  }
+
+  /** Adds the first `count` hashes. `wasSeen[i]` becomes 0 only if hash i did not occur before. */
+  addAll(hashes: Int32Array, count: number, wasSeen: Int32Array): void {
+    const bits = this.#bits;
+    const shift = this.#shift;
+    for (let i = 0; i < count; i++) {
+      const hash = hashes[i] ?? 0;
+      const word = bits[hash >>> shift] ?? 0;
+      wasSeen[i] = (word >>> hash) & 1;
+      bits[hash >>> shift] = word | (1 << hash);
+    }
+  }
+}
