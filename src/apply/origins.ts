@@ -69,7 +69,8 @@ export class Origins {
       value.writeUIntBE(origin.sequence, 6, 6);
       stage(this.#keyOf(member), value);
     }
-    this.#changed.clear();
+    // Clearing allocates, and an idle member comes here in every turn.
+    if (this.#changed.size > 0) this.#changed.clear();
   }
 
   #keyOf(member: MemberId): Uint8Array {

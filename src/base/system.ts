@@ -2,6 +2,7 @@
 // pure room.
 import { randomInt } from "node:crypto";
 import { readFileSync, writeSync } from "node:fs";
+import { performance } from "node:perf_hooks";
 import { setFlagsFromString } from "node:v8";
 import { MessageChannel } from "node:worker_threads";
 import { type Logger, pino } from "pino";

@@ -65,6 +65,8 @@ export class Connection {
   #acknowledged = false;
   #dirty = false;
   #blocked = false;
+  /** Chunks of the pool that a blocked socket still reads. */
+  #unsent: Buffer[] = [];
   #sinceMs: number;
   #finalGoaway = false;
   readonly #ping = new HeldPing();
@@ -387,6 +389,7 @@ export class Connection {
       if (this.#socketCopies) this.#out.giveBack(chunks);
       return;
     }
+    if (this.#socketCopies) this.#unsent = chunks;
     this.#blocked = true;
     this.#sender.unsentBytes = socket.writableLength;
     if (this.#phase === "open") this.#sinceMs = this.#host.timers.nowMs();
@@ -394,6 +397,7 @@ export class Connection {
 
   readonly #onWritten = (): void => {
     if (!this.#blocked || this.#socket.writableLength > 0) return;
+    if (!this.#socket.destroyed) this.#out.giveBack(this.#unsent.splice(0));
     this.#blocked = false;
     this.#sender.unsentBytes = 0;
     if (this.#phase === "open" && this.#socket.isPaused()) this.#socket.resume();

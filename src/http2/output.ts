@@ -3,7 +3,8 @@
 import type { ErrorCode } from "./frames.ts";
 import { FrameType, frameHeaderBytes, framePayloadBytesMax } from "./frames.ts";
 
-const chunkBytes = 32_768;
+/** Two frames of the largest size. */
+const chunkBytes = 2 * (frameHeaderBytes + framePayloadBytesMax);
 const spareChunksMax = 256;
 
 /** Chunks shared by the connections of a server. A returned chunk must no longer be in use. */

@@ -92,7 +92,7 @@ export class Changes {
   turn(): void {
     const { raft, roster, self } = this.#parts;
     const isLeader = raft.role === "leader";
-    if (!isLeader) this.#inbox.clear();
+    if (!isLeader && this.#inbox.size > 0) this.#inbox.clear();
     this.#ask(isLeader ? self : raft.leader);
     if (!isLeader || !raft.mayChangeMembership || !roster.isKnown) return;
     if (this.#inbox.size > 0) this.#work();

@@ -34,8 +34,11 @@ interface Txn {
   renew(): void;
 }
 
-/** `key` must stay unchanged until the callback; the value null deletes. */
-type BatchOperation = [dbi: Dbi, key: Uint8Array, value: Uint8Array | null];
+/**
+ * `key` must stay unchanged until the callback; the value null deletes. The addon reads a missing
+ * condition more slowly than an undefined one.
+ */
+type BatchOperation = [dbi: Dbi, key: Uint8Array, value: Uint8Array | null, condition: undefined];
 
 interface Env {
   open(options: { path: string; mapSize: number; maxDbs: number; noMetaSync?: boolean }): void;
@@ -149,8 +152,8 @@ class NodeLmdbEnv implements LmdbEnv {
   write(fill: (rows: LmdbWriter) => void, done: (error: Error | null) => void): void {
     const operations: BatchOperation[] = [];
     fill({
-      put: (table, key, value) => operations.push([this.#table(table), key, value]),
-      delete: (table, key) => operations.push([this.#table(table), key, null]),
+      put: (table, key, value) => operations.push([this.#table(table), key, value, undefined]),
+      delete: (table, key) => operations.push([this.#table(table), key, null, undefined]),
     });
     this.#env.batchWrite(operations, binaryKeys, done);
   }
