@@ -1,12 +1,18 @@
 // When rows go to the store: many at once, some soon, few after a while, one batch at a time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { StoreWriter } from "../../src/member/store/storeWriter.ts";
+import { flushBytes, StoreWriter } from "../../src/member/store/storeWriter.ts";
 import type { Engine, EngineBatch } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 
 function writer() {
-  const state = { nowMs: 1000, rows: 0, isAhead: false, done: (_error?: Error): void => {} };
+  const state = {
+    nowMs: 1000,
+    rows: 0,
+    bytes: 0,
+    isAhead: false,
+    done: (_error?: Error): void => {},
+  };
   const engine = {
     submit(_batch: EngineBatch, done: (error: Error | undefined) => void) {
       state.done = done;
@@ -18,6 +24,9 @@ function writer() {
     source: {
       get unflushedRows() {
         return state.rows;
+      },
+      get unflushedBytes() {
+        return state.bytes;
       },
       get isAhead() {
         return state.isAhead;
@@ -57,6 +66,12 @@ test("few rows wait 200 ms, two thousand 40, four thousand not at all", () => {
   }
 });
 
+test("a few large rows do not wait", () => {
+  const { state, leavesAfter } = writer();
+  state.bytes = flushBytes;
+  assert.equal(leavesAfter(2), 0);
+});
+
 test("while a batch is under way no other leaves", () => {
   const { state, writer: each, leavesAfter } = writer();
   leavesAfter(4_000);
@@ -90,6 +105,7 @@ test("a batch for which the disk has no room is tried again until it has", () =>
     engine,
     source: {
       unflushedRows: 10_000,
+      unflushedBytes: 0,
       isAhead: false,
       takeBatch: () => ({ puts: [], deletes: [], number: ++state.taken }) as EngineBatch,
       batchWritten: () => void state.written++,

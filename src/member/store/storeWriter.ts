@@ -5,7 +5,9 @@ import { type Engine, type EngineBatch, isOutOfSpace } from "../../storage/engin
 
 /** A batch is written when this many rows are waiting ... */
 export const flushRows = 4_000;
-/** ... or after this delay when half as many are waiting, as during a compaction ... */
+/** ... or this many bytes, since passing them on holds the thread and doubles them ... */
+export const flushBytes = 2 << 20;
+/** ... or after this delay when half as many rows are waiting, as during a compaction ... */
 const halfDelayMs = 40;
 /** ... or after this delay. */
 const flushDelayMs = 200;
@@ -17,6 +19,7 @@ const retryMs = 500;
 export interface ChangeSource {
   /** Rows that wait for the next batch. */
   readonly unflushedRows: number;
+  readonly unflushedBytes: number;
   /**
    * Whether the last batch contained only a part of a change, so that the engine's rows do not
    * match any revision.
@@ -86,7 +89,8 @@ export class StoreWriter {
     const nowMs = this.#clock.nowMs();
     const waitsMs = nowMs - this.#lastFlushMs;
     const rows = this.#source.unflushedRows;
-    const delayMs = rows >= flushRows ? 0 : rows >= flushRows / 2 ? halfDelayMs : flushDelayMs;
+    const isFull = rows >= flushRows || this.#source.unflushedBytes >= flushBytes;
+    const delayMs = isFull ? 0 : rows >= flushRows / 2 ? halfDelayMs : flushDelayMs;
     // The rest of a change follows at once: until then the engine holds no state that could be used.
     if (waitsMs < delayMs && !this.#source.isAhead) return;
     const batch = this.#source.takeBatch();

@@ -5,7 +5,7 @@ import { EngineFault } from "../engineFault.ts";
 import { rowHeadBytes } from "../tables.ts";
 
 /** Buffers up to this size are kept for the next batch. */
-const keptBytesMax = 16 * 1024 * 1024;
+const keptBytesMax = 4 * 1024 * 1024;
 
 /** Bytes of all framed values of a batch. */
 export function framedBytes(batch: EngineBatch): number {
@@ -28,7 +28,7 @@ export class RowFramer {
     if (bytes <= have && (have <= keptBytesMax || bytes > keptBytesMax)) return;
     let want = 64 * 1024;
     while (want < bytes) want *= 2;
-    this.#arena = Buffer.allocUnsafeSlow(want);
+    this.#arena = Buffer.allocUnsafeSlow(want > keptBytesMax ? bytes : want);
     this.#memory = this.#arena.buffer;
   }
 
