@@ -1,7 +1,7 @@
 // The commands of the benchmark: verbs of load, parts of the path, the whole table, and comparing files.
 import { writeFileSync } from "node:fs";
 import { Command } from "commander";
-import { tuneHeapOfThreads } from "../src/base/system.ts";
+import { tuneThreads } from "../src/base/system.ts";
 import { addBeside } from "./beside/beside.ts";
 import { addCatchUp } from "./catchUp/command.ts";
 import { addCheckPerf } from "./checkPerf.ts";
@@ -32,7 +32,7 @@ type Output = Pick<BenchOptions, "json" | "report" | "lossMax">;
 /** @param args behind the command's name. */
 export async function runBenchCommand(args: readonly string[], name = "bench"): Promise<void> {
   // As `quorlet dev` does for its members: threads started from here on.
-  tuneHeapOfThreads();
+  tuneThreads();
   try {
     await benchCommand(name).parseAsync(args, { from: "user" });
   } catch (error) {

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { EtcdError } from "./base/errors.ts";
 import { etcdVersion } from "./base/etcdVersion.ts";
 import { silentLog } from "./base/ports.ts";
-import { tuneHeapOfThreads } from "./base/system.ts";
+import { tuneThreads } from "./base/system.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import type { MemberNotice } from "./cluster/clusterOptions.ts";
 import { Departure } from "./cluster/departure.ts";
@@ -355,7 +355,7 @@ function printVersions(): void {
 export async function runServer(args: readonly string[]): Promise<void> {
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-  tuneHeapOfThreads();
+  tuneThreads();
   try {
     if (asksVersion(args)) printVersions();
     else if (asksHelp(args)) process.stdout.write(helpText());

@@ -117,11 +117,23 @@ function write(logger: Logger, level: Level, message: string, fields: LogFields 
  * for processes that are nothing but a server; programs that embed a cluster keep their own
  * settings. Four times these sizes cost up to 30 MiB more a member, and saved no CPU.
  */
-export function tuneHeapOfThreads(): void {
+export function tuneThreads(): void {
   setFlagsFromString("--initial-old-space-size=64");
   setFlagsFromString("--min-semi-space-size=4");
   keepFreedMemory();
+  if (process.versions.v8.startsWith("11."))
+    for (const flag of tieringFlags) setFlagsFromString(flag);
 }
+
+/**
+ * Node 20 optimises each tiny function almost at once, and again within its callers; large ones wait
+ * very long. With these flags, size hardly counts. Later versions of V8 decide by other rules.
+ */
+const tieringFlags = [
+  "--max-bytecode-size-for-early-opt=0",
+  "--ticks-before-optimization=5",
+  "--bytecode-size-allowance-per-tick=1100",
+];
 
 /**
  * Makes glibc keep freed memory and reuse it for buffers below this size, and keep up to twice as

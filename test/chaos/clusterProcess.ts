@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
-import { tuneHeapOfThreads } from "../../src/base/system.ts";
+import { tuneThreads } from "../../src/base/system.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import { type Client, Cluster, type MemberHandle, type MemberNotice } from "../../src/quorlet.ts";
 import { storeEngineOf } from "../../src/storage/engineNames.ts";
@@ -16,7 +16,7 @@ const killedByOrder = "its thread was stopped";
 const insistMsMax = 30_000;
 const insistEveryMs = 50;
 
-tuneHeapOfThreads();
+tuneThreads();
 process.on("disconnect", () => process.exit(0));
 const [dataDir, engine = ""] = process.argv.slice(2);
 if (dataDir === undefined) throw new Error("which data directory?");
