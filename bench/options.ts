@@ -70,6 +70,7 @@ export interface BenchOptions extends ScenarioOptions {
   readonly againstLabel: string;
   readonly rounds: number;
   readonly lossMax?: number;
+  readonly profile?: boolean;
   readonly json: boolean;
   readonly report?: string;
   readonly label?: string;
@@ -155,6 +156,7 @@ function compareFlags(): readonly Option[] {
     pidList("--against-pids <list>", "its processes"),
     new Option("--against-label <text>", "its name in the report").default("the other"),
     count("--rounds <n>", "turns of each", 3),
+    new Option("--profile", "say where the servers' CPU time goes; needs Linux's perf"),
     count(
       "--loss-max <percent>",
       "fail if a call costs more CPU than the peer's by this much; 0: never",

@@ -1,6 +1,7 @@
 // What one measured run found; one JSON line each.
 import type { LatencyMs } from "./load/histogram.ts";
 import type { MachineFacts } from "./measure/machine.ts";
+import type { Shares } from "./measure/profile.ts";
 import type { Verb } from "./options.ts";
 
 export interface BenchResult {
@@ -25,6 +26,8 @@ export interface BenchResult {
   readonly timeline: { readonly everyMs: number; readonly counts: readonly number[] };
   /** Of all servers together; undefined when their processes are unknown. */
   readonly server: ServerFigures | undefined;
+  /** Of the servers' CPU time; only with --profile. */
+  readonly shares?: Shares;
   readonly load: LoadFigures;
   /** Cores busy with anything but servers and load; undefined when the servers are unknown. */
   readonly foreignCores: number | undefined;

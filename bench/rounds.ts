@@ -2,6 +2,7 @@
 // speed hit both.
 import { setTimeout as delay } from "node:timers/promises";
 import { runGoClient } from "./load/goClient.ts";
+import { profiled } from "./measure/profile.ts";
 import type { BenchOptions, LoadVerb } from "./options.ts";
 import { withProgress } from "./report/progress.ts";
 import type { BenchResult } from "./result.ts";
@@ -20,6 +21,8 @@ export class Contest implements AsyncDisposable {
 
   constructor(options: BenchOptions, onResult: (result: BenchResult) => void) {
     this.#options = options;
+    if (options.profile && (options.peer !== undefined || options.against.length > 0))
+      throw new Error("--profile slows the servers, so it goes with no comparison");
     this.#sides = sidesToOpen(options);
     this.#onResult = onResult;
   }
@@ -31,7 +34,7 @@ export class Contest implements AsyncDisposable {
     for (const [round, target] of turnsOf(this.#targets, options.rounds)) {
       const keys = `${target.name} ${options.keySize} ${options.valSize} ${options.keySpace}`;
       const isFilled = this.#filled.has(keys) || verb === "watch" || verb === "watch-latency";
-      this.#onResult(await run({ verb, options, target, round, isFilled }));
+      this.#onResult(await measure({ verb, options, target, round, isFilled }));
       this.#filled.add(keys);
     }
   }
@@ -43,7 +46,7 @@ export class Contest implements AsyncDisposable {
       await delay(idleMs);
       for (const { verb, options: own } of rows) {
         const options = { ...this.#options, ...own };
-        const result = await run({ verb, options, target, round, isFilled: true });
+        const result = await measure({ verb, options, target, round, isFilled: true });
         this.#onResult({ ...result, row: `${result.row}, ${when}` });
       }
     }
@@ -58,6 +61,14 @@ export class Contest implements AsyncDisposable {
 function* turnsOf<Side>(sides: readonly Side[], rounds: number): Generator<[number, Side]> {
   for (let round = 0; round < (sides.length === 1 ? 1 : rounds); round++)
     for (const side of round % 2 === 0 ? sides : sides.toReversed()) yield [round, side];
+}
+
+async function measure(plan: Omit<RunPlan, "watch">): Promise<BenchResult> {
+  if (!plan.options.profile) return await run(plan);
+  // Filling and warming up stay out of the samples.
+  if (!plan.isFilled || plan.options.warmup > 0) await run(plan);
+  const warm = { ...plan, options: { ...plan.options, warmup: 0 }, isFilled: true };
+  return await profiled(plan.target.pids, () => run(warm));
 }
 
 async function run(plan: Omit<RunPlan, "watch">): Promise<BenchResult> {

@@ -18,6 +18,7 @@ export function textLines(result: BenchResult): readonly string[] {
     `  latency in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
     `  ${costLine(result)}`,
     ...countedLines(result),
+    ...shareLines(result),
     ...Object.entries(errors).map(([why, count]) => `  failed ${count} times: ${printable(why)}`),
     ...result.warnings.map((why) => `  do not trust: ${why}`),
   ];
@@ -32,6 +33,12 @@ function costLine({ server, load, foreignCores }: BenchResult): string {
   const elsewhere =
     foreignCores === undefined ? "" : `; ${foreignCores.toFixed(2)} cores busy elsewhere`;
   return `CPU per operation: ${servers}, load ${digits(load.cpuUs)} µs${rss}${elsewhere}`;
+}
+
+function shareLines({ shares }: BenchResult): readonly string[] {
+  if (shares === undefined) return [];
+  const parts = Object.entries(shares).map(([name, percent]) => `${name} ${percent} %`);
+  return [`  servers' CPU: ${parts.join(", ")}`];
 }
 
 function countedLines({ server, load }: BenchResult): readonly string[] {

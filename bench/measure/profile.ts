@@ -1,0 +1,84 @@
+// Where the CPU time of Node processes goes, from samples of Linux's `perf`.
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+
+/** The first pattern that fits the file or the symbol of a sample names its part. */
+const parts = [
+  ["kernel", /\[k\]/],
+  ["LMDB", /lmdb|\bmdb_/],
+  ["JavaScript", /\[JIT\]|perf-\d+\.map|Builtins_/],
+  ["compilers", /compiler::|maglev::|baseline::|interpreter::|Parser|Zone|Assembler/],
+  ["collector", /Scaveng|Marking|MarkCompact|Sweep|Evacuat|Heap::|heap::/],
+  ["Node and libc", /./],
+] as const;
+
+/** Percent of all samples. */
+export type Shares = Readonly<Record<string, number>>;
+
+const reportBytesMax = 64 << 20;
+
+/** @param report lines with a number of samples, a file and a symbol. */
+export function sharesOf(report: string): Shares {
+  const counts = new Map<string, number>(parts.map(([name]) => [name, 0]));
+  let all = 0;
+  for (const [, samples, place = ""] of report.matchAll(/^ *(\d+) +(.+)$/gm)) {
+    const [name = ""] = parts.find(([, pattern]) => pattern.test(place)) ?? [];
+    counts.set(name, (counts.get(name) ?? 0) + Number(samples));
+    all += Number(samples);
+  }
+  if (all === 0) throw new Error("perf took no sample: ask for more with --total");
+  return Object.fromEntries([...counts].map(([name, n]) => [name, Math.round((100 * n) / all)]));
+}
+
+/** Samples the processes while `work` runs. */
+export async function profiled<Result>(
+  pids: readonly number[],
+  work: () => Promise<Result>,
+): Promise<Result & { readonly shares: Shares }> {
+  if (pids.length === 0) throw new Error("--profile with --endpoints needs --pids");
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-profile-"));
+  const file = join(folder, "samples");
+  try {
+    const stop = await record(pids, file);
+    const result = await work().finally(stop);
+    const args = ["report", "--stdio", "--quiet", "--input", file, "--fields", "sample,dso,sym"];
+    const { stdout } = await promisify(execFile)("perf", args, { maxBuffer: reportBytesMax });
+    return { ...result, shares: sharesOf(stdout) };
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** @returns a function that ends the recording, as soon as that has begun. */
+async function record(pids: readonly number[], file: string): Promise<() => Promise<unknown>> {
+  const args = [
+    "record",
+    "-B",
+    "-N",
+    "-e",
+    "cpu-clock",
+    "-F",
+    "999",
+    "-p",
+    pids.join(),
+    "-o",
+    file,
+  ];
+  // perf records while its command runs: that tells when it has begun, and ends with its input.
+  const perf = spawn("perf", [...args, "--", "sh", "-c", "echo; cat"]);
+  let said = "";
+  perf.stderr.on("data", (chunk: Buffer) => {
+    said += chunk;
+  });
+  const ended = once(perf, "close").then(() => said, String);
+  const failure = await Promise.race([once(perf.stdout, "data").then(() => undefined), ended]);
+  if (failure !== undefined) throw new Error(`--profile needs Linux's perf: ${failure.trim()}`);
+  return () => {
+    perf.stdin.end();
+    return ended;
+  };
+}
