@@ -6,7 +6,7 @@
 //   [1, method, path]                         [4, id, message]       a call is answered
 //   [2, id, method, timeoutMs, message]       [5, id, code, text]    a call or stream failed
 //   [3, id]             cancel                [6, leader, term, self]  whom to ask; 0: unknown
-//   [7, name, value]    header of all calls   [8, id, bytes]         of a long answer; 4 brings its end
+//   [7, name, value]    header of all calls   [8, id, bytes]         a part; 4 or 17 brings the end
 //                                             [17, id, message]      of a stream
 //   [16, id, method, creditBytes, flags]      [18, id]               a stream ended well
 //   [17, id, message]   to a stream
@@ -37,8 +37,8 @@ const Kind = {
 /** Longest interval between two messages of a member to a client behind a socket. */
 export const beatMs = 10_000;
 
-/** Flags for opening a stream. */
-export const StreamFlag = { requiresLeader: 1 } as const;
+/** Flags for opening a stream. Clients of earlier releases take messages only whole. */
+export const StreamFlag = { requiresLeader: 1, takesParts: 2 } as const;
 
 const capacityBytesMin = 16_384;
 /** Larger buffers are released after their batch, so that one huge message does not keep memory. */
@@ -80,7 +80,7 @@ export interface Failure {
  * Credit that a stream's message uses: its size and a fixed amount, so that small messages count as
  * well.
  */
-export const messageCostBytes = (message: Uint8Array): number => message.length + 64;
+export const messageCostBytes = ({ length }: { readonly length: number }): number => length + 64;
 
 /** Collects the records of a turn; copies all bytes at once. */
 export class BatchWriter {
@@ -121,7 +121,7 @@ export class BatchWriter {
     this.#binary(message);
   }
 
-  /** Adds a part of an answer; `answer` follows with the rest. */
+  /** Adds a part; `answer` or `message` follows with the rest. */
   part(id: number, bytes: Uint8Array): void {
     this.#begin(3, Kind.part, bytes.length);
     this.#number(id);
@@ -257,7 +257,7 @@ export interface CallVisitor {
 
 /** Receives a member's records. Messages are views into the batch. */
 export interface AnswerVisitor {
-  /** A part of an answer; more parts or `onAnswer` follow. */
+  /** A part; more parts, `onAnswer` or `onMessage` follow. */
   onPart(id: number, bytes: Uint8Array): void;
   /** The answer, or its rest after the parts. */
   onAnswer(id: number, message: Uint8Array): void;

@@ -247,7 +247,7 @@ export class MemberConnection implements AnswerVisitor {
   }
 
   onPart(id: number, bytes: Uint8Array): void {
-    if (!this.#calls.has(id)) return;
+    if (!this.#calls.has(id) && !this.#streams.has(id)) return;
     const parts = this.#parts.get(id);
     if (parts === undefined) this.#parts.set(id, [bytes]);
     else parts.push(bytes);
@@ -276,7 +276,9 @@ export class MemberConnection implements AnswerVisitor {
   }
 
   onMessage(id: number, message: Uint8Array): void {
-    this.#streams.get(id)?.onMessage(message);
+    const parts = this.#parts.get(id);
+    if (parts !== undefined) this.#parts.delete(id);
+    this.#streams.get(id)?.onMessage(parts ? joinBytes([...parts, message]) : message);
   }
 
   onEnd(id: number): void {
@@ -312,6 +314,7 @@ export class MemberConnection implements AnswerVisitor {
     const stream = this.#streams.get(id);
     if (stream === undefined) return undefined;
     this.#streams.delete(id);
+    this.#parts.delete(id);
     this.#releasePort();
     return stream;
   }

@@ -1,20 +1,25 @@
-// The long answers of one client, sent in parts; the answers take turns.
+// The long answers and stream messages of one client, sent in parts. Calls take turns; the messages
+// of one stream keep their order.
+import { emptyBytes, totalBytes } from "../base/bytes.ts";
+
+/** The record that completes something: an answer, a message of a stream, or the stream itself. */
+type LastKind = "answer" | "message" | "end";
 
 interface LongAnswer {
-  readonly parts: readonly Uint8Array[];
-  /** Index of the next part. */
-  readonly at: number;
+  /** Unsent parts, in reverse order. */
+  readonly parts: Uint8Array[];
+  readonly kind: LastKind;
 }
 
 export interface AnswerPart {
   readonly id: number;
   readonly bytes: Uint8Array;
-  readonly isLast: boolean;
+  readonly kind: LastKind | "part";
 }
 
 export class LongAnswers {
   /** By call; the next one to send is first. */
-  readonly #waiting = new Map<number, LongAnswer>();
+  readonly #waiting = new Map<number, LongAnswer[]>();
   #bytes = 0;
 
   /** Bytes that were not sent yet. */
@@ -30,28 +35,30 @@ export class LongAnswers {
     return this.#waiting.has(id);
   }
 
-  add(id: number, parts: readonly Uint8Array[]): void {
-    for (const { length } of parts) this.#bytes += length;
-    this.#waiting.set(id, { parts, at: 0 });
+  add(id: number, kind: LastKind, parts: readonly Uint8Array[]): void {
+    this.#bytes += totalBytes(parts);
+    const answers = this.#waiting.get(id) ?? [];
+    answers.push({ parts: parts.toReversed(), kind });
+    this.#waiting.set(id, answers);
   }
 
-  /** Drops an answer that the client no longer needs. */
+  /** Drops what the client no longer needs. */
   drop(id: number): void {
-    const { parts = [], at = 0 } = this.#waiting.get(id) ?? {};
+    for (const { parts } of this.#waiting.get(id) ?? []) this.#bytes -= totalBytes(parts);
     this.#waiting.delete(id);
-    for (const { length } of parts.slice(at)) this.#bytes -= length;
   }
 
   next(): AnswerPart | undefined {
-    const [first] = this.#waiting;
-    if (first === undefined) return undefined;
-    const [id, { parts, at }] = first;
-    const bytes = parts[at] ?? new Uint8Array(0);
-    const isLast = at + 1 >= parts.length;
+    const [[id, answers] = [0, []]] = this.#waiting;
+    const [answer] = answers;
+    if (answer === undefined) return undefined;
+    const bytes = answer.parts.pop() ?? emptyBytes;
+    const isLast = answer.parts.length === 0;
     this.#bytes -= bytes.length;
-    // Move the answer to the end of the queue.
+    if (isLast) answers.shift();
+    // Move the call to the end of the queue.
     this.#waiting.delete(id);
-    if (!isLast) this.#waiting.set(id, { parts, at: at + 1 });
-    return { id, bytes, isLast };
+    if (answers.length > 0) this.#waiting.set(id, answers);
+    return { id, bytes, kind: isLast ? answer.kind : "part" };
   }
 }

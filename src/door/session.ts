@@ -7,7 +7,7 @@ import {
   type UnaryMethod,
   wholeBytesMax,
 } from "../api/call.ts";
-import { totalBytes } from "../base/bytes.ts";
+import { copyBytes, totalBytes } from "../base/bytes.ts";
 import {
   EtcdError,
   errServiceNotServed,
@@ -20,6 +20,7 @@ import {
   BatchWriter,
   type CallVisitor,
   type LeaderNews,
+  messageCostBytes,
   type OpenHead,
   readCalls,
 } from "../calls/callBatch.ts";
@@ -65,6 +66,9 @@ export const defaultSessionLimits: SessionLimits = {
   answerBytesMax: 256 << 20,
   batchBytesMax: 1 << 20,
 };
+
+/** A turn sends parts until they reach this size. */
+const turnBytesMin = 32_768;
 
 /** Shared by all clients of a door. */
 export interface SessionHost {
@@ -210,28 +214,39 @@ export class Session implements CallVisitor, CallOwner {
     else if (bytes < wholeBytesMax) this.onAnswered(id, Buffer.concat(parts));
     else {
       this.#calls.delete(id);
-      this.#long.add(id, parts);
-      this.#sendPartLater();
+      this.#sendInParts(id, "answer", parts);
     }
   }
 
   onFailed(id: number, error: EtcdError): void {
     this.#calls.delete(id);
     this.#streams.delete(id);
+    this.#long.drop(id);
     this.#requestFlushOnce();
     this.#answers.failure(id, error);
   }
 
   onStreamMessage(id: number, message: Uint8Array): void {
+    if (this.#long.has(id)) {
+      this.#sendInParts(id, "message", [copyBytes(message)]);
+      return;
+    }
     this.#requestFlushOnce();
     this.#answers.message(id, message);
     this.#postIfLarge();
   }
 
+  onStreamMessageInParts(id: number, parts: readonly Uint8Array[]): boolean {
+    if (this.#isFull(totalBytes(parts))) return false;
+    this.#sendInParts(id, "message", parts);
+    return true;
+  }
+
   onStreamEnded(id: number): void {
     this.#streams.delete(id);
     this.#requestFlushOnce();
-    this.#answers.end(id);
+    if (this.#long.has(id)) this.#sendInParts(id, "end", []);
+    else this.#answers.end(id);
   }
 
   get isOwner(): boolean {
@@ -296,15 +311,22 @@ export class Session implements CallVisitor, CallOwner {
     return this.#waitingBytes + bytes > takenTimes * this.#limits.answerBytesMax;
   }
 
-  // Sends one part per turn, as long as the client reads them.
+  #sendInParts(...answer: Parameters<LongAnswers["add"]>): void {
+    this.#long.add(...answer);
+    this.#sendPartLater();
+  }
+
+  // Sends one part per turn, or several short ones, as long as the client reads them.
   #sendPart(): void {
     this.#isSending = false;
     if (this.#closed || this.#port.backlogBytes > postedBytesMax) return;
-    const part = this.#long.next();
-    if (part === undefined) return;
-    this.#requestFlushOnce();
-    if (part.isLast) this.#answers.answer(part.id, part.bytes);
-    else this.#answers.part(part.id, part.bytes);
+    for (let sentBytes = 0; sentBytes < turnBytesMin; ) {
+      const part = this.#long.next();
+      if (part === undefined) break;
+      this.#requestFlushOnce();
+      this.#answers[part.kind](part.id, part.bytes);
+      sentBytes += messageCostBytes(part.bytes);
+    }
     this.#postIfLarge();
     this.#sendPartLater();
   }

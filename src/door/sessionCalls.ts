@@ -1,6 +1,7 @@
 // One call or stream of a client that uses batches, as its method sees it.
 
 import type { StreamCall, StreamHandler, StreamMethod, UnaryCall } from "../api/call.ts";
+import { joinBytes, totalBytes } from "../base/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { messageCostBytes, type OpenHead, StreamFlag } from "../calls/callBatch.ts";
 import { errAnswerBacklog } from "../grpc/refusals.ts";
@@ -19,6 +20,8 @@ export interface CallOwner {
   onAnsweredInParts(id: number, parts: readonly Uint8Array[]): void;
   onFailed(id: number, error: EtcdError): void;
   onStreamMessage(id: number, message: Uint8Array): void;
+  /** @returns false if too much is waiting for the client. */
+  onStreamMessageInParts(id: number, parts: readonly Uint8Array[]): boolean;
   onStreamEnded(id: number): void;
   /**
    * Runs a method's code. An exception ends the stream if it is a refusal, and is a mistake
@@ -102,10 +105,13 @@ export class SessionStream implements StreamCall {
   readonly id: number;
   readonly #owner: CallOwner;
   readonly #requiresLeader: boolean;
+  readonly #takesParts: boolean;
   readonly #overdraftBytesMax: number;
   readonly #creditBytesMax: number;
   #handler: StreamHandler | undefined;
   #creditBytes: number;
+  /** Of messages in parts since there was credit. The limit of answers bounds them, not the overdraft. */
+  #partsBytes = 0;
   #stalled = false;
   #ended = false;
 
@@ -117,6 +123,7 @@ export class SessionStream implements StreamCall {
     this.id = head.id;
     this.#owner = owner;
     this.#requiresLeader = (head.flags & StreamFlag.requiresLeader) !== 0;
+    this.#takesParts = (head.flags & StreamFlag.takesParts) !== 0;
     this.#creditBytes = head.creditBytes;
     this.#creditBytesMax = limits.creditBytesMax;
     this.#overdraftBytesMax = limits.overdraftBytesMax;
@@ -150,11 +157,28 @@ export class SessionStream implements StreamCall {
   write(message: Uint8Array): boolean {
     if (this.#ended) return false;
     this.#creditBytes -= messageCostBytes(message);
-    if (-this.#creditBytes > this.#overdraftBytesMax) {
+    if (-this.#creditBytes > this.#overdraftBytesMax + this.#partsBytes) {
       this.breakOff(errAnswerBacklog);
       return false;
     }
     this.#owner.onStreamMessage(this.id, message);
+    return this.#hasCredit();
+  }
+
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    if (this.#ended) return false;
+    if (!this.#takesParts) return this.write(joinBytes(parts));
+    if (!this.#owner.onStreamMessageInParts(this.id, parts)) {
+      this.breakOff(errAnswerBacklog);
+      return false;
+    }
+    const length = totalBytes(parts);
+    this.#creditBytes -= messageCostBytes({ length });
+    if (this.#creditBytes <= 0) this.#partsBytes += length;
+    return this.#hasCredit();
+  }
+
+  #hasCredit(): boolean {
     if (this.#creditBytes > 0) return true;
     this.#stalled = true;
     return false;
@@ -189,6 +213,7 @@ export class SessionStream implements StreamCall {
     if (this.#creditBytes > this.#creditBytesMax) return false;
     if (this.#stalled && this.#creditBytes > 0) {
       this.#stalled = false;
+      this.#partsBytes = 0;
       this.#run((handler) => handler.onDrain());
     }
     return true;

@@ -60,7 +60,7 @@ export interface GatewayLimits {
   readonly messageBytesMax: number;
   /** Longest answer message as protobuf. */
   readonly answerBytesMax: number;
-  /** Longest answer whose JSON is created at once; only answers to ranges may be longer. */
+  /** Longest answer whose JSON is created at once; only messages in parts may be longer. */
   readonly wholeAnswerBytesMax: number;
   /** Time without the client reading anything of its answer. */
   readonly answerStallMsMax: number;

@@ -2,13 +2,21 @@
 // each message of the method, or server-sent events if the client accepts them.
 
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
-import { EtcdError, errDeadlineExceeded, errMessageTooLarge, StatusCode } from "../base/errors.ts";
+import { copyBytes, totalBytes } from "../base/bytes.ts";
+import {
+  EtcdError,
+  errAnswerTooLarge,
+  errDeadlineExceeded,
+  errMessageTooLarge,
+  StatusCode,
+} from "../base/errors.ts";
 import type { Deadline, Expiring } from "../grpc/deadlines.ts";
 import { answerFields, type Fields, GatewayMetadata } from "./exchange.ts";
 import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 import { jsonRefusal } from "./jsonTokens.ts";
-import { writeWholeJson } from "./jsonWriter.ts";
+import { JsonParts, writeWholeJson } from "./jsonWriter.ts";
 import { errContextCanceled, refuseRequest, refuseStream, streamRefusal } from "./refusals.ts";
+import { StreamLines } from "./streamLines.ts";
 import type { CallParts } from "./unary.ts";
 
 export interface StreamParts extends CallParts {
@@ -20,6 +28,8 @@ const eventFields: Fields = [
   ["Content-Type", "text/event-stream"],
   ["Cache-Control", "no-store"],
 ];
+const lineFrame = { before: '{"result":', after: "}\n" };
+const eventFrame = { before: 'data: {"result":', after: "}\n\n" };
 const noBody = Buffer.alloc(0);
 
 /** Reads the request's body as it arrives. */
@@ -30,6 +40,9 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #deadline: Deadline | undefined;
   /** The part of the body that is not a complete message yet. */
   #rest: Buffer = noBody;
+  /** Set while a long message is sent. */
+  #lines: StreamLines | undefined;
+  #endsAfterLines = false;
   #begun = false;
   #messageCount = 0;
   #over = false;
@@ -45,7 +58,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   start(method: StreamMethod): void {
     this.#parts.reply.listen({
-      onDrain: () => this.#guard(() => this.#handler?.onDrain()),
+      onDrain: () => (this.#lines ? this.#lines.resume() : this.#onDrain()),
       onClose: () => this.#cancel(),
       // End a watch, which would otherwise continue without a reader. Streams that end by
       // themselves may finish.
@@ -63,23 +76,60 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   get backlogBytes(): number {
-    return this.#parts.reply.backlogBytes;
+    return this.#parts.reply.backlogBytes + (this.#lines?.bytes ?? 0);
   }
 
   write(message: Uint8Array): boolean {
     if (this.#over) return false;
-    const { reply, messages, utf8, environment } = this.#parts;
+    if (this.#lines !== undefined) return this.writeInParts([copyBytes(message)]);
+    const { messages, utf8, environment } = this.#parts;
     const bytesMax = environment.limits.wholeAnswerBytesMax;
     const text = writeWholeJson(message, messages.response, { utf8, bytesMax });
     if (text instanceof EtcdError) {
       this.#breakOff(text);
       return false;
     }
-    this.#begin();
-    const line = `{"result":${text}}\n`;
+    this.#countSent(message.length);
+    const { before, after } = this.#frame;
+    return this.#writeText(before + text + after);
+  }
+
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    if (this.#over) return false;
+    const { messages, utf8, environment } = this.#parts;
+    const { answerBytesMax } = environment.limits;
+    this.#lines ??= new StreamLines({
+      newJson: () => new JsonParts(messages.response, { utf8 }),
+      frame: this.#frame,
+      write: (text) => this.#writeText(text),
+      onEmpty: () => this.#onDrain(),
+    });
+    this.#lines.add(parts);
+    const { bytes } = this.#lines;
+    if (bytes > answerBytesMax) this.#breakOff(errAnswerTooLarge(bytes, answerBytesMax));
+    else this.#countSent(totalBytes(parts));
+    return false;
+  }
+
+  get #frame(): typeof lineFrame {
+    return this.#asEvents ? eventFrame : lineFrame;
+  }
+
+  #countSent(bytes: number): void {
     this.#parts.stats.sent++;
-    environment.stats.sentBytes += message.length;
-    const taken = reply.write(this.#asEvents ? `data: ${line}\n` : line);
+    this.#parts.environment.stats.sentBytes += bytes;
+  }
+
+  #onDrain(): void {
+    this.#lines = undefined;
+    if (this.#endsAfterLines) this.end();
+    else this.#guard(() => this.#handler?.onDrain());
+  }
+
+  #writeText(text: string): boolean {
+    const { reply, environment } = this.#parts;
+    this.#begin();
+    const taken = reply.write(text);
     if (reply.backlogBytes > environment.limits.streamBacklogBytesEnd) {
       reply.abort();
       this.#cancel();
@@ -89,7 +139,8 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   end(): void {
-    if (!this.#finish()) return;
+    this.#endsAfterLines = this.#lines !== undefined;
+    if (this.#endsAfterLines || !this.#finish()) return;
     this.#parts.stats.finish(StatusCode.ok);
     this.#begin();
     this.#parts.reply.end();
@@ -106,6 +157,11 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     stats.finish(error.code);
     if (!this.#begun) {
       refuseAll(reply, error);
+      return;
+    }
+    // An error cannot be told in the middle of a message.
+    if (this.#lines?.isWithin) {
+      reply.abort();
       return;
     }
     const line = streamRefusal(error);
@@ -225,6 +281,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #finish(): boolean {
     if (this.#over) return false;
     this.#over = true;
+    this.#lines?.stop();
     if (this.#deadline !== undefined) this.#parts.environment.deadlines.remove(this.#deadline);
     this.#deadline = undefined;
     return true;

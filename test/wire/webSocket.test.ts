@@ -76,6 +76,20 @@ test("a range over very many keys comes in parts, and is whole", async () => {
   );
 });
 
+test("a watcher gets a revision that is longer than the overdraft of its stream", async () => {
+  const keys = [..."abcdefghijklmnopqrst"].map((letter) => `ws-long/${letter}`);
+  for (const key of keys) await client.put(key, key.padEnd(1 << 20));
+  const watch = client.watch({ prefix: "ws-long/" }, { previous: true });
+  await watch.ready();
+  await client.delete({ prefix: "ws-long/" });
+  await client.put("ws-long/z", "");
+  const seen: (string | undefined)[] = [];
+  for await (const { previous } of watch) {
+    if (seen.push(previous?.text().trimEnd()) > keys.length) break;
+  }
+  assert.deepEqual(seen, [...keys, undefined]);
+});
+
 test("a watch goes on when the member behind it is killed, and comes back to it", async () => {
   const watch = client.watch({ prefix: "ws-watch/" });
   await watch.ready();
