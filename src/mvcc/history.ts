@@ -10,7 +10,7 @@ import { mainOfKey, revisionKeyBytes, subOfKey, writeKeyOf } from "./revision.ts
 export type VisitRevision = (main: number, sub: number, stored: Uint8Array) => boolean;
 
 /**
- * Visits rows from `from` on. Compacted rows may still be included. `visit` must not use the store.
+ * Visits rows from `from` on. Compacted rows may still be included. `visit` may only read keys.
  */
 export function visitHistory(
   source: { readonly engine: Engine; readonly recent: RecentRows },

@@ -53,7 +53,7 @@ export interface Engine {
   /**
    * Visits rows with keys in [from, to) in byte order, as of the last completed batch; without
    * `to`, up to the end of the table. `visit` returns false to stop. The row's bytes are valid only
-   * during `visit`, which must not call the engine.
+   * during `visit`, which may call nothing of the engine but `get`.
    */
   scan(
     range: { table: Table; from: Uint8Array; to?: Uint8Array | undefined },

@@ -15,6 +15,8 @@ export const roundRowsMax = 8192;
 export const roundBytesMax = 1 << 20;
 /** A revision with more rows is long, and a round reads and encodes this many of them. */
 export const longRoundRowsMax = 256;
+/** A revision with more bytes, previous pairs included, is long as well. */
+export const bytesAtOnceMax = 4 << 20;
 /** Limit of events in a round, each counted once for every span that contains its key. */
 export const roundFindsMax = 65_536;
 /** Most bytes that a round sends to streams; the remaining watchers wait for the next one. */
@@ -40,6 +42,8 @@ class Piece {
   /** Ends the hold that keeps these revisions from being compacted. */
   readonly end: () => void;
   readonly spans: WatchedRange[] = [];
+  /** Those of them with a watcher that wants previous pairs. */
+  readonly withPrevious = new Set<WatchedRange>();
   last: number;
   /** Position of the next row. */
   position: { readonly main: number; readonly sub: number };
@@ -158,7 +162,7 @@ export class CatchUp {
         current = main;
         piece.revisions++;
       }
-      if (sub >= this.#longRowsMax) {
+      if (sub >= this.#longRowsMax || piece.bytes >= bytesAtOnceMax) {
         piece.meetLong(main);
         return false;
       }
@@ -190,23 +194,25 @@ export class CatchUp {
     const kind = isTombstone(stored) ? "delete" : "put";
     let event: KeyEvent | undefined;
     this.#host.tree.visit(key, (span) => {
-      const [first] = span.behind;
-      if (first === undefined) return;
+      if (span.behind.length === 0) return;
+      if (event === undefined) piece.bytes += stored.length;
       event ??= new KeyEvent({ revision, kind, key, row: Buffer.from(borrowed) });
       if (span.found !== undefined) span.found.events.push(event);
       else {
         span.found = new Backlog([event]);
         piece.spans.push(span);
+        if (span.behind.some(wantsPrevious)) piece.withPrevious.add(span);
       }
       piece.finds++;
-      if (!piece.isLong) return;
       // Encode now, since the previous pair counts for the size of the round.
-      piece.bytes += event.encoded((first.wants & Want.prevKv) !== 0, coding).length;
+      const withPrevious = piece.withPrevious.has(span);
+      if (withPrevious || piece.isLong)
+        piece.bytes += event.encoded(withPrevious, coding).length - event.row.length;
+      if (!piece.isLong) return;
       const isFull = span.found.events.length >= this.#longRowsMax || piece.bytes >= roundBytesMax;
       if (isFull) span.found.pack(span.behind, coding);
     });
     piece.rows++;
-    if (event !== undefined) piece.bytes += stored.length;
   }
 
   /** @returns false if some watchers have to wait for the next round. */
@@ -237,3 +243,5 @@ export class CatchUp {
     return sentBytes;
   }
 }
+
+const wantsPrevious = ({ wants }: Watcher): boolean => (wants & Want.prevKv) !== 0;

@@ -15,7 +15,7 @@ import { defaultRequestLimits, messageBytesMax } from "../base/requestLimits.ts"
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { Change, LongChange } from "../mvcc/state.ts";
 import type { Store } from "../mvcc/store.ts";
-import { CatchUp, roundRowsMax } from "./catchUp.ts";
+import { bytesAtOnceMax, CatchUp, roundRowsMax } from "./catchUp.ts";
 import { type EncodeEvent, type EventCoding, KeyEvent } from "./event.ts";
 import { Backlog, type EventMessage } from "./message.ts";
 import {
@@ -81,6 +81,9 @@ export class WatchHub implements WatchStreamHost {
   #heard = 0;
   /** Live watchers have received everything up to this revision. */
   #delivered = 0;
+  /** Size of the previous pairs that were read for this delivery. */
+  #previousBytes = 0;
+  readonly #mayReadPrevious = (): boolean => this.#previousBytes < bytesAtOnceMax;
   #ticks = 0;
   #progressDue = Number.POSITIVE_INFINITY;
 
@@ -342,6 +345,7 @@ export class WatchHub implements WatchStreamHost {
     if (this.#fresh.length > 0) {
       const spans = this.#fresh;
       this.#fresh = [];
+      this.#previousBytes = 0;
       for (const span of spans) this.#deliverTo(span);
     }
     this.#delivered = this.#heard;
@@ -354,7 +358,11 @@ export class WatchHub implements WatchStreamHost {
     for (let i = 0; i < span.live.length; ) {
       const watcher = span.live[i];
       if (watcher === undefined) break;
-      this.#send(watcher, backlog.messages(watcher, this.#coding, undefined));
+      const isShort =
+        (watcher.wants & Want.prevKv) === 0 ||
+        backlog.readPrevious(watcher, this.#coding, this.#mayReadPrevious);
+      if (isShort) this.#send(watcher, backlog.messages(watcher, this.#coding, undefined));
+      else this.#fallBehind(watcher, this.#delivered + 1);
       if (span.live[i] === watcher) i++;
     }
   }
@@ -449,7 +457,9 @@ export class WatchHub implements WatchStreamHost {
 
   #readRow(key: string, revision: number): Uint8Array | undefined {
     if (revision <= 0 || this.#store.read.refusalAt(revision) !== undefined) return undefined;
-    return this.#store.read.rowAt(key, Revision(revision));
+    const row = this.#store.read.rowAt(key, Revision(revision));
+    this.#previousBytes += row?.length ?? 0;
+    return row;
   }
 }
 

@@ -59,6 +59,20 @@ export class Backlog {
     }
   }
 
+  /**
+   * Encodes the events with their previous pairs, while `mayRead` returns true.
+   * @returns false if some are left.
+   */
+  readPrevious({ wants }: Wishes, coding: EventCoding, mayRead: () => boolean): boolean {
+    // Another watcher with the same options has its messages already.
+    if (this.#shared.has(wants & sharedWants)) return true;
+    for (const event of wanted(this.events, { wants, next: 0 })) {
+      if (!mayRead()) return false;
+      event.encoded(true, coding);
+    }
+    return true;
+  }
+
   /** @param revision for the headers; undefined: the last revision of each message. */
   messages(
     wishes: Wishes,

@@ -73,6 +73,16 @@ onEach("a new engine is empty", (engine) => {
   assert.deepEqual(rowsOf(engine), []);
 });
 
+onEach("rows may be read during a scan", async (engine) => {
+  await submit(engine, { puts: [put("a", "c"), put("b", "a"), put("c", "b")] });
+  const seen: string[] = [];
+  engine.scan({ table: Table.key, from: bytes("b") }, (key, value) => {
+    const other = engine.get(Table.key, value) ?? bytes("?");
+    return seen.push([key, value, other].map(text).join("")) > 0;
+  });
+  assert.deepEqual(seen, ["bac", "cba"]);
+});
+
 onEach("a batch is visible when it is done, not before", async (engine) => {
   const written = submit(engine, { puts: [put("a", "1")] });
   assert.equal(engine.get(Table.key, bytes("a")), undefined);

@@ -342,3 +342,23 @@ test("without watchers a store has no listener; streams that go take all with th
   assert.deepEqual([other.sink.stopped, harness.hub.watcherCount], [true, 0]);
   assert.equal(sink.stopped, false, "a closed stream hears nothing");
 });
+
+test("large previous values are read over several turns, and their revision arrives whole", (t) => {
+  const harness = new WatchHarness();
+  const keys = [..."bcdefghijklmnopq"];
+  for (const key of keys) harness.put(key, key.repeat(1 << 20));
+  const { sink, stream } = harness.open();
+  stream.create(spec("a..", { start: harness.put("0") }));
+  stream.create(spec("a..", { wants: Want.prevKv }));
+  harness.put("a");
+  harness.deleteFrom("b");
+  harness.put("a");
+  const reads = t.mock.method(harness.store.read, "rowAt").mock;
+  for (let hasMore = true; hasMore; reads.resetCalls()) {
+    hasMore = harness.hub.turn();
+    assert.ok(reads.callCount() <= 8, `${reads.callCount()} in one turn`);
+  }
+  assert.equal(texts(sink.events(1)), texts(sink.events(0)));
+  const told = sink.record(1).messages.map(({ events }) => events.map(({ prev }) => prev?.[0]));
+  assert.deepEqual(told, [[undefined], keys, ["v"]]);
+});
