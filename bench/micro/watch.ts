@@ -72,7 +72,7 @@ class World {
       access: new Access(
         () => new AuthState(),
         anonymous,
-        () => [],
+        () => true,
       ),
       state: {
         get revision() {

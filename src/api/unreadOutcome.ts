@@ -1,5 +1,5 @@
-// The answer to a write with very many rows: a long deletion with `prev_kv`, or a txn with one or
-// with a long range. The rows are read and encoded in steps after the write.
+// The answer to a write with very many or large rows, from `prev_kv` or the ranges of a txn. The rows
+// are read and encoded in steps after the write.
 import { closeUnread, type OpOutcome, type Outcome, unreadOf } from "../apply/outcome.ts";
 import { type EtcdError, errAnswerTooLarge, errCanceled } from "../base/errors.ts";
 import type { ReadCompletion } from "../member/service.ts";
@@ -56,7 +56,7 @@ export class UnreadOutcome implements ReadCompletion {
     const rows = unread.rows.splice(0);
     const parts = this.#parts.get(op) ?? [];
     if (rows.length > 0)
-      parts.push(op.kind === "range" ? encodeRows(rows) : encodeDeletedRows(rows));
+      parts.push(op.kind === "deleteRange" ? encodeDeletedRows(rows) : encodeRows(rows));
     this.#parts.set(op, parts);
     return unreadOf(this.#outcome) !== undefined;
   }

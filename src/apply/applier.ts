@@ -16,6 +16,7 @@ import {
   errUnknownAlarm,
 } from "../base/errors.ts";
 import { Lessor } from "../lease/lessor.ts";
+import { Allowance } from "../mvcc/allowance.ts";
 import type { HashKind, HashRun } from "../mvcc/hash.ts";
 import { Store, type StoreOptions } from "../mvcc/store.ts";
 import {
@@ -436,7 +437,8 @@ export class Applier {
     const error = this.#refusal({ kind: "deleteRange", request });
     if (error !== undefined) return refused(error);
     this.store.write.begin();
-    const result = deleteRange(this.store, request, wanted);
+    const allowance = wanted ? new Allowance(this.#readBounds) : undefined;
+    const result = deleteRange(this.store, request, allowance);
     this.store.write.end();
     return result;
   }
@@ -459,8 +461,7 @@ export class Applier {
     if (request instanceof Malformed) return refused(errMalformed(request.why));
     const { id } = request;
     const exists = this.lessor.exists(id);
-    const keys = this.#gates.length > 0 && exists ? this.lessor.keysOf(id) : [];
-    const error = this.#refusal({ kind: "leaseRevoke", id, keys });
+    const error = this.#refusal({ kind: "leaseRevoke", id });
     if (error !== undefined) return refused(error);
     return exists ? revoke(this, id) : refused(errLeaseNotFound);
   }

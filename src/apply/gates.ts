@@ -12,8 +12,7 @@ export type Command =
   | { readonly kind: "txn"; readonly request: TxnRequest }
   | { readonly kind: "compact"; readonly request: CompactionRequest }
   | { readonly kind: "leaseGrant"; readonly request: LeaseGrantRequest }
-  /** `keys` are attached to the lease, for gates that need them. */
-  | { readonly kind: "leaseRevoke"; readonly id: LeaseId; readonly keys: readonly string[] }
+  | { readonly kind: "leaseRevoke"; readonly id: LeaseId }
   /** A query changes nothing. */
   | { readonly kind: "alarm"; readonly isQuestion: boolean };
 

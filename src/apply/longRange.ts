@@ -10,7 +10,7 @@ import { encodeRows } from "../proto/rangeParts.ts";
 import { sendBytesMax } from "../proto/writer.ts";
 import type { LongRangeOutcome, RangeOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
-import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
+import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 
 interface LongRangeParts {
   /** Most bytes of encoded rows; a longer answer is refused. */
@@ -122,7 +122,7 @@ export function beginRange(
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
   if (request.rangeEnd.length === 0) return range(store, request, new AnswerBytes(parts.bytesMax));
   if (keysToLookAt(store, request) >= bounds.keysAtOnce) return begun(store, request, parts);
-  const answer = new AnswerBytes(Math.min(parts.bytesMax, bounds.bytesAtOnce));
+  const answer = bytesOfAttempt(parts.bytesMax, bounds);
   try {
     return range(store, request, answer);
   } catch (error) {

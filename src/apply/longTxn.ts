@@ -12,7 +12,7 @@ import { GuardRun } from "./compare.ts";
 import { hasLongCompares, mayHaveLongCompares } from "./longCompares.ts";
 import { keysToLookAt, RangeReading } from "./longRange.ts";
 import type { LongRangeOutcome, LongTxnOutcome, TxnOutcome } from "./outcome.ts";
-import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
+import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import { readTxn, revisionRefusal } from "./txn.ts";
 
 interface LongTxnParts {
@@ -130,7 +130,7 @@ export function beginTxn(
     txnKeysToLookAt(store, request) >= bounds.keysAtOnce ||
     (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
   if (isLong) return new LongTxn(request, parts);
-  const answer = new AnswerBytes(Math.min(parts.bytesMax, bounds.bytesAtOnce));
+  const answer = bytesOfAttempt(parts.bytesMax, bounds);
   try {
     return readTxn(store, request, answer);
   } catch (error) {

@@ -3,7 +3,7 @@
 import type { LeaseId, LogIndex, Revision } from "../base/brand.ts";
 import { totalBytes } from "../base/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
-import type { DeletedRows } from "../mvcc/deletedRows.ts";
+import type { PreviousRows } from "../mvcc/previousRows.ts";
 import type { AlarmRecord } from "./alarms.ts";
 
 export interface RangeOutcome {
@@ -43,10 +43,12 @@ export interface PutOutcome {
   readonly kind: "put";
   readonly revision: Revision;
   readonly prevRow: Uint8Array | undefined;
+  /** In a txn that has read much already: the previous row, in place of `prevRow`. */
+  readonly unread?: Unread;
 }
 
 /** Rows of a long deletion or range, which are read in steps. */
-export type Unread = Pick<DeletedRows, "rows" | "isRead" | "read" | "close">;
+export type Unread = Pick<PreviousRows, "rows" | "isRead" | "read" | "close">;
 
 export interface DeleteRangeOutcome {
   readonly kind: "deleteRange";
@@ -147,10 +149,8 @@ export function closeUnread(outcome: Outcome): void {
  * @returns the first operation whose rows must be read before the outcome can be encoded;
  * undefined if there is none.
  */
-export function unreadOf(
-  outcome: Outcome | OpOutcome,
-): RangeOutcome | DeleteRangeOutcome | undefined {
-  if (outcome.kind === "deleteRange" || outcome.kind === "range")
+export function unreadOf(outcome: Outcome | OpOutcome): Exclude<OpOutcome, TxnOutcome> | undefined {
+  if (outcome.kind === "deleteRange" || outcome.kind === "range" || outcome.kind === "put")
     return outcome.unread?.isRead === false ? outcome : undefined;
   if (outcome.kind !== "txn") return undefined;
   for (const inner of outcome.results) {

@@ -78,9 +78,11 @@ export class PermissionGate implements Gate {
   }
 
   #accessOf(caller: Caller): Access {
-    const keysOf = (id: Parameters<Lessor["keysOf"]>[0]): readonly string[] =>
-      this.#lessor.exists(id) ? this.#lessor.keysOf(id) : [];
-    return new Access(() => this.#state, caller, keysOf);
+    return new Access(
+      () => this.#state,
+      caller,
+      (id, keys) => this.#lessor.isWithin(id, keys),
+    );
   }
 }
 

@@ -1,5 +1,6 @@
 // How much of a read is done at once. The rest of a longer one is done in later turns, so that
 // other requests need not wait for all of it.
+import { AnswerBytes, ReadBytes } from "../mvcc/answerBytes.ts";
 import type { StepBounds } from "../mvcc/rangeSteps.ts";
 import { partBytesMin } from "../proto/rangeParts.ts";
 
@@ -20,3 +21,7 @@ export const defaultReadBounds: ReadBounds = {
   bytesAtOnce: 2 * partBytesMin,
   step: { keys: 1_024, rows: 128, bytes: partBytesMin },
 };
+
+/** Measures a read that is tried at once, for an answer of at most `bytesMax`. */
+export const bytesOfAttempt = (bytesMax: number, { bytesAtOnce }: ReadBounds): AnswerBytes =>
+  bytesMax <= bytesAtOnce ? new AnswerBytes(bytesMax) : new ReadBytes(bytesAtOnce);

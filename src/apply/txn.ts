@@ -3,7 +3,8 @@
 
 import { Revision } from "../base/brand.ts";
 import { type EtcdError, errCompacted, errFutureRevision } from "../base/errors.ts";
-import type { AnswerBytes } from "../mvcc/answerBytes.ts";
+import { Allowance } from "../mvcc/allowance.ts";
+import { type AnswerBytes, ReadBytes } from "../mvcc/answerBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { RangeRequest, RequestOp, TxnRequest } from "../proto/kv.ts";
 import { byFindings, type Decide } from "./checkedCompares.ts";
@@ -13,7 +14,7 @@ import type { OpOutcome, RefusedResult, TxnOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
 import type { ReadBounds } from "./readBounds.ts";
 import { UnreadRange } from "./unreadRange.ts";
-import { deleteRange, keyRefusal, leaseRefusal, put } from "./writes.ts";
+import { deleteRange, keyRefusal, leaseRefusal, put, putWithPrevious } from "./writes.ts";
 
 /** The chosen branch, and the plans of the nested txns in it. */
 interface Plan {
@@ -32,6 +33,8 @@ interface Wish {
   readonly answer?: AnswerBytes;
   /** For txns from the log: longer ranges are read after the txn. */
   readonly bounds?: ReadBounds;
+  /** For txns from the log whose results are needed. */
+  readonly allowance?: Allowance | undefined;
 }
 
 /** As in etcd, headers of nested txns are empty. */
@@ -48,7 +51,8 @@ export function txn(
   const error = putRefusal(store, plan) ?? rangeRefusal(store, plan);
   if (error !== undefined) return wanted ? { kind: "refused", error } : undefined;
   store.write.begin();
-  const results = execute(store, plan, { wanted, bounds });
+  const allowance = wanted ? new Allowance(bounds) : undefined;
+  const results = execute(store, plan, { wanted, bounds, allowance });
   const revision = store.write.end();
   if (!wanted) return undefined;
   return { kind: "txn", revision, succeeded: plan.succeeded, results };
@@ -122,14 +126,15 @@ function execute(store: Store, plan: Plan, wish: Wish): readonly OpOutcome[] {
 }
 
 function executeStep(store: Store, step: Step, wish: Wish): OpOutcome | undefined {
-  const { wanted } = wish;
+  const { wanted, allowance } = wish;
   switch (step.kind) {
     case "range":
       return wanted ? rangeWithin(store, step.request, wish) : undefined;
     case "put":
+      if (allowance && step.request.prevKv) return putWithPrevious(store, step.request, allowance);
       return put(store, step.request, wanted);
     case "deleteRange":
-      return deleteRange(store, step.request, wanted);
+      return deleteRange(store, step.request, allowance);
     case "txn": {
       const results = execute(store, step.plan, wish);
       return { kind: "txn", revision: noRevision, succeeded: step.plan.succeeded, results };
@@ -140,10 +145,19 @@ function executeStep(store: Store, step: Step, wish: Wish): OpOutcome | undefine
   }
 }
 
-function rangeWithin(store: Store, request: RangeRequest, { answer, bounds }: Wish): OpOutcome {
-  const mayWait = bounds !== undefined && request.rangeEnd.length > 0;
-  if (mayWait && keysToLookAt(store, request) >= bounds.keysAtOnce) {
-    return new UnreadRange(store, request, bounds.step.keys);
-  }
-  return range(store, request, answer);
+function rangeWithin(store: Store, request: RangeRequest, wish: Wish): OpOutcome {
+  const { answer, bounds, allowance } = wish;
+  if (bounds === undefined || allowance === undefined) return range(store, request, answer);
+  if (allowance.takeKeys(keysToLookAt(store, request))) {
+    const isOneKey = request.rangeEnd.length === 0;
+    const read = new ReadBytes(isOneKey ? Number.POSITIVE_INFINITY : allowance.bytes);
+    try {
+      return range(store, request, read);
+    } catch (error) {
+      if (!read.isOver) throw error;
+    } finally {
+      allowance.noteBytes(read.bytes);
+    }
+  } else store.read.noteRange();
+  return new UnreadRange(store, request, bounds.step.keys);
 }

@@ -1,4 +1,4 @@
-// A range over many keys within a txn that writes. Only the member that answers needs its rows. It
+// A long range within a txn that writes. Only the member that answers needs its rows. It
 // reads them in steps after the txn, as they were at the range's place among the txn's changes.
 import type { Revision } from "../base/brand.ts";
 import { totalBytes } from "../base/bytes.ts";
@@ -28,7 +28,6 @@ export class UnreadRange implements RangeOutcome, Unread {
     this.#steps = isOfNow
       ? read.steps(request, store.revision, write.changed ? write.nextSub : undefined)
       : read.steps(request, request.revision);
-    read.noteRange();
   }
 
   get unread(): Unread {
@@ -47,7 +46,7 @@ export class UnreadRange implements RangeOutcome, Unread {
     return this.#steps.count;
   }
 
-  /** @see DeletedRows.read */
+  /** @see PreviousRows.read */
   read(rowsMax: number, bytesMax: number): number {
     if (this.#store.isReplaced) throw errTimeoutLeaderFail;
     const from = this.rows.length;

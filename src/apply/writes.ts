@@ -1,8 +1,10 @@
 // Put and deleteRange within an open transaction, and the checks before a put.
+
 import { noLease } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import { type EtcdError, errKeyNotFound, errLeaseNotFound } from "../base/errors.ts";
-import { DeletedRows } from "../mvcc/deletedRows.ts";
+import type { Allowance } from "../mvcc/allowance.ts";
+import { PreviousRows } from "../mvcc/previousRows.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { DeleteRangeRequest, PutRequest } from "../proto/kv.ts";
@@ -45,6 +47,19 @@ export function put(store: Store, request: PutRequest, wanted: boolean): PutOutc
   };
 }
 
+/** A put whose previous row is wanted, among other operations that return rows. */
+export function putWithPrevious(
+  store: Store,
+  request: PutRequest,
+  allowance: Allowance,
+): PutOutcome {
+  const previous = new PreviousRows(allowance);
+  store.write.notePrevious(request.key, previous);
+  put(store, request, false);
+  const outcome = { kind: "put", revision: store.revision, prevRow: previous.rows[0] } as const;
+  return previous.isRead ? outcome : { ...outcome, unread: previous };
+}
+
 /**
  * Executes a put as a complete transaction.
  * @returns undefined if the outcome is not needed.
@@ -57,18 +72,18 @@ export function putPlain(store: Store, plain: PlainPut, wanted: boolean): PutOut
   return wanted ? { kind: "put", revision, prevRow: undefined } : undefined;
 }
 
-/** @returns undefined if the outcome is not needed. */
+/** @param allowance undefined if the outcome is not needed. */
 export function deleteRange(
   store: Store,
   request: DeleteRangeRequest,
-  wanted: boolean,
+  allowance: Allowance | undefined,
 ): DeleteRangeOutcome | undefined {
-  const prev = request.prevKv && wanted ? new DeletedRows() : undefined;
+  const prev = request.prevKv && allowance ? new PreviousRows(allowance) : undefined;
   const deleted =
     request.rangeEnd.length === 0
       ? store.write.deleteKey(request.key, prev)
       : store.write.deleteRange(keyRange(request.key, request.rangeEnd), prev);
-  if (!wanted) return undefined;
+  if (allowance === undefined) return undefined;
   const { revision } = store;
   const prevRows = prev?.rows ?? noRows;
   if (prev === undefined || prev.isRead)

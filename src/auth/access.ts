@@ -13,7 +13,7 @@ import type { Interval } from "../base/rangeTree.ts";
 import type { KeySpan } from "../proto/auth.ts";
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../proto/kv.ts";
 import type { AuthState } from "./authState.ts";
-import { intervalOf } from "./keySet.ts";
+import { intervalOf, KeySet } from "./keySet.ts";
 
 export interface Caller {
   /** Empty if the caller is not identified. */
@@ -33,18 +33,20 @@ export const memberItself: Caller = { user: "", authRevision: 0 };
 
 type Right = "read" | "write";
 
-/** Returns the keys attached to a lease, in latin1; none if the lease is unknown. */
-export type KeysOfLease = (id: LeaseId) => readonly string[];
+/** Whether a set contains all keys of a lease; true if the lease is unknown. */
+export type IsLeaseWithin = (id: LeaseId, keys: KeySet) => boolean;
+
+const noKeys = KeySet.of([]);
 
 export class Access {
   readonly #state: () => AuthState;
   readonly #caller: Caller;
-  readonly #keysOf: KeysOfLease;
+  readonly #isLeaseWithin: IsLeaseWithin;
 
-  constructor(state: () => AuthState, caller: Caller, keysOf: KeysOfLease) {
+  constructor(state: () => AuthState, caller: Caller, isLeaseWithin: IsLeaseWithin) {
     this.#state = state;
     this.#caller = caller;
-    this.#keysOf = keysOf;
+    this.#isLeaseWithin = isLeaseWithin;
   }
 
   /** Whether the caller may do everything. */
@@ -134,13 +136,11 @@ export class Access {
    * renew it.
    */
   writeLease(id: LeaseId): EtcdError | undefined {
-    if (this.isOpen) return undefined;
-    return first(this.#keysOf(id), (key) => this.#keyRefusal(key, "write"));
+    return this.isOpen ? undefined : this.#leaseRefusal(id, "write");
   }
 
   readLease(id: LeaseId): EtcdError | undefined {
-    if (this.isOpen) return undefined;
-    return first(this.#keysOf(id), (key) => this.#keyRefusal(key, "read"));
+    return this.isOpen ? undefined : this.#leaseRefusal(id, "read");
   }
 
   /**
@@ -171,6 +171,14 @@ export class Access {
     return span.rangeEnd.length === 0
       ? this.#keyRefusal(toLatin1(span.key), right)
       : (this.#oldness() ?? this.#lack(intervalOf(span), right));
+  }
+
+  /** A lease without keys is refused to nobody. */
+  #leaseRefusal(id: LeaseId, right: Right): EtcdError | undefined {
+    const refusal = this.#oldness();
+    const rights = refusal === undefined ? this.#state().rightsOf(this.#caller.user) : undefined;
+    if (rights?.isRoot || this.#isLeaseWithin(id, rights?.[right] ?? noKeys)) return undefined;
+    return refusal ?? errPermissionDenied;
   }
 
   #keyRefusal(key: string, right: Right): EtcdError | undefined {

@@ -5,11 +5,13 @@
 //   value  | u8 = 1 | TTL s f64 BE | remainder s f64 BE | index of the last change u48 BE |
 //
 // Attachments are not stored: the rows of keys contain their lease, and Store.open attaches them.
+
 import { assert } from "../base/assert.ts";
 import { LeaseId, LogIndex } from "../base/brand.ts";
 import { asBuffer } from "../base/bytes.ts";
 import { type Engine, Table } from "../storage/engine.ts";
 import { Attachments, type Holder } from "./attachments.ts";
+import { Coverage, coveredKeysMin, type KeyFilter } from "./coverage.ts";
 
 /** The public data of a lease. */
 export interface GrantedLease {
@@ -58,6 +60,7 @@ export class Lessor {
   readonly #leases = new Map<LeaseId, LeaseRecord>();
   /** After a long deletion, it may still contain deleted keys for some time. */
   readonly #attached = new Attachments<LeaseRecord>();
+  readonly #coverage = new Map<LeaseId, Coverage>();
   #keys = noKeys;
   #sink: LeaseSink | undefined;
 
@@ -132,6 +135,7 @@ export class Lessor {
     const hasKeys = this.#keys.isSettled && this.#attachedCountOf(id) > 0;
     assert(this.#leases.has(id) && !hasKeys, "a lease ends once, without keys");
     this.#leases.delete(id);
+    this.#coverage.delete(id);
     this.#sink?.onGone(id);
   }
 
@@ -147,15 +151,30 @@ export class Lessor {
     return lease;
   }
 
-  /** Attached keys (latin1) in byte order; empty for an unknown lease. */
-  keysOf(id: LeaseId): readonly string[] {
-    return this.unsortedKeysOf(id).toSorted();
+  /** Attached keys (latin1) in byte order, any `countMax` of them; empty for an unknown lease. */
+  keysOf(id: LeaseId, countMax?: number): readonly string[] {
+    return this.unsortedKeysOf(id, countMax).toSorted();
   }
 
   /** The same without sorting. */
-  unsortedKeysOf(id: LeaseId): readonly string[] {
+  unsortedKeysOf(id: LeaseId, countMax = Number.POSITIVE_INFINITY): readonly string[] {
     const { count, at } = this.listOf(id);
-    return Array.from({ length: count }, (_, i) => at(i));
+    return Array.from({ length: Math.min(count, countMax) }, (_, i) => at(i));
+  }
+
+  /** Whether a set contains all attached keys. Those of a large lease are read once for each set. */
+  isWithin(id: LeaseId, filter: KeyFilter): boolean {
+    const known = this.#coverage.get(id);
+    if (known?.includes(filter)) return true;
+    const keys = this.#keys;
+    const slots = this.#slotsOf(id);
+    for (const slot of slots) if (!filter.has(keys.text(slot)) && keys.isAlive(slot)) return false;
+    if (slots.length >= coveredKeysMin) {
+      const coverage = known ?? new Coverage();
+      coverage.add(filter);
+      this.#coverage.set(id, coverage);
+    }
+    return true;
   }
 
   /** The current keys; each one is read on request, which works while their revision is held. */
@@ -181,6 +200,8 @@ export class Lessor {
    */
   attach(id: LeaseId, slot: number): void {
     const lease = this.#leases.get(id);
+    // Also for a slot that is still attached: a long deletion may have hidden its key meanwhile.
+    if (this.#coverage.size > 0) this.#coverage.get(id)?.onAttached(this.#keys.text(slot));
     if (this.#attached.leaseOf(slot) === lease) return;
     this.#attached.detach(slot);
     if (lease !== undefined) this.#attached.attach(lease, slot);

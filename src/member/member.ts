@@ -252,7 +252,7 @@ export class Member implements MemberService {
     return new Access(
       () => this.#applier.auth,
       caller,
-      (id) => this.#leases.keysOf(id),
+      (id, keys) => this.#applier.lessor.isWithin(id, keys),
     );
   }
 

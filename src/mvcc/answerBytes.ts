@@ -11,6 +11,10 @@ export class AnswerBytes {
     this.#read = read;
   }
 
+  get bytes(): number {
+    return this.#read;
+  }
+
   /** Whether a row exceeded the limit. */
   get isOver(): boolean {
     return this.#read > this.#max;
@@ -18,9 +22,10 @@ export class AnswerBytes {
 
   /**
    * Counts a row.
+   * @param _read the same row as it was read, with its value.
    * @throws {EtcdError} if the answer becomes too large.
    */
-  add(row: Uint8Array): void {
+  add(row: Uint8Array, _read?: Uint8Array): void {
     this.#read += row.length;
     this.expect(0);
   }
@@ -33,5 +38,12 @@ export class AnswerBytes {
   /** A copy, for rows that are read before they become a part of the answer. */
   fork(): AnswerBytes {
     return new AnswerBytes(this.#max, this.#read);
+  }
+}
+
+/** Limits the work of a read: values count even if the answer leaves them out. */
+export class ReadBytes extends AnswerBytes {
+  override add(row: Uint8Array, read = row): void {
+    super.add(read);
   }
 }

@@ -1,38 +1,60 @@
-// The previous rows of a deletion, for callers that request them. After a long deletion, they are
-// read in steps while other work continues. Their history is kept until they are read or no longer
-// needed.
+// The rows that a deletion or put replaced, for callers that request them. Those of a long deletion,
+// and those beyond the allowance of a write, are read in steps while other work continues. Their
+// history is kept until they are read or no longer needed.
+
 import { errTimeoutLeaderFail } from "../base/errors.ts";
+import type { Allowance } from "./allowance.ts";
 import type { SlotList } from "./endedKeys.ts";
 import type { StoreState } from "./state.ts";
 
 interface Unread {
   readonly state: StoreState;
   /** In ascending order of keys. */
-  readonly slots: SlotList;
-  /** Revision of the first tombstone; the others follow with consecutive sub-revisions. */
+  readonly slots: SlotList | readonly number[];
+  /** Revision of the first change; the others follow with consecutive sub-revisions. */
   readonly main: number;
   readonly sub: number;
   readonly letGo: () => void;
   next: number;
 }
 
-export class DeletedRows {
+export class PreviousRows {
   readonly rows: Uint8Array[] = [];
+  readonly #allowance: Allowance | undefined;
   #unread: Unread | undefined;
+  /** The slots of `#unread`, if they are added one by one. */
+  #slots: number[] | undefined;
+
+  constructor(allowance?: Allowance) {
+    this.#allowance = allowance;
+  }
 
   /** Whether `rows` is complete. */
   get isRead(): boolean {
     return this.#unread === undefined;
   }
 
-  add(row: Uint8Array): void {
-    this.rows.push(row);
+  /** Adds a living key just before its change. The changes must be consecutive. */
+  add(
+    state: StoreState,
+    slot: number,
+    change: { readonly main: number; readonly sub: number },
+  ): void {
+    if (this.#slots !== undefined) this.#slots.push(slot);
+    else if (this.#allowance?.takeKeys(1) === false) {
+      this.#slots = [slot];
+      this.addLong(state, this.#slots, change);
+    } else {
+      const row = state.rows.read(state.index.main(slot), state.index.sub(slot));
+      this.#allowance?.noteBytes(row.length);
+      this.rows.push(row);
+    }
   }
 
   /** Adds a long deletion, which must be the only one. */
   addLong(
     state: StoreState,
-    slots: SlotList,
+    slots: Unread["slots"],
     first: { readonly main: number; readonly sub: number },
   ): void {
     const letGo = state.holds.hold(first.main - 1);
@@ -57,8 +79,8 @@ export class DeletedRows {
     const end = Math.min(slots.length, unread.next + rowsMax);
     let bytes = 0;
     for (; unread.next < end && bytes < bytesMax; unread.next++) {
-      const tombstone = { main, sub: sub + unread.next };
-      const version = state.index.before(slots.at(unread.next), tombstone);
+      const change = { main, sub: sub + unread.next };
+      const version = state.index.before(slots.at(unread.next) ?? 0, change);
       if (version === undefined) continue;
       const row = state.rows.read(version.modified, version.sub);
       bytes += row.length;

@@ -182,7 +182,7 @@ export class ReadView {
       if (query.countOnly) return { rows: noRows, more: false, count: 1 };
       const read = rows.read(index.main(slot), index.sub(slot));
       const row = query.keysOnly ? withoutValue(read) : read;
-      answer?.add(row);
+      answer?.add(row, read);
       return { rows: [row], more: false, count: 1 };
     }
     const version = index.at(slot, revision);
@@ -242,7 +242,7 @@ export class ReadView {
     for (const version of cut) {
       const read = this.rowOf(version);
       const row = query.keysOnly ? withoutValue(read) : read;
-      answer?.add(row);
+      answer?.add(row, read);
       rows.push(row);
     }
     return { rows, more, count };

@@ -6,13 +6,16 @@ import { assert } from "../base/assert.ts";
 import { type LeaseId, noLease, Revision } from "../base/brand.ts";
 import { spanOf } from "../base/bytes.ts";
 import type { PairSpans } from "../proto/row.ts";
-import type { DeletedRows } from "./deletedRows.ts";
 import type { SlotList } from "./endedKeys.ts";
 import { noKey } from "./keyTable.ts";
+import type { PreviousRows } from "./previousRows.ts";
 import { rowAt } from "./row.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
 import type { Change, LongChange, StoreState } from "./state.ts";
 import { TombstoneRun } from "./tombstoneRun.ts";
+
+/** Fewer keys are deleted sooner than a long deletion is set up. */
+const runKeysMin = 16;
 
 /** Each store has one, which is reused for every transaction: `begin`, changes, `end`. */
 export class WriteTxn {
@@ -78,24 +81,35 @@ export class WriteTxn {
     this.#changes?.push({ kind: "put", key: index.text(slot), row: rowAt(place) });
   }
 
+  /** Call it directly before a put whose caller wants the previous row. */
+  notePrevious(key: Uint8Array, previous: PreviousRows): void {
+    const { index } = this.#state;
+    const slot = index.find(spanOf(key));
+    if (slot === noKey || !index.isAlive(slot)) return;
+    previous.add(this.#state, slot, { main: this.#before + 1, sub: this.#sub });
+  }
+
   /**
    * Deletes the existing keys of a range, in their order.
    *
    * @param deleted if set, receives the previous rows.
    * @returns the number of deleted keys.
    */
-  deleteRange(range: KeyBounds, deleted?: DeletedRows): number {
+  deleteRange(range: KeyBounds, deleted?: PreviousRows): number {
     const { counters, index, longDeletes } = this.#state;
     counters.deletes++;
     const count = index.countAlive(range);
-    if (count >= longDeletes.keysMin) {
+    if (count === 0) return 0;
+    // Many short deletions in one transaction add up to a long one.
+    const { keysMin } = longDeletes;
+    if (this.#sub + count >= keysMin && count >= Math.min(keysMin, runKeysMin)) {
       const first = { main: this.#before + 1, sub: this.#sub };
       return this.#deleteLong(index.endAll(range, first, count), deleted);
     }
     const doomed: number[] = [];
     index.visit(range, (slot) => {
       if (index.isAlive(slot)) doomed.push(slot);
-      return true;
+      return doomed.length < count;
     });
     for (const slot of doomed) this.#delete(slot, deleted);
     return doomed.length;
@@ -121,7 +135,7 @@ export class WriteTxn {
    * Deletes one key.
    * @returns the number of deleted keys, 0 or 1.
    */
-  deleteKey(key: Uint8Array, deleted?: DeletedRows): number {
+  deleteKey(key: Uint8Array, deleted?: PreviousRows): number {
     const { counters, index } = this.#state;
     counters.deletes++;
     const slot = index.find(spanOf(key));
@@ -156,7 +170,7 @@ export class WriteTxn {
    * @param slots slots that the index has marked as deleted.
    * @returns their number.
    */
-  #deleteLong(slots: SlotList, deleted: DeletedRows | undefined): number {
+  #deleteLong(slots: SlotList, deleted: PreviousRows | undefined): number {
     const state = this.#state;
     const { index } = state;
     const main = this.#before + 1;
@@ -173,12 +187,12 @@ export class WriteTxn {
     return count;
   }
 
-  #delete(slot: number, deleted: DeletedRows | undefined): void {
+  #delete(slot: number, deleted: PreviousRows | undefined): void {
     const state = this.#state;
     const { index, leases } = state;
-    deleted?.add(state.rows.read(index.main(slot), index.sub(slot)));
     const main = this.#before + 1;
     const sub = this.#sub++;
+    deleted?.add(state, slot, { main, sub });
     state.worked();
     index.tombstone(slot, main, sub);
     const place = state.writer.tombstone(index.key(slot), main);

@@ -24,7 +24,7 @@ const deletedRowTag = 0x1a;
 /** A part ends with the row that reaches this size. */
 export const partBytesMin = 524_288;
 
-/** Encodes rows as in a range's answer; the result owns its memory. */
+/** Encodes rows as in the answer to a range or put; the result owns its memory. */
 export function encodeRows(rows: readonly Uint8Array[], tag = rowTag): Uint8Array {
   let length = 0;
   for (const row of rows) length += 1 + varintBytes(row.length, 0) + row.length;
@@ -114,10 +114,13 @@ function beginWrite(
 
 function opWithin(writer: Writer, answer: OpAnswer, rows: RowParts): readonly Uint8Array[] {
   switch (answer.kind) {
-    case "put":
+    case "put": {
+      const previous = rows.get(answer);
+      if (previous) return within(writer, { tag: 0x12, revision: answer.revision }, previous);
       writeOp(writer, answer);
       writer.message(opTag, 0);
       return [copyBytes(writer.finish())];
+    }
     case "range": {
       const { revision, more, count } = answer;
       const parts = rows.get(answer) ?? [encodeRows(answer.rows)];

@@ -100,7 +100,6 @@ export class FakeMember implements MemberService {
     pickId: () => noLeases(),
     renew: () => noLeases(),
     timeToLive: () => noLeases(),
-    keysOf: () => [],
     hasManyKeys: () => false,
     list: () => noLeases(),
     longList: () => undefined,
@@ -117,7 +116,7 @@ export class FakeMember implements MemberService {
   readonly access = new Access(
     () => this.auth,
     anonymous,
-    () => [],
+    () => true,
   );
 
   as(): MemberService {

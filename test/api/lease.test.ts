@@ -39,7 +39,6 @@ beforeEach(() => {
     pickId: () => LeaseId(77n),
     renew: (id, sink) => void renewals.push({ id, sink }),
     timeToLive: (id, { keys }, done) => void questions.push({ id, keys, done }),
-    keysOf: () => [],
     hasManyKeys: () => false,
     list: () => listed,
     longList: () => undefined,

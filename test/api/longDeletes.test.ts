@@ -4,16 +4,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Headers } from "../../src/api/header.ts";
 import { KvService } from "../../src/api/kv.ts";
-import type { Outcome } from "../../src/apply/outcome.ts";
+import { type Outcome, rowBytesOf } from "../../src/apply/outcome.ts";
 import { defaultReadBounds } from "../../src/apply/readBounds.ts";
 import { EtcdError, errCanceled, StatusCode } from "../../src/base/errors.ts";
 import { encodeDeleteRangeResponse, encodeTxnResponse } from "../../src/proto/encodeResponses.ts";
 import { Writer } from "../../src/proto/writer.ts";
-import { command, Machine, op } from "../apply/support.ts";
+import { command, Machine, op, rangeOf } from "../apply/support.ts";
 import { FakeCall, FakeMember } from "./fakeMember.ts";
 
 const keyCount = 1_000;
 const valueBytes = 2_000;
+
+const atOnce = {
+  longDeletes: { keysMin: 1e9, stepKeys: 64, batchRowsMax: 64 },
+  readBounds: { ...defaultReadBounds, keysAtOnce: 1e9, bytesAtOnce: 1e9 },
+};
 
 /** A machine with many keys, and one that does not take the same deletion for a long one. */
 function machines(): readonly [Machine, Machine] {
@@ -21,7 +26,7 @@ function machines(): readonly [Machine, Machine] {
     longDeletes: { keysMin: 10, stepKeys: 64, batchRowsMax: 64 },
     readBounds: { ...defaultReadBounds, keysAtOnce: 10 },
   });
-  const short = new Machine();
+  const short = new Machine(atOnce);
   for (const machine of [long, short]) {
     for (let i = 0; i < keyCount; i++) machine.apply(command.put(`k${i}`, "v".repeat(valueBytes)));
   }
@@ -110,4 +115,59 @@ test("nobody reads on for a caller who is gone, or cannot take it; then history 
     machine.apply(command.compact(machine.applier.revision));
     assert.equal(machine.applier.sweep(1), true);
   }
+});
+
+const digits = [..."0123456789"];
+
+function filled(machine: Machine, count: number, bytes: number): Machine {
+  const puts = Array.from({ length: count }, (_, i) => op.put(`k${i}`, `${i}`.padEnd(bytes)));
+  machine.do(command.txn([], puts));
+  return machine;
+}
+
+test("a write reads little at once, whether its values are large or its operations many", () => {
+  const large = { count: 10, bytes: 400_000 };
+  const many = { count: 8_000, bytes: 100 };
+  for (const [{ count, bytes }, ops] of [
+    [large, [op.delete("k", "l", true)]],
+    [large, [op.range("k", "l"), op.put("k3")]],
+    [large, digits.flatMap((i) => [op.range(`k${i}`), op.delete(`k${i}`, "", true)])],
+    [large, [...digits, "new"].map((i) => op.put(`k${i}`, "", { prevKv: true }))],
+    [many, digits.map((i) => op.range(`k${i}`, `k${i}a`))],
+    [many, digits.map((i) => op.delete(`k${i}`, `k${i}a`, true))],
+  ] as const) {
+    const machine = filled(new Machine(), count, bytes);
+    const outcome = machine.do(command.txn([], ops));
+    assert.ok(outcome.kind === "txn" && rowBytesOf(outcome) < (count * bytes) / 3);
+    const { member, call, read } = served(outcome);
+    machine.do(command.delete("k", "l"));
+    machine.do(command.compact(machine.applier.revision));
+    while (machine.applier.settle());
+    while (machine.applier.unflushedRows > 0) machine.flush();
+    while (machine.applier.sweep(1_000));
+    machine.flush();
+    do read.onReady();
+    while (read.hasMore === true);
+    const want = filled(new Machine(atOnce), count, bytes).do(command.txn([], ops));
+    assert.ok(want.kind === "txn");
+    const whole = encodeTxnResponse(new Writer(), new Headers(member).at(want.revision), want);
+    const [answer] = call.answers;
+    assert.ok(answer instanceof Buffer && answer.equals(whole));
+  }
+});
+
+test("short deletions of one txn add up to a long one", () => {
+  const machine = filled(new Machine(), 4_000, 1);
+  machine.do(
+    command.txn(
+      [],
+      digits.map((i) => op.delete(`k${i}`, `k${i}a`)),
+    ),
+  );
+  assert.ok(machine.applier.settle(), "tombstones are left for later turns");
+});
+
+test("values that an answer leaves out count as work", () => {
+  const { applier } = filled(new Machine(), 10, 400_000);
+  assert.ok("step" in applier.beginRange(rangeOf("k", "l", { keysOnly: true }), 1e9));
 });

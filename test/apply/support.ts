@@ -237,8 +237,11 @@ export function showRow(row: Uint8Array): string {
 /** An outcome as text, revision in front. */
 export function show(outcome: Outcome | OpOutcome): string {
   switch (outcome.kind) {
-    case "put":
-      return `@${outcome.revision} put${outcome.prevRow ? ` was ${showRow(outcome.prevRow)}` : ""}`;
+    case "put": {
+      outcome.unread?.read(1, 1);
+      const row = outcome.prevRow ?? outcome.unread?.rows[0];
+      return `@${outcome.revision} put${row ? ` was ${showRow(row)}` : ""}`;
+    }
     case "deleteRange": {
       while (outcome.unread?.isRead === false) outcome.unread.read(1, 1);
       const rows = outcome.prevRows.map((row) => ` ${showRow(row)}`).join(",");

@@ -163,7 +163,7 @@ test("GHSA-xg4h-6gfc-h4m8: the right to one key is none to all from it on", () =
     new Access(
       () => scene.state,
       { user, authRevision },
-      () => [],
+      () => true,
     );
   const [one, from] = [permission(0, "k"), permission(0, "k", "\0")];
   assert.equal(access("u").read(one), undefined);
@@ -174,7 +174,7 @@ test("GHSA-xg4h-6gfc-h4m8: the right to one key is none to all from it on", () =
   const nobody = new Access(
     () => scene.state,
     anonymous,
-    () => [],
+    () => true,
   );
   assert.match(textOf(nobody.read(one)), /user name is empty/);
   assert.equal(access("root").read(from), undefined);

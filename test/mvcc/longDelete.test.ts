@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { LeaseId, LogIndex } from "../../src/base/brand.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import { Lessor } from "../../src/lease/lessor.ts";
-import { DeletedRows } from "../../src/mvcc/deletedRows.ts";
+import { PreviousRows } from "../../src/mvcc/previousRows.ts";
 import type { Store } from "../../src/mvcc/store.ts";
 import { pairOf } from "../../src/proto/row.ts";
 import { Table } from "../../src/storage/engine.ts";
@@ -27,7 +27,7 @@ function filled(more: ConstructorParameters<typeof StoreHarness>[0] = {}): Store
 }
 
 /** Deletes from b up to f, at revision 9. */
-function deleteMost({ store }: StoreHarness, deleted?: DeletedRows): void {
+function deleteMost({ store }: StoreHarness, deleted?: PreviousRows): void {
   store.write.begin();
   assert.equal(store.write.deleteRange({ from: bytes("b"), to: bytes("g") }, deleted), 5);
   assert.equal(store.write.end(), 9);
@@ -124,7 +124,7 @@ test("what a long deletion ended is read in steps, whatever happens to its keys"
   const harness = filled();
   const { store } = harness;
   harness.put("b", "second");
-  const deleted = new DeletedRows();
+  const deleted = new PreviousRows();
   store.write.begin();
   store.write.put(pairOf(bytes("d"), bytes("of its own txn")), LeaseId(0n));
   store.write.deleteRange({ from: bytes("b"), to: bytes("g") }, deleted);
@@ -175,7 +175,7 @@ test("a lease ends with very many keys, and one of them may hang on another at o
 
 test("the state of a store that was replaced is not read on", () => {
   const harness = filled();
-  const deleted = new DeletedRows();
+  const deleted = new PreviousRows();
   deleteMost(harness, deleted);
   harness.store.replaced();
   assert.throws(() => deleted.read(2, 1_000), EtcdError);

@@ -49,11 +49,6 @@ export interface LeaseRequests {
   renew(id: LeaseId, sink: RenewSink): void;
   /** @param options `keys`: also return the attached keys. */
   timeToLive(id: LeaseId, options: { keys: boolean }, completion: TimeToLiveCompletion): void;
-  /**
-   * Keys attached to the lease in this member's state, in latin1 and in no order; empty if the
-   * lease is unknown.
-   */
-  keysOf(id: LeaseId): readonly string[];
   /** Whether the lease has more than `listedAtOnceMax` keys. */
   hasManyKeys(id: LeaseId): boolean;
   /** Leases in this member's state. The leader sorts them by remaining time. */

@@ -13,6 +13,9 @@ import type { MemberTiming } from "../events.ts";
 import { LeaseCheckpoints } from "./leaseCheckpoints.ts";
 import { graceMsOf, type Propose, retryTicks } from "./leaseDuty.ts";
 
+/** Most keys of a lease for `onExpired`; more than a line of the access log shows. */
+const toldKeysMax = 2_048;
+
 /** Most leases in one expiry command ... */
 export const expiryLeasesMax = 512;
 /** ... which contains fewer if together they have more keys than this, but at least one. */
@@ -179,7 +182,8 @@ export class LeaseTerm implements LeaseSink {
   #proposeExpiry(ids: readonly LeaseId[]): void {
     for (const id of ids) this.#expiring.add(id);
     const { onExpired } = this.#parts;
-    const attached = onExpired && ids.map((id) => [id, this.lessor.keysOf(id)] as const);
+    const attached =
+      onExpired && ids.map((id) => [id, this.lessor.keysOf(id, toldKeysMax)] as const);
     this.#expiriesInFlight++;
     const bodyOf = (head: DutyHead): Uint8Array => encodeExpiry({ ...head, ids });
     this.#propose(CommandKind.leaseExpire, bodyOf, (applied) => {

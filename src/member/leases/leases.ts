@@ -129,11 +129,6 @@ export class Leases implements LeaseRequests {
     this.#addOwn({ kind: "timeToLive", what, id, bornTick: this.#tick, completion: wanted });
   }
 
-  keysOf(id: LeaseId): readonly string[] {
-    const { lessor } = this.#parts.view;
-    return lessor.exists(id) ? lessor.unsortedKeysOf(id) : [];
-  }
-
   hasManyKeys(id: LeaseId): boolean {
     return this.#parts.view.lessor.keyCountOf(id) > listedAtOnceMax;
   }

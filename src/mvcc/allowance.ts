@@ -1,0 +1,26 @@
+// What a write may still read at once for its answer, over all its operations. The member that
+// answers reads the rest in steps after the write.
+export class Allowance {
+  #keys: number;
+  #bytes: number;
+
+  constructor(bounds: { readonly keysAtOnce: number; readonly bytesAtOnce: number }) {
+    this.#keys = bounds.keysAtOnce;
+    this.#bytes = bounds.bytesAtOnce;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** @returns whether this many keys may be read now; they are then counted. */
+  takeKeys(count: number): boolean {
+    if (count > this.#keys || this.#bytes <= 0) return false;
+    this.#keys -= count;
+    return true;
+  }
+
+  noteBytes(bytes: number): void {
+    this.#bytes -= bytes;
+  }
+}
