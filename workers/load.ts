@@ -53,7 +53,7 @@ export function takeRanges(task: RangesTask): Promise<RangesDone> {
 
 /** Makes an expensive call while another thread measures puts. */
 export function heavyCall(task: HeavyCall): Promise<HeavyDone> {
-  return makeHeavyCall(task, ({ door, endpoint }) =>
-    door === "ws" ? openSockets([endpoint]) : GrpcConnection.open(endpoint),
+  return makeHeavyCall(task, ({ door, endpoint, token }) =>
+    door === "ws" ? openSockets([endpoint]) : GrpcConnection.open(endpoint, token),
   );
 }

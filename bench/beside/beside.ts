@@ -1,4 +1,5 @@
 // The verb `beside`: what somebody who puts at fixed times notices of a heavy work at the same member.
+
 import { type Command, Option } from "commander";
 import { Piscina } from "piscina";
 import { GrpcConnection } from "../load/grpcConnection.ts";
@@ -9,6 +10,7 @@ import { count, list } from "../options.ts";
 import { machineLine } from "../report/table.ts";
 import { pause } from "../scale/callers.ts";
 import { Members, type Program, programsOf, type Shape } from "../targets/members.ts";
+import { enableUsers } from "../targets/users.ts";
 import type { HeavyCall, HeavyDone } from "./heavyCall.ts";
 import { type Amounts, Preparation, steadyPut } from "./preparation.ts";
 import { SteadyPuts } from "./steadyPuts.ts";
@@ -26,6 +28,7 @@ interface Options extends Amounts {
   readonly at: "leader" | "follower";
   readonly processes: boolean;
   readonly peerOnly: boolean;
+  readonly users?: boolean;
   readonly peer?: string;
   readonly endpoints: readonly string[];
 }
@@ -39,6 +42,10 @@ export function addBeside(program: Command): void {
     .argument("[works...]", "which; default: all")
     .addOption(count("--keys <n>", "of 256 bytes", 300_000))
     .addOption(count("--leased <n>", "keys of one lease, and leases without keys", 100_000))
+    .addOption(count("--large <n>", "values of 1 MiB", 200))
+    .addOption(
+      new Option("--users", "a user who is not root calls; gRPC only").conflicts("endpoints"),
+    )
     .addOption(count("--every <ms>", "between two puts", 20))
     .addOption(count("--times <n>", "each work", 3))
     .addOption(count("--members <n>", "of the cluster", 3))
@@ -92,8 +99,9 @@ async function measure(
   options: Options,
 ): Promise<void> {
   const endpoint = await memberAt(endpoints, options.at);
+  const token = options.users ? await enableUsers(endpoint) : undefined;
   const callers = await Promise.all(
-    Array.from({ length: connections }, () => GrpcConnection.open(endpoint)),
+    Array.from({ length: connections }, () => GrpcConnection.open(endpoint, token)),
   );
   const [putter, ...others] = callers;
   if (putter === undefined) return;
@@ -112,7 +120,7 @@ async function measure(
       if (work === undefined) continue;
       for (let time = 0; time < options.times; time++) {
         if (await preparation.make(work.needs)) await pause(options.settle);
-        const call = callOf(work, await preparation.state(), endpoint);
+        const call = { ...callOf(work, await preparation.state(), endpoint), token };
         const found = await besideCall(putter, endpoints, options, () => pool.run(call));
         if (work.consumes) preparation.forget(work.needs);
         console.log(lineOf(name, work, found));

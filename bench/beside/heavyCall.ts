@@ -7,6 +7,8 @@ export type Door = "grpc" | "ws" | "json";
 export interface HeavyCall {
   readonly endpoint: string;
   readonly door: Door;
+  /** Of a user; only for gRPC. */
+  readonly token?: string | undefined;
   /** Of the method; for JSON that of the gateway. */
   readonly path: string;
   /** JSON as text. */
@@ -25,10 +27,11 @@ export async function makeHeavyCall(
   task: HeavyCall,
   open: (task: HeavyCall) => Promise<Caller>,
 ): Promise<HeavyDone> {
-  if (task.door === "json") return await timed(() => post(task));
+  const { watch } = task;
+  if (task.door === "json")
+    return await timed(() => (watch ? postWatched(task, watch) : post(task)));
   const caller = await open(task);
   try {
-    const { watch } = task;
     return await timed(() => (watch ? callWatched(caller, task, watch) : callOnce(caller, task)));
   } finally {
     caller.close();
@@ -64,6 +67,24 @@ function callWatched(caller: Caller, task: HeavyCall, watch: Uint8Array): Promis
     stream.send(watch);
     caller.flush();
   });
+}
+
+/** The first line confirms the watcher, and the second one has the events. */
+function postWatched(task: HeavyCall, watch: Uint8Array): Promise<number> {
+  const stream = request(`http://${task.endpoint}/v3/watch`, { method: "POST" });
+  return new Promise<number>((resolve, reject) => {
+    let call: Promise<unknown> | undefined;
+    let bytes = 0;
+    const onData = (chunk: Buffer): void => {
+      bytes += chunk.length;
+      if (!chunk.includes("\n")) return;
+      if (chunk.includes('"error"')) reject(new Error(`the watch ended: ${chunk}`));
+      else if (call === undefined) call = post(task).catch(reject);
+      else resolve(call.then(() => bytes));
+    };
+    stream.on("response", (response) => response.on("data", onData).on("error", reject));
+    stream.on("error", reject).end(watch);
+  }).finally(() => stream.destroy());
 }
 
 function post({ endpoint, path, message }: HeavyCall): Promise<number> {

@@ -1,13 +1,15 @@
 // What heavy works need: many keys with some history, a lease with many keys, many leases.
+
 import { LeaseId, noLease } from "../../src/base/brand.ts";
 import { decodePutResponse } from "../../src/proto/decodeResponses.ts";
 import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
 import { Malformed } from "../../src/proto/reader.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
+import { putOf } from "../load/manyKeys.ts";
 import { callAll, putPath } from "../scale/callers.ts";
 import { fillKeys } from "../scale/fill.ts";
-import { encodeGrant, type Needs, type State } from "./works.ts";
+import { encodeGrant, largeKeyOf, type Needs, type State } from "./works.ts";
 
 /** Of the keys, one in so many has more than one revision. */
 const rewrittenShare = 10;
@@ -17,6 +19,8 @@ export interface Amounts {
   readonly keys: number;
   /** Keys of one lease, and leases without keys. */
   readonly leased: number;
+  /** Values of 1 MiB. */
+  readonly large: number;
 }
 
 export class Preparation {
@@ -46,6 +50,8 @@ export class Preparation {
       this.#lease++;
       await this.#grant(this.#lease, 1);
       await this.#fill(leased, LeaseId(this.#lease));
+    } else if (needs === "largeValues") {
+      await this.#fillLarge();
     } else {
       await this.#grant(2n * firstLease, leased);
     }
@@ -64,6 +70,18 @@ export class Preparation {
 
   async #fill(keys: number, lease: LeaseId): Promise<void> {
     await fillKeys(this.#callers, { puts: keys, keys, lease });
+  }
+
+  async #fillLarge(): Promise<void> {
+    const value = Buffer.alloc(1 << 20, 7);
+    const messageOf = (i: number) =>
+      encodePutRequest(new Writer(), { ...putOf(i), key: largeKeyOf(i), value });
+    await callAll(this.#callers, {
+      path: putPath,
+      count: this.#amounts.large,
+      messageOf,
+      openMax: 1,
+    });
   }
 
   async #grant(first: bigint, count: number): Promise<void> {

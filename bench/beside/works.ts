@@ -3,6 +3,7 @@ import type { LeaseId } from "../../src/base/brand.ts";
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
+  encodePutRequest,
   encodeRangeRequest,
   encodeTxnRequest,
 } from "../../src/proto/encodeRequests.ts";
@@ -27,7 +28,10 @@ import { allKeys, putOf } from "../load/manyKeys.ts";
 import type { Door, HeavyCall } from "./heavyCall.ts";
 
 /** What has to be there before a work begins. */
-export type Needs = "keys" | "leasedKeys" | "leases";
+export type Needs = "keys" | "leasedKeys" | "leases" | "largeValues";
+
+export const largeKeys = { key: Buffer.from("large/"), rangeEnd: Buffer.from("large0") };
+export const largeKeyOf = (i: number): Uint8Array => Buffer.from(`large/${i}`);
 
 export interface State {
   /** Before a tenth of the keys was written again. */
@@ -96,12 +100,15 @@ const allAboveZero = (target: number): Compare => ({
   operand: undefined,
 });
 
-const watchOf = (prevKv: boolean): Uint8Array =>
+const watchOf = (
+  prevKv: boolean,
+  { key, rangeEnd }: Pick<Compare, "key" | "rangeEnd"> = allKeys,
+): Uint8Array =>
   encodeWatchRequest(new Writer(), {
     kind: "create",
     create: {
-      key: firstKey,
-      rangeEnd: keysEnd,
+      key,
+      rangeEnd,
       startRevision: 0,
       progressNotify: false,
       filters: [WatchFilter.noPut],
@@ -128,6 +135,26 @@ const jsonOf = (fields: object): Uint8Array =>
       ...fields,
     }),
   );
+
+const txnOpsMax = 128;
+/** Each has too few keys to be long by itself. */
+const slices = Array.from({ length: txnOpsMax - 1 }, (_, i) => ({
+  key: putOf(2_000 * i).key,
+  rangeEnd: putOf(2_000 * (i + 1)).key,
+}));
+const largePuts = Array.from(
+  { length: txnOpsMax },
+  (_, i): RequestOp => ({
+    kind: "put",
+    request: { ...putOf(i), key: largeKeyOf(i), prevKv: true },
+  }),
+);
+
+const onLarge = (work: Work): Work => ({ ...work, needs: "largeValues" });
+const largeDeletion = (text: string, prevKv: boolean): Work => ({
+  ...onLarge(deletion(text, prevKv)),
+  message: () => encodeDeleteRangeRequest(new Writer(), { ...largeKeys, prevKv }),
+});
 
 export const works: Readonly<Record<string, Work>> = {
   quiet: {
@@ -172,6 +199,16 @@ export const works: Readonly<Record<string, Work>> = {
     [putOp],
     [allAboveZero(CompareTarget.value)],
   ),
+  "guard-nested": txnOf("the same in a nested txn", [
+    {
+      kind: "txn",
+      request: { compare: [allAboveZero(CompareTarget.value)], success: [putOp], failure: [] },
+    },
+  ]),
+  "many-ranges": txnOf("127 ranges of 2,000 keys in a txn that puts", [
+    ...slices.map(rangeOp),
+    putOp,
+  ]),
   json: {
     text: "all keys and values as JSON",
     needs: "keys",
@@ -205,6 +242,12 @@ export const works: Readonly<Record<string, Work>> = {
     path: `${leasePath}LeaseLeases`,
     message: () => new Uint8Array(0),
   },
+  "lease-put": {
+    text: "a put with a lease that has many keys",
+    needs: "leasedKeys",
+    path: `${kv}Put`,
+    message: ({ lease }) => encodePutRequest(new Writer(), putOf(0, lease)),
+  },
   revoke: {
     text: "a lease with many keys is revoked",
     needs: "leasedKeys",
@@ -226,6 +269,45 @@ export const works: Readonly<Record<string, Work>> = {
   "watched-prev": {
     ...deletion("all keys deleted, told to a watcher with prev_kv", false),
     watch: watchOf(true),
+  },
+  "watched-ws": {
+    ...deletion("all keys deleted, told over a WebSocket", false),
+    door: "ws",
+    watch: watchOf(false),
+  },
+  "watched-json": {
+    ...deletion("all keys deleted, told as JSON", false),
+    door: "json",
+    path: "/v3/kv/deleterange",
+    message: () => jsonOf({}),
+    watch: Buffer.from(`{"create_request":${jsonOf({ filters: ["NOPUT"] })}}`),
+  },
+  "many-deletes": {
+    ...txnOf(
+      "127 deletions of 2,000 keys in a txn",
+      slices.map((keys) => ({ kind: "deleteRange", request: { ...keys, prevKv: false } })),
+    ),
+    consumes: true,
+  },
+  "large-keys": onLarge(
+    range("keys only, of large values", () => ({ ...largeKeys, keysOnly: true })),
+  ),
+  "large-guard": onLarge(
+    txnOf(
+      "a put if large values pass a compare",
+      [putOp],
+      [{ ...allAboveZero(CompareTarget.value), ...largeKeys }],
+    ),
+  ),
+  "large-range": onLarge(txnOf("large values in a txn that puts", [rangeOp(largeKeys), putOp])),
+  "large-puts": {
+    ...onLarge(txnOf("128 large values replaced, with prev_kv", largePuts)),
+    consumes: true,
+  },
+  "large-delete": largeDeletion("large values deleted, with prev_kv", true),
+  "large-watch": {
+    ...largeDeletion("large values deleted, told to a watcher with prev_kv", false),
+    watch: watchOf(true, largeKeys),
   },
 };
 

@@ -6,7 +6,12 @@ import { GrpcConnection } from "../load/grpcConnection.ts";
 import type { Target } from "./target.ts";
 
 export async function withUsers(target: Target): Promise<Target> {
-  const connection = await GrpcConnection.open(target.endpoints[0] ?? "");
+  return { ...target, token: await enableUsers(target.endpoints[0] ?? "") };
+}
+
+/** @returns the token of that user. */
+export async function enableUsers(endpoint: string): Promise<string> {
+  const connection = await GrpcConnection.open(endpoint);
   const writer = new Writer();
   const ask = (method: string, message: Uint8Array): Promise<Uint8Array> =>
     new Promise((resolve, reject) => {
@@ -32,7 +37,7 @@ export async function withUsers(target: Target): Promise<Target> {
   const token = decodeToken(await ask("Authenticate", pair("ann", "ann")));
   connection.close();
   if (token instanceof Malformed) throw new Error(token.why);
-  return { ...target, token };
+  return token;
 }
 
 /** AuthRoleGrantPermissionRequest: to read and write. */

@@ -108,7 +108,7 @@ test("a member that was away catches up", async () => {
 });
 
 test("each heavy work is done beside somebody who puts", async () => {
-  const few = ["--keys", "250", "--leased", "120", "--times", "1", "--settle", "0"];
+  const few = ["--keys", "250", "--leased", "120", "--large", "2", "--times", "1", "--settle", "0"];
   const text = await bench("beside", "--members", "1", "--after", "40", ...few);
   const lines = text.split("\n").filter((line) => line.includes("slowest put"));
   assert.ok(lines.length >= 20, text);

@@ -10,7 +10,8 @@ import { Prng } from "../../src/base/prng.ts";
 const keepingCalls = 5;
 /** A compaction would take the history that the judges need. */
 const usable = Object.values(works).filter(
-  (work) => work !== works.compact && work.needs !== "leases" && work.door !== "ws",
+  (work) =>
+    work !== works.compact && ["keys", "leasedKeys"].includes(work.needs) && work.door !== "ws",
 );
 
 /** @param note receives each call that was answered. @throws for one that was not. */
@@ -42,7 +43,11 @@ export async function makeHeavyCalls(
 async function fill(endpoint: string, keys: number): Promise<State> {
   const caller = await GrpcConnection.open(endpoint);
   try {
-    const preparation = new Preparation(caller, [], { keys, leased: Math.ceil(keys / 3) });
+    const preparation = new Preparation(caller, [], {
+      keys,
+      leased: Math.ceil(keys / 3),
+      large: 0,
+    });
     await preparation.make("keys");
     await preparation.make("leasedKeys");
     return await preparation.state();
