@@ -41,7 +41,7 @@ export class Index {
   constructor(seed: HashSeed = noSeed) {
     this.#table = new KeyTable(seed);
     this.#histories = new KeyHistories(this.#table, this.#runs);
-    this.#sorted = new SortedKeys(this.#table, (slot) => this.isAlive(slot));
+    this.#sorted = new SortedKeys(this.#table, (slot) => this.#owed.seemsAlive(slot));
     this.#owed = new LongDeletes(this.#table, this.#sorted);
   }
 

@@ -61,7 +61,7 @@ export class LongDeletes {
     }
     const before = this.#placeCount;
     const keys = new EndedKeys(count, {
-      seemsAlive: (slot) => this.#seemsAlive(slot),
+      seemsAlive: (slot) => this.seemsAlive(slot),
       mark: (slots, position) => numberSlots(slots, this.#places, before + position + 1),
     });
     this.#placeCount += count;
@@ -72,7 +72,7 @@ export class LongDeletes {
 
   has(slot: number): boolean {
     if (this.#deletes.length === 0) return false;
-    if (this.#unmarked.some(isUnmarked) && this.#seemsAlive(slot)) this.#sorted.markAround(slot);
+    if (this.#unmarked.some(isUnmarked) && this.seemsAlive(slot)) this.#sorted.markAround(slot);
     return (this.#places[slot] ?? 0) !== 0;
   }
 
@@ -112,7 +112,8 @@ export class LongDeletes {
     this.#unmarked.length = 0;
   }
 
-  #seemsAlive(slot: number): boolean {
+  /** See `Marks.seemsAlive`. */
+  seemsAlive(slot: number): boolean {
     return (this.#places[slot] ?? 0) === 0 && this.#table.version(slot) > 0;
   }
 }

@@ -36,6 +36,7 @@ export class SortedKeys {
   #sharedLow = 0;
   #sharedHigh = 0;
 
+  /** @param isAlive is asked only about keys of chunks that no deletion has yet to mark. */
   constructor(table: KeyTable, isAlive: (slot: number) => boolean) {
     this.#table = table;
     this.#isAlive = isAlive;
@@ -124,7 +125,8 @@ export class SortedKeys {
         ended.add(chunk, position);
         chunk.dead = chunk.count;
       } else {
-        const alive = chunk.slots.subarray(from, to).filter(this.#isAlive);
+        const slots = chunk.slots.subarray(from, to);
+        const alive = before === 0 ? slots : slots.filter(this.#isAlive);
         ended.set(alive, position);
         chunk.dead += alive.length;
       }
@@ -154,8 +156,7 @@ export class SortedKeys {
   countAlive(range: KeyBounds): number {
     let count = 0;
     this.#visitChunks(range, (chunk, from, to) => {
-      if (to - from === chunk.count) count += chunk.count - chunk.dead;
-      else for (let i = from; i < to; i++) if (this.#isAlive(chunk.slots[i] ?? noKey)) count++;
+      count += this.#aliveIn(chunk, from, to);
       return true;
     });
     return count;
@@ -171,12 +172,19 @@ export class SortedKeys {
       if (chunk === undefined) break;
       const start = at === first ? from : 0;
       const end = at === last ? to : chunk.count;
-      sum.all += Math.max(0, end - start);
-      if (start === 0 && end === chunk.count) sum.dead += chunk.dead;
-      else
-        for (let i = start; i < end; i++) if (!this.#isAlive(chunk.slots[i] ?? noKey)) sum.dead++;
+      if (end <= start) continue;
+      sum.all += end - start;
+      sum.dead += end - start - this.#aliveIn(chunk, start, end);
     }
     return sum;
+  }
+
+  #aliveIn({ slots, count, dead }: Chunk, from: number, to: number): number {
+    if (dead === count || to <= from) return 0;
+    if (dead === 0 || to - from === count) return to - from - dead;
+    let alive = 0;
+    for (let i = from; i < to; i++) if (this.#isAlive(slots[i] ?? noKey)) alive++;
+    return alive;
   }
 
   /** The chunk, and the position in it, of the first key that is not below `key`. */
