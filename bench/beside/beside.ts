@@ -112,7 +112,7 @@ async function measure(
     minThreads: 1,
     maxThreads: 1,
   });
-  const preparation = new Preparation(putter, others, options);
+  const preparation = new Preparation(putter, others, options, { endpoint, token });
   console.log(`${cluster}, ${options.members} members, ${options.keys} keys, at the ${options.at}`);
   try {
     for (const name of names) {

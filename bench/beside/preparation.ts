@@ -6,9 +6,9 @@ import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
 import { Malformed } from "../../src/proto/reader.ts";
 import { Writer } from "../../src/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
-import { putOf } from "../load/manyKeys.ts";
 import { callAll, putPath } from "../scale/callers.ts";
 import { fillKeys } from "../scale/fill.ts";
+import type { HeavyCall } from "./heavyCall.ts";
 import { encodeGrant, largeKeyOf, type Needs, type State } from "./works.ts";
 
 /** Of the keys, one in so many has more than one revision. */
@@ -23,15 +23,19 @@ export interface Amounts {
   readonly large: number;
 }
 
+type Gateway = Pick<HeavyCall, "endpoint" | "token">;
+
 export class Preparation {
   readonly #callers: readonly Caller[];
   readonly #amounts: Amounts;
+  readonly #gateway: Gateway;
   readonly #first: Caller;
   readonly #there = new Set<Needs>();
   #oldRevision = 0;
   #lease = firstLease;
 
-  constructor(first: Caller, others: readonly Caller[], amounts: Amounts) {
+  constructor(first: Caller, others: readonly Caller[], amounts: Amounts, gateway: Gateway) {
+    this.#gateway = gateway;
     this.#first = first;
     this.#callers = [first, ...others];
     this.#amounts = amounts;
@@ -72,16 +76,17 @@ export class Preparation {
     await fillKeys(this.#callers, { puts: keys, keys, lease });
   }
 
+  /** As JSON, since the callers send no message above 64 KiB. */
   async #fillLarge(): Promise<void> {
-    const value = Buffer.alloc(1 << 20, 7);
-    const messageOf = (i: number) =>
-      encodePutRequest(new Writer(), { ...putOf(i), key: largeKeyOf(i), value });
-    await callAll(this.#callers, {
-      path: putPath,
-      count: this.#amounts.large,
-      messageOf,
-      openMax: 1,
-    });
+    const value = Buffer.alloc(1 << 20, 7).toString("base64");
+    const { endpoint, token } = this.#gateway;
+    const headers = token === undefined ? {} : { authorization: token };
+    for (let i = 0; i < this.#amounts.large; i++) {
+      const body = JSON.stringify({ key: Buffer.from(largeKeyOf(i)).toString("base64"), value });
+      const answer = await fetch(`http://${endpoint}/v3/kv/put`, { method: "POST", headers, body });
+      const text = await answer.text();
+      if (!answer.ok) throw new Error(`a large put: ${text}`);
+    }
   }
 
   async #grant(first: bigint, count: number): Promise<void> {

@@ -1,6 +1,6 @@
 // Calls from within the process: message ports to the members instead of sockets.
 import type { Channel } from "../../src/client/channel.ts";
-import type { Caller, MessageStream, OnReply } from "./caller.ts";
+import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 
 export class EmbeddedCaller implements Caller {
   readonly isGone = false;
@@ -17,8 +17,11 @@ export class EmbeddedCaller implements Caller {
     );
   }
 
-  stream(path: string): MessageStream {
-    throw new Error(`--embedded carries no streams yet: ${path} needs a connection`);
+  stream(path: string, events: StreamEvents): MessageStream {
+    return this.#channel.stream(path, {
+      onMessage: (message) => events.onMessage(message),
+      onEnd: (error) => events.onEnd(error?.message ?? ""),
+    });
   }
 
   /** The channel gathers the calls of a turn by itself. */

@@ -43,11 +43,16 @@ export async function makeHeavyCalls(
 async function fill(endpoint: string, keys: number): Promise<State> {
   const caller = await GrpcConnection.open(endpoint);
   try {
-    const preparation = new Preparation(caller, [], {
-      keys,
-      leased: Math.ceil(keys / 3),
-      large: 0,
-    });
+    const preparation = new Preparation(
+      caller,
+      [],
+      {
+        keys,
+        leased: Math.ceil(keys / 3),
+        large: 0,
+      },
+      { endpoint },
+    );
     await preparation.make("keys");
     await preparation.make("leasedKeys");
     return await preparation.state();
