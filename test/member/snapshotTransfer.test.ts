@@ -12,6 +12,7 @@ import {
   sealChunk,
 } from "../../src/member/snapshots/snapshotFrames.ts";
 import {
+  indexedRowsMax,
   leaderSilentTicksMax,
   SnapshotReceiver,
 } from "../../src/member/snapshots/snapshotReceiver.ts";
@@ -33,6 +34,8 @@ const membership = { voters: [MemberId(1n), MemberId(2n)], outgoing: [], learner
 const meta = { index: LogIndex(9), term: Term(2), membership };
 
 interface World {
+  /** Has `settle` run another turn. */
+  readonly wake: () => void;
   readonly sender: SnapshotSender;
   receiver: SnapshotReceiver | undefined;
   /** Frames that left and were not delivered. */
@@ -99,6 +102,7 @@ function worldWith(
       connection = number;
     },
     change: (frame) => frame,
+    wake: () => void deferred.push(() => {}),
     runDeferred: () => {
       for (const run of deferred.splice(0)) run();
     },
@@ -131,14 +135,14 @@ function receive(world: World, frame: SnapshotFrame): void {
   else if (frame.kind === "end") receiver?.onEnd(frame);
 }
 
-function receiverOf({ home, toLeader }: World, offer: OfferFrame): SnapshotReceiver {
+function receiverOf({ home, toLeader, wake }: World, offer: OfferFrame): SnapshotReceiver {
   return new SnapshotReceiver({
     from: MemberId(1n),
     offer,
     state: new ArrivingState(),
     incoming: home.begin(),
     send: (frame) => void toLeader.push(frame),
-    wake: () => {},
+    wake,
     clock: { nowMs: () => 0 },
   });
 }
@@ -172,6 +176,21 @@ test("all rows arrive, and the store that was built takes the place of the old o
   let count = 0;
   world.home.engine.scan({ table: Table.key, from: Buffer.of(0) }, () => ++count > 0);
   assert.equal(count, 3_000);
+});
+
+test("a turn indexes few rows, and all are indexed before the store is finished", () => {
+  const world = worldWith(rowsOf(3_000, 1));
+  let indexed = 0;
+  for (let turn = 0; turn < 100 && stepOf(world) !== "finishing"; turn++) {
+    world.runDeferred();
+    world.sender.turn();
+    world.deliver();
+    world.receiver?.turn();
+    const rows = world.receiver?.state.parts.builder.rows ?? 0;
+    assert.ok(rows - indexed <= indexedRowsMax);
+    indexed = rows;
+  }
+  assert.deepEqual([stepOf(world), indexed], ["finishing", 3_000]);
 });
 
 test("a turn hands over few frames and reads few rows; a window bounds what is not acknowledged", () => {

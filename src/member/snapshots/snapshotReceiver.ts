@@ -22,6 +22,8 @@ import { ackTicks, stalledTicksMax, windowFramesMax } from "./snapshotSender.ts"
 /** Limits of one batch for the new store, and thus of the rows decoded per turn. */
 export const addRowsMax = 1_024;
 export const addBytesMax = 1 << 20;
+/** Rows that are indexed per turn. A whole batch takes too long while the code is still cold. */
+export const indexedRowsMax = 256;
 /** Ticks without a chunk after which the leader counts as gone. Slow links may need long. */
 export const leaderSilentTicksMax = stalledTicksMax;
 
@@ -48,6 +50,8 @@ export class SnapshotReceiver {
   #chunks: ChunkFrame[] = [];
   #step: Step = "building";
   #isAdding = false;
+  /** Rows of the last batch that the state does not have yet. */
+  #unindexed: TableRow[] = [];
   /**
    * Sequence numbers up to which chunks are written to the store, decoded, and received. The offer
    * has number 0.
@@ -116,7 +120,10 @@ export class SnapshotReceiver {
 
   /** @returns whether there is more to do now. */
   turn(): boolean {
-    if (this.#step === "building" && !this.#isAdding) this.#build();
+    if (this.#step === "building") {
+      if (this.#unindexed.length > 0) this.#index();
+      else if (!this.#isAdding) this.#build();
+    }
     if (this.#isAckDue) this.#ack();
     return false;
   }
@@ -216,7 +223,14 @@ export class SnapshotReceiver {
       else this.#note(decoded);
       this.#ports.wake();
     });
-    this.state.add(rows);
+    this.#unindexed = rows.slice(indexedRowsMax);
+    this.state.add(rows.slice(0, indexedRowsMax));
+    if (this.#unindexed.length > 0) this.#ports.wake();
+  }
+
+  #index(): void {
+    this.state.add(this.#unindexed.splice(0, indexedRowsMax));
+    this.#ports.wake();
   }
 
   #note(written: number): void {
