@@ -71,6 +71,8 @@ export const readBudgetMs = 10;
 /** Time for raft and committed entries in one turn; a part of a backlog that is begun is finished. */
 const raftBudgetMs = 20;
 
+const settlePauseMs = 1;
+
 export class Member implements MemberService {
   readonly #config: MemberConfig;
   readonly #ports: MemberPorts;
@@ -323,7 +325,7 @@ export class Member implements MemberService {
     this.#runRaft();
     this.#answer();
     this.#workOnStore();
-    // 18. Last, since a member that finds itself removed stops here.
+    // 19. Last, since a member that finds itself removed stops here.
     this.#tellLinks();
   }
 
@@ -383,6 +385,10 @@ export class Member implements MemberService {
     this.#defragment.turn(this.#storeWriter.isIdle);
     // 17. Keep compacted rows while a defragmentation copies the store.
     if (this.#jobs.step(!this.#defragment.isUnderWay)) this.#ports.requestTurn();
+    // 18. Work off long deletions with pauses. No caller waits for it, and all members do it at the
+    //     same time, perhaps on the same processors.
+    const { requestTurn, requestTurnIn = requestTurn } = this.#ports;
+    if (this.#applier.settle()) requestTurnIn(settlePauseMs);
   }
 
   propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {

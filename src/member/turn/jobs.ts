@@ -1,5 +1,5 @@
-// Long work that is done in small steps between turns: hashes of the content, the deferred work of
-// long deletions, and the removal of compacted history.
+// Long work that is done in small steps between turns: hashes of the content, and the removal of
+// compacted history.
 import type { Revision } from "../../base/brand.ts";
 import { EtcdError, errTooManyRequests } from "../../base/errors.ts";
 import type { Histogram } from "../../base/histogram.ts";
@@ -17,8 +17,6 @@ export interface Chores {
   readonly revision: Revision;
   /** @throws {EtcdError} if the revision is compacted or in the future. */
   hash(revision: number, kind: HashKind): HashRun;
-  /** @returns whether long deletions have deferred more work. */
-  settle(): boolean;
   /** @returns whether another step has something to do now. */
   sweep(unitsMax: number): boolean;
   /** Whether all rows of the last compaction are deleted from the engine. */
@@ -91,11 +89,10 @@ export class Jobs {
    * @returns whether there is more to do now.
    */
   step(maySweep: boolean): boolean {
-    const settling = this.#chores.settle();
     const isSettled = this.#chores.compactionSettled;
     const sweeping = isSettled ? this.#endSweep() : maySweep && this.#sweep();
     if (this.#settleWaiters.length > 0 && this.#chores.compactionSettled) this.#settle();
-    return this.#stepHash() || sweeping || settling;
+    return this.#stepHash() || sweeping;
   }
 
   refuseAll(error: EtcdError): void {
