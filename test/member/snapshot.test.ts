@@ -152,6 +152,8 @@ test("a snapshot larger than the window goes over while puts go on", () => {
   cluster.cut.add(away);
   // The window is 4 MiB, and rows span chunks.
   putEach(cluster, 12, Buffer.alloc(1 << 20, 7));
+  // Until the last row is in the store.
+  cluster.tick(3);
   cluster.cut.clear();
   const kinds = watchSnapshots(cluster);
   for (let i = 0; i < 10; i++) {

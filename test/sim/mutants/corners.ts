@@ -43,6 +43,14 @@ export const oldNews: Focus = {
   },
 };
 
+/** The same among five, where a leader may be cut off together with a follower. */
+export const oldNewsOfTwo: Focus = {
+  ...oldNews,
+  members: 5,
+  load: { ...oldNews.load, clients: 16 },
+  faults: { ...oldNews.faults, weights: only({ split: 6, sideline: 2, clock: 2 }) },
+};
+
 /** Reads by lease; leaders that are cut off and go on, and followers that come back at once. */
 export const leased: Focus = {
   ...oldNews,

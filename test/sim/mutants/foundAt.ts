@@ -27,6 +27,7 @@ export const foundAt: Readonly<Record<string, number>> = {
   "a lost append is never sent again": 5,
   "a fresh leader answers reads before its barrier is committed": 1,
   "reads ask nobody": 3,
+  "any peer's question confirms its own read": 4,
   "a lease without end answers reads": 20,
   "a lease counts the ticks of a thread that stood still": 11,
   "an answer to an earlier round confirms a later one": 1,

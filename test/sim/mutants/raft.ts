@@ -1,5 +1,14 @@
 // Bugs of consensus: elections, replication, commits, reads.
-import { hushed, leased, leasedAndPaused, oldNews, ownTails, reborn, turnedOn } from "./corners.ts";
+import {
+  hushed,
+  leased,
+  leasedAndPaused,
+  oldNews,
+  oldNewsOfTwo,
+  ownTails,
+  reborn,
+  turnedOn,
+} from "./corners.ts";
 import type { Mutant } from "./mutant.ts";
 
 const freshReads = "read index on a fresh leader";
@@ -242,7 +251,7 @@ const reads: readonly Mutant[] = [
     file: "src/raft/readIndex.ts",
     find: `term === core.term && areQuorum([core.id, from], core.membership);`,
     replace: `term === core.term;`,
-    focus: oldNews,
+    focus: oldNewsOfTwo,
   },
   {
     name: "a lease without end answers reads",
