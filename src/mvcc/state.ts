@@ -51,7 +51,7 @@ export interface LongDeleteBounds {
 }
 
 export const defaultLongDeletes: LongDeleteBounds = {
-  keysMin: 2_048,
+  keysMin: 512,
   stepKeys: 256,
   batchRowsMax: 1_024,
 };
