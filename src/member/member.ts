@@ -64,6 +64,8 @@ import type { Watches } from "./watches.ts";
 
 /** New proposals are refused while more applied bytes than this are not written to the store. */
 export const unflushedBytesMax = 128 << 20;
+/** Writes slow down when this much waits behind the rows of a long deletion. */
+const congestedBytesMin = unflushedBytesMax / 4;
 
 /** Time for starting linearizable reads in one turn. The rest waits for the next turn. */
 export const readBudgetMs = 10;
@@ -139,7 +141,9 @@ export class Member implements MemberService {
     });
     const { clock, requestTurnIn: wakeIn } = ports;
     const [raft, pending, propose] = [core.raft, this.#pending, this.#propose];
-    this.#rounds = new Rounds({ raft, pending, propose, clock, wakeIn });
+    const isCongested = (): boolean =>
+      this.#applier.isAhead && this.#applier.unflushedBytes > congestedBytesMin;
+    this.#rounds = new Rounds({ raft, pending, propose, clock, wakeIn, isCongested });
     this.#reads = new Reads({
       incarnation: config.incarnation,
       waitTicksMax,
@@ -557,6 +561,7 @@ export class Member implements MemberService {
       source: this.#applier,
       onDone: (error, batch) => this.#onBatchWritten(error, batch),
       flushSec: this.#tally.storeFlushSec,
+      wakeIn: this.#ports.requestTurnIn,
     });
   }
 

@@ -361,7 +361,7 @@ export class Store {
     if (!this.#isAhead && !hasRuns) return Number.POSITIVE_INFINITY;
     if (!this.#isAhead) this.#aheadRowsMax = longDeletes.batchRowsMax;
     // Double the limit, so that the writing ends even if there are many new changes.
-    else if (!hasRuns || waitingRows >= this.#aheadRowsLeft) this.#aheadRowsMax *= 2;
+    else if (waitingRows >= this.#aheadRowsLeft) this.#aheadRowsMax *= 2;
     this.#aheadRowsLeft = waitingRows;
     return this.#aheadRowsMax;
   }

@@ -6,12 +6,17 @@ import { CommandKind } from "../../src/apply/command.ts";
 import { MemberId, Term } from "../../src/base/brand.ts";
 import { overlapMsMin } from "../../src/member/turn/overlap.ts";
 import { batchesOverlappingMax, Pending } from "../../src/member/turn/pending.ts";
-import { holdTicksMax, Rounds } from "../../src/member/turn/rounds.ts";
+import {
+  congestedBytesPerMs,
+  holdTicksMax,
+  pauseMsMax,
+  Rounds,
+} from "../../src/member/turn/rounds.ts";
 
 const self = MemberId(1n);
 const caller = { onOutcome: () => {}, onRefused: () => {} };
 
-function setUp() {
+function setUp(isCongested = () => false) {
   const raft = { isCommitting: false, uncommittedBytes: 0, step: () => void forwarded++ };
   let forwarded = 0;
   let nowMs = 0;
@@ -21,6 +26,7 @@ function setUp() {
   const rounds = new Rounds({
     raft,
     pending,
+    isCongested,
     clock: { nowMs: () => nowMs },
     propose: (datas) => {
       proposed.push(datas.length);
@@ -119,4 +125,21 @@ test("a follower has few batches under way, or some that overlap, and never more
     add(50);
   }
   assert.equal(proposed.length, batchesOverlappingMax);
+});
+
+test("while the store is congested, a round is followed by a pause for its size", () => {
+  for (const [commands, pauseMs] of [
+    [congestedBytesPerMs, 100],
+    [30_000, pauseMsMax],
+  ] as const) {
+    const { raft, rounds, add, pass, turn } = setUp(() => true);
+    add(commands);
+    assert.ok(turn());
+    raft.isCommitting = false;
+    add(commands);
+    pass(pauseMs - 1);
+    assert.ok(!rounds.isDue);
+    pass(1);
+    assert.ok(rounds.isDue);
+  }
 });

@@ -1,11 +1,11 @@
 // When rows go to the store: many at once, some soon, few after a while, one batch at a time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { flushBytes, StoreWriter } from "../../src/member/store/storeWriter.ts";
+import { flushBytes, restMsMax, StoreWriter } from "../../src/member/store/storeWriter.ts";
 import type { Engine, EngineBatch } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 
-function writer() {
+function writer(wakeIn?: () => void) {
   const state = {
     nowMs: 1000,
     rows: 0,
@@ -38,6 +38,7 @@ function writer() {
       batchWritten() {},
     },
     onDone() {},
+    wakeIn,
   });
   /** Milliseconds until a batch leaves, tried each of them; those before are to have been too early. */
   const leavesAfter = (rows: number): number => {
@@ -64,6 +65,26 @@ test("few rows wait 200 ms, two thousand 40, four thousand not at all", () => {
     assert.equal(leavesAfter(rows), ms, `${rows} rows`);
     state.done();
   }
+});
+
+test("between the parts of a long change it rests as long as a part took, but not for long", () => {
+  let wakes = 0;
+  const { state, leavesAfter } = writer(() => wakes++);
+  state.isAhead = true;
+  assert.equal(leavesAfter(10_000), 0);
+  for (const [tookMs, restMs] of [
+    [7, 7],
+    [500, restMsMax],
+  ] as const) {
+    state.nowMs += tookMs;
+    state.done();
+    assert.equal(leavesAfter(10_000), restMs);
+  }
+  assert.equal(wakes, 7 + restMsMax);
+  state.nowMs += 7;
+  state.bytes++;
+  state.done();
+  assert.equal(leavesAfter(10_000), 0, "not while changes pile up");
 });
 
 test("a few large rows do not wait", () => {

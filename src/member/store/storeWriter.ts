@@ -12,6 +12,12 @@ const halfDelayMs = 40;
 /** ... or after this delay. */
 const flushDelayMs = 200;
 
+/**
+ * Between the parts of a long deletion the writer rests as long as the last part took, up to this
+ * time. All members write them at once, and would otherwise take processors and disk from the log.
+ */
+export const restMsMax = 20;
+
 /** A batch for which the disk had no room is tried again after this time. */
 const retryMs = 500;
 
@@ -37,6 +43,10 @@ export class StoreWriter {
   readonly #source: ChangeSource;
   readonly #onDone: (error: Error | undefined, batch: EngineBatch) => void;
   readonly #flushSec: Histogram | undefined;
+  readonly #wakeIn: ((ms: number) => void) | undefined;
+  #restsUntilMs = 0;
+  /** Unwritten bytes when the last batch was taken. */
+  #lastBytes = 0;
   #taken = 0;
   #written = 0;
   #lastFlushMs: number;
@@ -52,7 +62,10 @@ export class StoreWriter {
     onDone: (error: Error | undefined, batch: EngineBatch) => void;
     /** Records the duration of each batch. */
     flushSec?: Histogram;
+    /** Requests a turn after a delay. Without it, the writer never rests. */
+    wakeIn?: ((ms: number) => void) | undefined;
   }) {
+    this.#wakeIn = parts.wakeIn;
     this.#flushSec = parts.flushSec;
     this.#clock = parts.clock;
     this.#engine = parts.engine;
@@ -91,12 +104,24 @@ export class StoreWriter {
     const rows = this.#source.unflushedRows;
     const isFull = rows >= flushRows || this.#source.unflushedBytes >= flushBytes;
     const delayMs = isFull ? 0 : rows >= flushRows / 2 ? halfDelayMs : flushDelayMs;
-    // The rest of a change follows at once: until then the engine holds no state that could be used.
+    // The rest of a change follows soon: until then the engine holds no state that could be used.
     if (waitsMs < delayMs && !this.#source.isAhead) return;
+    if (this.#mayRest(nowMs) && this.#wakeIn !== undefined) {
+      // Short, since the member has one timer for all who wait.
+      this.#wakeIn(1);
+      return;
+    }
     const batch = this.#source.takeBatch();
     if (batch === undefined) return;
     this.#taken++;
+    this.#lastBytes = this.#source.unflushedBytes;
     this.#submit(batch, nowMs);
+  }
+
+  /** Not while later changes pile up behind the deletion. */
+  #mayRest(nowMs: number): boolean {
+    const { isAhead, unflushedBytes } = this.#source;
+    return isAhead && nowMs < this.#restsUntilMs && unflushedBytes <= this.#lastBytes;
   }
 
   #tryAgain(batch: EngineBatch): void {
@@ -109,7 +134,9 @@ export class StoreWriter {
     this.#isUnderWay = true;
     this.#engine.submit(batch, (error) => {
       this.#isUnderWay = false;
-      this.#flushSec?.observe((this.#clock.nowMs() - nowMs) / 1000);
+      const tookMs = this.#clock.nowMs() - nowMs;
+      this.#flushSec?.observe(tookMs / 1000);
+      this.#restsUntilMs = nowMs + tookMs + Math.min(tookMs, restMsMax);
       if (error !== undefined && isOutOfSpace(error)) {
         this.#waiting = batch;
         return;

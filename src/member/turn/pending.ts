@@ -148,12 +148,14 @@ export class Pending {
 
   /** Bytes of the commands that are not proposed yet. */
   get openBytes(): number {
-    return this.#openBodyBytes;
+    let bytes = this.#openBodyBytes;
+    for (const batch of this.#sealed) bytes += batch.bodyBytes;
+    return bytes;
   }
 
   /** Bytes of the proposed commands without an outcome. */
   get underWayBytes(): number {
-    return this.#bodyBytes - this.#openBodyBytes;
+    return this.#bodyBytes - this.openBytes;
   }
 
   /**

@@ -15,11 +15,17 @@ export const holdTicksMax = 2;
 /** Longer delays need no timer, since ticks handle them. */
 const wakeMsMax = 100;
 
+/** While the store is congested, rounds carry this much a millisecond, with pauses up to this long. */
+export const congestedBytesPerMs = 2_048;
+export const pauseMsMax = 1_000;
+
 export interface RoundsParts {
   readonly raft: Pick<RaftNode, "isCommitting" | "uncommittedBytes" | "step">;
   readonly pending: Pending;
   readonly clock: Clock;
   readonly propose: ProposeBatches;
+  /** Whether writes must slow down, so that they need not be refused later. */
+  readonly isCongested?: () => boolean;
   /** Requests a turn after a delay. Without it, the next event or tick causes the turn. */
   readonly wakeIn: ((ms: number) => void) | undefined;
 }
@@ -34,6 +40,8 @@ export class Rounds {
   /** Ticks since the last round started. */
   #ticks = 0;
   #beganMs = Number.NEGATIVE_INFINITY;
+  /** Least time from the start of the last round to the next. */
+  #pauseMs = 0;
 
   constructor(parts: RoundsParts) {
     this.#parts = parts;
@@ -52,15 +60,18 @@ export class Rounds {
   get isDue(): boolean {
     if (!this.#isWaiting) return false;
     const sinceMs = this.#sinceMs;
-    if (this.#isHolding(sinceMs)) return false;
+    if (sinceMs < this.#pauseMs || this.#isHolding(sinceMs)) return false;
     return this.#forwards.length > 0 || this.#parts.pending.canPropose(sinceMs);
   }
 
   begin(): void {
     if (!this.isDue) return;
-    const { raft, pending, propose, clock } = this.#parts;
+    const { raft, pending, propose, clock, isCongested } = this.#parts;
     const sinceMs = this.#sinceMs;
     const forwards = this.#forwards;
+    this.#pauseMs = isCongested?.()
+      ? Math.min(pauseMsMax, this.#waitingBytes / congestedBytesPerMs)
+      : 0;
     this.#ticks = 0;
     this.#beganMs = clock.nowMs();
     this.#forwards = [];
@@ -77,7 +88,8 @@ export class Rounds {
     const { raft, pending, wakeIn } = this.#parts;
     if (!this.#isWaiting || wakeIn === undefined) return;
     const underWay = raft.isCommitting ? raft.uncommittedBytes : pending.underWayBytes;
-    const ms = overlapsAfterMs(this.#waitingBytes, underWay) - this.#sinceMs;
+    const ms =
+      Math.max(this.#pauseMs, overlapsAfterMs(this.#waitingBytes, underWay)) - this.#sinceMs;
     if (ms > 0 && ms < wakeMsMax) wakeIn(ms);
   }
 
