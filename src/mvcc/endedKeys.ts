@@ -74,8 +74,13 @@ export class EndedKeys implements SlotList {
 
   mark(chunk: EndedChunk): void {
     chunk.ending = undefined;
-    const alive = chunk.slots.subarray(0, chunk.count).filter(this.#marks.seemsAlive);
-    this.set(alive, chunk.endingFrom);
+    const { slots, count, endingFrom } = chunk;
+    let to = endingFrom;
+    for (let i = 0; i < count; i++) {
+      const slot = slots[i] ?? 0;
+      if (this.#marks.seemsAlive(slot)) this.#slots[to++] = slot;
+    }
+    this.#marks.mark(this.#slots.subarray(endingFrom, to), endingFrom);
   }
 
   #markAt(position: number): void {

@@ -26,7 +26,7 @@ interface LongDelete {
 const noPlaces = new Uint32Array(0);
 
 /** A step marks one chunk for this many tombstones that it enters. */
-const slotsPerChunk = 8;
+const slotsPerChunk = 32;
 
 export class LongDeletes {
   readonly #table: KeyTable;
