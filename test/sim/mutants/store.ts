@@ -38,7 +38,9 @@ const state: readonly Mutant[] = [
     file: "src/member/store/storeWriter.ts",
     find: `    this.#engine.submit(batch, (error) => {
       this.#isUnderWay = false;
-      this.#flushSec?.observe((this.#clock.nowMs() - nowMs) / 1000);
+      const tookMs = this.#clock.nowMs() - nowMs;
+      this.#flushSec?.observe(tookMs / 1000);
+      this.#restsUntilMs = nowMs + tookMs + Math.min(tookMs, restMsMax);
       if (error !== undefined && isOutOfSpace(error)) {
         this.#waiting = batch;
         return;
@@ -51,7 +53,9 @@ const state: readonly Mutant[] = [
     replace: `    this.#source.batchWritten();
     this.#engine.submit(batch, (error) => {
       this.#isUnderWay = false;
-      this.#flushSec?.observe((this.#clock.nowMs() - nowMs) / 1000);
+      const tookMs = this.#clock.nowMs() - nowMs;
+      this.#flushSec?.observe(tookMs / 1000);
+      this.#restsUntilMs = nowMs + tookMs + Math.min(tookMs, restMsMax);
       if (error !== undefined && isOutOfSpace(error)) {
         this.#waiting = batch;
         return;
