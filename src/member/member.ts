@@ -387,12 +387,12 @@ export class Member implements MemberService {
     if (!this.#pump.isHeld && !this.#defragment.holdsStore) this.#storeWriter.turn();
     // 16. Replace the store with its defragmented copy only while the writer is idle.
     this.#defragment.turn(this.#storeWriter.isIdle);
-    // 17. Keep compacted rows while a defragmentation copies the store.
-    if (this.#jobs.step(!this.#defragment.isUnderWay)) this.#ports.requestTurn();
-    // 18. Work off long deletions with pauses. No caller waits for it, and all members do it at the
-    //     same time, perhaps on the same processors.
+    // 17. Work off long deletions with pauses. Only a compaction waits for it, and all members do it
+    //     at the same time, perhaps on the same processors.
     const { requestTurn, requestTurnIn = requestTurn } = this.#ports;
     if (this.#applier.settle()) requestTurnIn(settlePauseMs);
+    // 18. Keep compacted rows while a defragmentation copies the store.
+    if (this.#jobs.step(!this.#defragment.isUnderWay)) this.#ports.requestTurn();
   }
 
   propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {

@@ -58,9 +58,9 @@ export class Compaction {
    */
   step(unitsMax: number): boolean {
     const state = this.#state;
-    if (this.done || !state.mayRemove) return false;
+    if (this.done) return false;
     this.#pass ??= this.#begin();
-    if (this.#pass === undefined) return false;
+    if (this.#pass === undefined || !state.mayRemove(this.#pass)) return false;
     let units = this.#noteDropped(unitsMax);
     while (units < unitsMax && this.#dropped.length === 0) {
       const visited = this.#visitKeys(unitsMax - units, this.#pass);

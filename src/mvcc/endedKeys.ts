@@ -11,7 +11,7 @@ export interface SlotList {
 export interface EndedChunk {
   readonly slots: Uint32Array;
   readonly count: number;
-  /** The deletion that has yet to mark the keys of this chunk. The chunk must not change before. */
+  /** The deletion that has yet to mark the keys of this chunk. Until then, only dead keys may leave. */
   ending: EndedKeys | undefined;
   /** Position of the first of those keys in that deletion. */
   endingFrom: number;

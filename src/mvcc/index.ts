@@ -25,6 +25,8 @@ interface Put extends RevisionOf {
 }
 
 const noSeed: HashSeed = { low: 0, high: 0 };
+/** Visiting this many keys in their order takes about as long as sorting and finding one. */
+const visitsPerSearch = 2_048;
 
 export class Index {
   readonly #table: KeyTable;
@@ -99,16 +101,25 @@ export class Index {
     return ended;
   }
 
-  /** The same for the keys in these slots, which may be in any order. */
+  /** The same for the keys in these slots, which may be in any order. The call may sort them. */
   endMany(slots: Uint32Array, first: RevisionOf): SlotList {
     const ended = this.#owed.begin(slots.length, first);
-    ended.set(this.#sorted.endMany(slots, this.#table.slotEnd), 0);
+    if (slots.length * visitsPerSearch < this.size) {
+      this.sort(slots);
+      for (const slot of slots) this.#sorted.noteDead(slot, 1);
+      ended.set(slots, 0);
+    } else ended.set(this.#sorted.endMany(slots, this.#table.slotEnd), 0);
     return ended;
   }
 
   /** Whether all deletions are entered completely. */
   get isSettled(): boolean {
     return this.#owed.isEmpty;
+  }
+
+  /** Main revision of the oldest deletion that is not entered completely; Infinity if there is none. */
+  get firstUnsettled(): number {
+    return this.#owed.firstMain;
   }
 
   /**

@@ -51,11 +51,16 @@ export class LongDeletes {
     return this.#deletes.length === 0;
   }
 
+  get firstMain(): number {
+    return this.#deletes[0]?.main ?? Number.POSITIVE_INFINITY;
+  }
+
   /** Begins a deletion of this many existing keys. The caller adds them to the result. */
   begin(count: number, first: OwedTombstone): EndedKeys {
     const { slotEnd } = this.#table;
     if (slotEnd > this.#places.length) {
-      const places = new Uint32Array(slotEnd);
+      // Leave room, or each new key would make the next deletion copy all places.
+      const places = new Uint32Array(slotEnd + (slotEnd >>> 3));
       places.set(this.#places);
       this.#places = places;
     }

@@ -125,6 +125,11 @@ export class RecentRows {
     return this.#runs.length > 0;
   }
 
+  /** Main revision of the oldest such run; Infinity if there is none. */
+  get firstRun(): number {
+    return this.#runs[0]?.main ?? Number.POSITIVE_INFINITY;
+  }
+
   /** Number of rows of the run that starts here; 0 if none does. */
   runRowsAt(main: number, sub: number): number {
     return this.#runs.find((placed) => placed.main === main && placed.sub === sub)?.run.count ?? 0;

@@ -251,6 +251,8 @@ export class SortedKeys {
     const next = this.#chunks[at + 1];
     if (chunk === undefined || next === undefined) return;
     if (chunk.count + next.count > chunkSlotsMax / 2) return;
+    chunk.ending?.mark(chunk);
+    next.ending?.mark(next);
     chunk.slots.set(next.slots.subarray(0, next.count), chunk.count);
     chunk.count += next.count;
     chunk.dead += next.dead;

@@ -141,8 +141,11 @@ export class StoreState {
     if (this.#workedKeys === 0) this.onWork();
   }
 
-  /** Whether rows may be removed. They must be kept while a long deletion needs them. */
-  get mayRemove(): boolean {
-    return this.index.isSettled && !this.rows.recent.hasRuns;
+  /**
+   * Whether history up to a revision may be removed: the long deletions up to there must be entered
+   * and written. Later ones do not matter, since their keys stay in the index.
+   */
+  mayRemove(revision: number): boolean {
+    return revision < Math.min(this.index.firstUnsettled, this.rows.recent.firstRun);
   }
 }

@@ -84,6 +84,8 @@ export class Store {
    */
   #staged = new Map<string, Staged>();
   #stagedBytes = 0;
+  /** The count of puts at the last `settle`, if that left work. */
+  #putsAtSettle: number | undefined;
 
   private constructor(state: StoreState, saved: SavedState, leftovers: number[]) {
     this.#state = state;
@@ -164,7 +166,7 @@ export class Store {
 
   /**
    * An unsigned 32-bit hash of all changes since the store was created, equal on members that
-   * applied the same changes. Long values are only included with their start and end.
+   * applied the same changes with the same release. Of long values it includes only start and end.
    */
   stateHash(): number {
     return finished(this.#state.digest);
@@ -219,17 +221,22 @@ export class Store {
   }
 
   /**
-   * Enters some more tombstones of long deletions into the index.
+   * Enters some more tombstones of long deletions into the index: a step, and one for each put since
+   * the last call, so that writers cannot outrun it.
    *
    * @returns whether there are more.
    */
   settle(): boolean {
-    const { index, leases, longDeletes } = this.#state;
+    const { counters, index, leases, longDeletes } = this.#state;
     if (index.isSettled) return false;
     const isAttached = leases.attachedCount > 0;
-    for (const slot of index.settleNext(longDeletes.stepKeys)) {
-      if (isAttached && !index.isAlive(slot)) leases.detach(slot);
+    let left = longDeletes.stepKeys + counters.puts - (this.#putsAtSettle ?? counters.puts);
+    while (left > 0 && !index.isSettled) {
+      const slots = index.settleNext(left);
+      for (const slot of slots) if (isAttached && !index.isAlive(slot)) leases.detach(slot);
+      left -= slots.length;
     }
+    this.#putsAtSettle = index.isSettled ? undefined : counters.puts;
     return !index.isSettled;
   }
 

@@ -203,6 +203,14 @@ test("slots that end together come in the order of their keys, wherever the firs
   }
 });
 
+test("a few slots of a large index end in the order of their keys, too", () => {
+  const index = new Index();
+  for (let i = 0; i < 10_000; i++) index.put(span(`${10_000 + i}`), 2, i);
+  const ended = index.endMany(Uint32Array.of(9_000, 7, 4_000), { main: 3, sub: 0 });
+  assert.deepEqual(listed(ended), [7, 4_000, 9_000]);
+  assert.deepEqual([index.countAlive(all), index.isAlive(7)], [9_997, false]);
+});
+
 test("deletions of whole chunks equal those of single keys, whatever comes between their steps", () => {
   const keyCount = 12 * chunkSlotsMax;
   for (let seed = 1; seed <= 40; seed++) {

@@ -120,6 +120,49 @@ test("compacted history stays until a long deletion is complete, and then goes",
   assert.equal(harness.disk.rowCount(Table.key), 3);
 });
 
+test("steady long deletions do not hold up a compaction", () => {
+  const harness = filled();
+  const { store } = harness;
+  deleteMost(harness);
+  for (let round = 0; round < 20; round++) {
+    harness.submit();
+    harness.txn(...[..."123456"].map((last) => `q${round}/${last}=v`));
+    store.write.begin();
+    store.write.deleteRange({ from: bytes("q"), to: undefined });
+    store.compact(store.write.end());
+    harness.disk.complete();
+    store.settle();
+    store.sweep(1_000);
+  }
+  assert.ok(store.keyCount < 50, `${store.keyCount} of 127 keys are left in the index`);
+  assert.equal(keys(store), "a g");
+});
+
+test("a compaction joins chunks whose keys a later deletion has yet to mark", () => {
+  const [long, short] = [3, 10_000].map((keysMin) => {
+    const harness = new StoreHarness({ longDeletes: { ...longDeletes, keysMin } });
+    const { store } = harness;
+    const names = Array.from({ length: 2_000 }, (_, i) => `${1_000 + i}`);
+    harness.txn(...names);
+    harness.txn(...names.filter((_, i) => i % 10 > 0).map((name) => `-${name}`));
+    harness.put("z");
+    store.compact(store.revision);
+    harness.sweepAll();
+    harness.txn(...names.filter((_, i) => i % 20 > 0).map((name) => `-${name}`));
+    harness.put("z");
+    harness.flush();
+    store.compact(store.revision);
+    store.write.begin();
+    store.write.deleteRange({ from: bytes("1"), to: bytes("3") });
+    const revision = store.write.end();
+    harness.sweepAll();
+    assert.equal(store.keyCount, 101);
+    harness.txn(...names.filter((_, i) => i % 70 === 0));
+    return [changesAt(store, revision).map(({ key }) => key), keys(store), count(store)];
+  });
+  assert.deepEqual(long, short);
+});
+
 test("what a long deletion ended is read in steps, whatever happens to its keys", () => {
   const harness = filled();
   const { store } = harness;
