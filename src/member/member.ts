@@ -383,8 +383,9 @@ export class Member implements MemberService {
     if (this.#snapshots.turn(this.#storeWriter.isIdle, isBusy)) this.#ports.requestTurn();
     if (this.backups.turn(this.#storeWriter.isIdle)) this.#ports.requestTurn();
     // 15. Start no batch if the store is about to be replaced, since the replacement would have to
-    //     wait for it.
-    if (!this.#pump.isHeld && !this.#defragment.holdsStore) this.#storeWriter.turn();
+    //     wait for it. A defragmentation waits for an idle writer, so a change that is begun goes on.
+    const isResting = this.#defragment.holdsStore && this.#storeWriter.isIdle;
+    if (!this.#pump.isHeld && !isResting) this.#storeWriter.turn();
     // 16. Replace the store with its defragmented copy only while the writer is idle.
     this.#defragment.turn(this.#storeWriter.isIdle);
     // 17. Work off long deletions with pauses. Only a compaction waits for it, and all members do it

@@ -19,6 +19,7 @@ import { MetricsText } from "../../src/metrics/text.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { MemoryStoreHome } from "../../src/storage/memory/memoryHome.ts";
+import { command } from "../apply/support.ts";
 import { numbered } from "../storage/storeFixture.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { numberOf, parseMetrics } from "../support/metricsPage.ts";
@@ -103,6 +104,22 @@ test("puts, reads and a compaction go on; who asks meanwhile is answered with it
   cluster.start(id);
   cluster.tick(40);
   assert.deepEqual(hashOf(cluster, id), hash);
+});
+
+test("it ends although a long deletion is half written when the store should rest", () => {
+  const cluster = started(1);
+  const leader = cluster.leader();
+  for (let i = 0; i < 4 * copyRowsMax; i++) put(leader, `key${i}`, "v");
+  cluster.tick(5);
+  const asked = ask(leader);
+  const { kind, body } = command.delete("k", "l");
+  leader.propose(kind, body, { onOutcome() {}, onRefused: assert.fail });
+  cluster.tick(20);
+  assert.deepEqual(asked, { done: 1, error: undefined });
+  cluster.crash(leader.id);
+  cluster.start(leader.id);
+  cluster.tick(40);
+  assertEqualStates(cluster);
 });
 
 test("a member dies at any step of it, and has lost nothing", () => {

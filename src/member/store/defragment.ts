@@ -61,7 +61,7 @@ export class Defragment {
     return this.#copy !== undefined;
   }
 
-  /** Whether no batch may be passed to the store. */
+  /** Whether an idle store must stay idle. */
   get holdsStore(): boolean {
     return this.#copy?.holdsStore === true;
   }

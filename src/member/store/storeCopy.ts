@@ -4,10 +4,8 @@
 //                                └─ little is left: the store rests until the end ─┘
 //
 // The rows are read as they are at the time of reading: a pinned state would make the old file
-// grow.
-// When a batch changes a key that was already read, the key is recorded and looked up again. A key
-// that
-// is not read yet will be read with its new value.
+// grow. When a batch changes a key that was already read, the key is recorded and looked up again.
+// A key that is not read yet will be read with its new value.
 import { compareBytes, copyBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../../mvcc/savedState.ts";
@@ -77,7 +75,7 @@ export class StoreCopy {
     this.#rowsLeft = tables.reduce<number>((sum, table) => sum + parts.engine.rowCount(table), 0);
   }
 
-  /** Whether no batch may start, since the last rows are being copied. */
+  /** Whether an idle store must stay idle, since the last rows are being copied. */
   get holdsStore(): boolean {
     return this.#isResting;
   }
@@ -182,9 +180,8 @@ export class StoreCopy {
       const isLast = this.#changed.size <= copyRowsMax || this.#catchUpSteps > catchUpStepsMax;
       if (isLast) this.#isResting = true;
     }
-    if (this.#isResting && !isStoreIdle) return;
     if (this.#changed.size > 0) this.#bring(this.#takeChanged());
-    else if (this.#isResting) this.#finish();
+    else if (this.#isResting && isStoreIdle) this.#finish();
   }
 
   #takeChanged(): EngineBatch {
