@@ -54,7 +54,8 @@ test("a message may be reused once the call was made, and may be huge or empty",
 });
 
 test("a long answer comes in parts, others overtake it, and nobody sends what nobody wants", async (t) => {
-  const parts = Array.from({ length: 200 }, (_, i) => new Uint8Array(5_000).fill(i));
+  // Shorter parts would share a turn.
+  const parts = Array.from({ length: 200 }, (_, i) => new Uint8Array(40_000).fill(i));
   const { client, members } = world(t, [
     (call, message) =>
       text(message) === "long" ? call.respondInParts(parts) : call.respond(message),

@@ -90,21 +90,23 @@ async function compareAll(
     counts.set(label, (counts.get(label) ?? 0) + 1);
     aim = nextAim(aim, request, wanted);
     if (number % requestsPerHash === 0 && aim.revision > aim.compacted) {
-      const [want, have] = await Promise.all([hashOf(oracle), hashOf(subject)]);
+      const [want, have] = await Promise.all([hashOf(oracle, aim), hashOf(subject, aim)]);
       assert.equal(have, want, `seed ${run.seed}: HashKV after request ${number}`);
     }
   }
   return { counts, revision: aim.revision };
 }
 
-async function hashOf(client: WireClient): Promise<string> {
+async function hashOf(client: WireClient, { revision }: { revision: number }): Promise<string> {
   // HashKV does not wait for a member that lags, but a read does.
   const all = { key: Buffer.of(0), range_end: Buffer.of(0), count_only: true };
   const read = await client.call("/etcdserverpb.KV/Range", encodeMessage("RangeRequest", all));
   // With next to no keys, etcd's hash may depend on how far its compaction has come.
   const count = read.kind === "ok" ? decodeMessage("RangeResponse", read.message).count : 0;
   if (Number(count ?? 0) < hashedKeysMin) return "too few keys";
-  const answer = await client.call("/etcdserverpb.Maintenance/HashKV", Buffer.alloc(0));
+  // Name the revision: after a compaction at 0, etcd answers 0 with the hash of that compaction.
+  const request = encodeMessage("HashKVRequest", { revision });
+  const answer = await client.call("/etcdserverpb.Maintenance/HashKV", request);
   if (answer.kind !== "ok") throw new Error(`no hash from ${client.endpoint}: ${answer.text}`);
   const { hash, compact_revision } = decodeMessage("HashKVResponse", answer.message);
   return `${hash}, compacted at ${compact_revision}`;
