@@ -164,8 +164,9 @@ export class HostCluster implements Reachable, AsyncDisposable {
 
   /** Who leads, as most of those that answer believe; 0: nobody. */
   async leader(): Promise<number> {
-    const said = await Promise.all(this.inhabited.map((host) => this.#leaderAt(host)));
+    // The list comes first, since it waits for an election to end.
     const members = await this.members();
+    const said = await Promise.all(this.inhabited.map((host) => this.#leaderAt(host)));
     const votes = members.map(({ id, host }) => [said.filter((one) => one === id).length, host]);
     const [count = 0, host = 0] = votes.toSorted(([a = 0], [b = 0]) => b - a)[0] ?? [];
     return count > 0 ? host : 0;
