@@ -73,6 +73,7 @@ export const readBudgetMs = 10;
 /** Time for raft and committed entries in one turn; a part of a backlog that is begun is finished. */
 const raftBudgetMs = 20;
 
+/** Pause between two steps of a long deletion. */
 const settlePauseMs = 1;
 
 export class Member implements MemberService {

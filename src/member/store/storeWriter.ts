@@ -5,7 +5,7 @@ import { type Engine, type EngineBatch, isOutOfSpace } from "../../storage/engin
 
 /** A batch is written when this many rows are waiting ... */
 export const flushRows = 4_000;
-/** ... or this many bytes, since passing them on holds the thread and doubles them ... */
+/** ... or this many bytes, since the engine copies a batch in one step ... */
 export const flushBytes = 2 << 20;
 /** ... or after this delay when half as many rows are waiting, as during a compaction ... */
 const halfDelayMs = 40;
@@ -107,7 +107,7 @@ export class StoreWriter {
     // The rest of a change follows soon: until then the engine holds no state that could be used.
     if (waitsMs < delayMs && !this.#source.isAhead) return;
     if (this.#mayRest(nowMs) && this.#wakeIn !== undefined) {
-      // Short, since the member has one timer for all who wait.
+      // The member has only one timer, so a longer delay would also hold back its rounds.
       this.#wakeIn(1);
       return;
     }

@@ -15,8 +15,9 @@ export const holdTicksMax = 2;
 /** Longer delays need no timer, since ticks handle them. */
 const wakeMsMax = 100;
 
-/** While the store is congested, rounds carry this much a millisecond, with pauses up to this long. */
+/** Rate of proposals while the store is congested. */
 export const congestedBytesPerMs = 2_048;
+/** Longest pause between two rounds at that rate. */
 export const pauseMsMax = 1_000;
 
 export interface RoundsParts {
