@@ -76,6 +76,7 @@ test("the top level holds nothing unexpected", () => {
     ".npmrc",
     ".git",
     ".build",
+    ".quorlet",
     "node_modules",
   ]);
   assert.deepEqual(
