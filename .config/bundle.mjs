@@ -94,7 +94,7 @@ const importedPack = {
 const withoutOtherVerbs = {
   name: "without other verbs",
   setup({ onResolve }) {
-    onResolve({ filter: /^\.\/(verbs\/\w+|typedClient)\.js$/ }, ({ kind, path }) =>
+    onResolve({ filter: /^\.\/(commands\/\w+|typedClient)\.js$/ }, ({ kind, path }) =>
       kind === "dynamic-import" ? { path, external: true } : undefined,
     );
   },
@@ -126,7 +126,7 @@ function isCurrent() {
       .filter((name) => /\.(js|d\.ts)$/.test(name))
       .map((name) => join(room, name)),
   );
-  const pageParts = ["src/ui", "test/sim"].flatMap((room) =>
+  const pageParts = ["src/ui"].flatMap((room) =>
     readdirSync(room, { recursive: true }).map((name) => join(room, name)),
   );
   const tools = [".config/bundle.mjs", ".config/cachedScript.mjs", "node_modules/.package-lock.json"];
@@ -138,11 +138,11 @@ function isCurrent() {
 async function bundleForNode() {
   return await bundle({
     entryPoints: [
-      ".build/src/server.js",
+      ".build/src/cli/serve/server.js",
       ".build/src/quorlet.js",
       ".build/src/testing.js",
-      ".build/src/testing/setup.js",
-      ".build/src/testing/teardown.js",
+      ".build/src/cluster/testing/setup.js",
+      ".build/src/cluster/testing/teardown.js",
       ".build/workers/load.js",
       ".build/workers/passwords.js",
       ".build/workers/storeCheck.js",
@@ -183,11 +183,11 @@ async function bundleMember() {
 
 /** The command. What talks to a cluster is a script; put, get and del have a second one, a third as long. */
 async function bundleCommand() {
-  const entry = ".build/src/ctl/process.js";
+  const entry = ".build/src/cli/process.js";
   const { path, licenses } = await bundleScript("ctl", entry);
   const short = await bundleScript("kv", entry, [withoutOtherVerbs]);
   const contents = `
-    import { isKeyValueLine } from "../.build/src/ctl/clientLine.js";
+    import { isKeyValueLine } from "../.build/src/cli/clientLine.js";
     import { runScript } from "./cachedScript.mjs";
     export const runInProcess = (line) =>
       runScript(isKeyValueLine(line) ? ${short.path} : ${path}).runInProcess(line);`;
@@ -195,7 +195,7 @@ async function bundleCommand() {
     entryPoints: [".build/src/main.js"],
     platform: "node",
     target: "node20",
-    plugins: [serverApart, replaced(/[/\\]ctl[/\\]process\.js$/, contents)],
+    plugins: [serverApart, replaced(/[/\\]cli[/\\]process\.js$/, contents)],
   });
   return licenses;
 }
@@ -249,7 +249,7 @@ async function bundlePage() {
   const simulator = await bundle({
     ...common,
     entryPoints: { simulator: "workers/pageSimulator.ts" },
-    inject: ["test/sim/browserBuffer.ts"],
+    inject: ["src/simulator/browserBuffer.ts"],
   });
   for (const file of readdirSync(outdir).map((name) => join(outdir, name))) {
     writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));

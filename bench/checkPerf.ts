@@ -1,10 +1,13 @@
 // check perf: a minute of puts at a fixed rate, judged as etcdctl judges it, line by line.
 import { type Command, Option } from "commander";
-import { type LoadName, loadNamed, perfLines, perfLoads } from "../src/ctl/perfVerdict.ts";
-import { decodeRangeResponse } from "../src/proto/decodeResponses.ts";
-import { encodeDeleteRangeRequest, encodeRangeRequest } from "../src/proto/encodeRequests.ts";
-import { Malformed } from "../src/proto/reader.ts";
-import { Writer } from "../src/proto/writer.ts";
+import { type LoadName, loadNamed, perfLines, perfLoads } from "../src/cli/perfVerdict.ts";
+import { decodeRangeResponse } from "../src/protocol/proto/decodeResponses.ts";
+import {
+  encodeDeleteRangeRequest,
+  encodeRangeRequest,
+} from "../src/protocol/proto/encodeRequests.ts";
+import { Malformed } from "../src/protocol/proto/reader.ts";
+import { Writer } from "../src/protocol/proto/writer.ts";
 import { GrpcConnection } from "./load/grpcConnection.ts";
 import { templateRange } from "./load/scenarios/range.ts";
 import { callOnce } from "./load/scenarios/scenario.ts";

@@ -1,22 +1,28 @@
 // biome-ignore-all lint/performance/noBarrelFile: what the package offers to browsers stands here.
 // The package's exports for browsers: the client over WebSockets, without modules of Node.
-import { dialWith, type WebSocketClass } from "./client/browserSocket.ts";
+
 import { Client } from "./client/client.ts";
-import { memberUrl, webSocketUrl } from "./client/memberUrl.ts";
-import { SocketChannel, type SocketOptions } from "./client/socketChannel.ts";
-import { asUser } from "./client/userChannel.ts";
+import { asUser } from "./client/connection/authChannel.ts";
+import { dialWith, type WebSocketClass } from "./client/connection/browserSocket.ts";
+import { memberUrl, webSocketUrl } from "./client/connection/memberUrl.ts";
+import { SocketChannel, type SocketOptions } from "./client/connection/socketChannel.ts";
 
 export { EtcdError, StatusCode } from "./base/errors.ts";
 export { CallError, type FailureReason } from "./client/callError.ts";
-export type { CallOptions, ClientOptions, ConnectionEvent, Credentials } from "./client/channel.ts";
 export { Client } from "./client/client.ts";
-export type { ClusterMember, MemberListResult, StatusResult } from "./client/clusterAnswers.ts";
+export type { ClusterMember, MemberListResult, StatusResult } from "./client/clusterResponses.ts";
 export { type Codec, json, type StandardSchema } from "./client/codec.ts";
-
-export type { Election, Leadership } from "./client/election.ts";
+export type { Election, Leadership } from "./client/concurrency/election.ts";
+export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
+export type { HoldOptions, Lock } from "./client/concurrency/lock.ts";
+export type {
+  CallOptions,
+  ClientOptions,
+  ConnectionEvent,
+  Credentials,
+} from "./client/connection/channel.ts";
+export type { SocketOptions as ConnectOptions } from "./client/connection/socketChannel.ts";
 export type { FollowBatch, FollowOptions, PageOptions } from "./client/follow.ts";
-export type { Lease, LeaseOptions, TimeToLive } from "./client/lease.ts";
-export type { HoldOptions, Lock } from "./client/lock.ts";
 export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
 export type { ObservedCall, Span, Tracer } from "./client/observe.ts";
 export type {
@@ -37,11 +43,10 @@ export {
 } from "./client/results.ts";
 export type { RevertChange, RevertOptions, RevertResult } from "./client/revert.ts";
 export type { ScanOptions } from "./client/scan.ts";
-export type { SocketOptions as ConnectOptions } from "./client/socketChannel.ts";
 export { type Comparison, compare, op, type Txn } from "./client/txn.ts";
 export type { Watch, WatchOptions } from "./client/watch.ts";
 export { CompactedError, type WatchBatch, type WatchEvent } from "./client/watchEvent.ts";
-export type { Compare as Condition, RequestOp as Operation } from "./proto/kv.ts";
+export type { Compare as Condition, RequestOp as Operation } from "./protocol/proto/kv.ts";
 
 /**
  * Connects to members of Quorlet over WebSockets. An address is `host:port` or a URL. Lost

@@ -1,13 +1,13 @@
 #!/usr/bin/env node
 // Entry point of the process. It runs either a client command or a server, and loads only the
 // modules for it, since scripts wait for every call.
-import { clientLine } from "./ctl/clientLine.ts";
+import { clientLine } from "./cli/clientLine.ts";
 
 const line = clientLine(process.argv);
 if (line !== undefined) {
-  const { runInProcess } = await import("./ctl/process.ts");
+  const { runInProcess } = await import("./cli/process.ts");
   await runInProcess(line);
 } else {
-  const { runServer } = await import("./server.ts");
+  const { runServer } = await import("./cli/serve/server.ts");
   await runServer(process.argv.slice(2));
 }

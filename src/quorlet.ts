@@ -2,15 +2,21 @@
 // The package's exports for programs.
 export { EtcdError, StatusCode } from "./base/errors.ts";
 export { CallError, type FailureReason } from "./client/callError.ts";
-export type { CallOptions, ClientOptions, ConnectionEvent, Credentials } from "./client/channel.ts";
 export { Client } from "./client/client.ts";
-export type { ClusterMember, MemberListResult, StatusResult } from "./client/clusterAnswers.ts";
+export type { ClusterMember, MemberListResult, StatusResult } from "./client/clusterResponses.ts";
 export { type Codec, json, type StandardSchema } from "./client/codec.ts";
+export type { Election, Leadership } from "./client/concurrency/election.ts";
+export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
+export type { HoldOptions, Lock } from "./client/concurrency/lock.ts";
 export { type ConnectOptions, connect } from "./client/connect.ts";
-export type { Election, Leadership } from "./client/election.ts";
+export type {
+  CallOptions,
+  ClientOptions,
+  ConnectionEvent,
+  Credentials,
+} from "./client/connection/channel.ts";
+export type { TlsOptions } from "./client/connection/tlsOptions.ts";
 export type { FollowBatch, FollowOptions, PageOptions } from "./client/follow.ts";
-export type { Lease, LeaseOptions, TimeToLive } from "./client/lease.ts";
-export type { HoldOptions, Lock } from "./client/lock.ts";
 export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
 export type { ObservedCall, Span, Tracer } from "./client/observe.ts";
 export type {
@@ -31,7 +37,6 @@ export {
 } from "./client/results.ts";
 export type { RevertChange, RevertOptions, RevertResult } from "./client/revert.ts";
 export type { ScanOptions } from "./client/scan.ts";
-export type { TlsOptions } from "./client/tlsOptions.ts";
 export { type Comparison, compare, op, type Txn } from "./client/txn.ts";
 export type { Watch, WatchOptions } from "./client/watch.ts";
 export { CompactedError, type WatchBatch, type WatchEvent } from "./client/watchEvent.ts";
@@ -42,5 +47,5 @@ export type { ClusterTls } from "./cluster/clusterTls.ts";
 export type { CutDirection, Faults } from "./cluster/faults.ts";
 export { StartError } from "./cluster/startError.ts";
 export type { MemberTiming } from "./member/events.ts";
-export type { Compare as Condition, RequestOp as Operation } from "./proto/kv.ts";
+export type { Compare as Condition, RequestOp as Operation } from "./protocol/proto/kv.ts";
 export { DataDirError } from "./storage/directory/dataDirError.ts";

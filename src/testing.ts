@@ -1,19 +1,20 @@
 // biome-ignore-all lint/performance/noBarrelFile: what the package offers to tests stands here.
 // The package's exports for tests, with any test runner.
-export type { Harm, HarmName } from "./testing/harm.ts";
+
 export {
   fixtures,
   inKeySpace,
   type KeySpace,
   type KeySpaceOptions,
   keySpace,
-} from "./testing/keySpace.ts";
-export type { TestContext } from "./testing/runner.ts";
+} from "./cluster/testing/keySpace.ts";
+export type { Harm, HarmName } from "./cluster/testing/namedFaults.ts";
+export type { TestContext } from "./cluster/testing/runner.ts";
 export {
   startTestCluster,
   type TestCluster,
   type TestClusterHandle,
   type TestClusterOptions,
   testCluster,
-} from "./testing/testCluster.ts";
-export type { TestUser } from "./testing/users.ts";
+} from "./cluster/testing/testCluster.ts";
+export type { TestUser } from "./cluster/testing/users.ts";

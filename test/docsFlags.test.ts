@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type EtcdFlag, flagNamed } from "../src/config/etcdFlags.ts";
-import { type FlagGroup, flagGroups } from "../src/config/flagGroups.ts";
+import { type EtcdFlag, flagNamed } from "../src/cli/serve/etcdFlags.ts";
+import { type FlagGroup, flagGroups } from "../src/cli/serve/flagGroups.ts";
 import { projectRoot } from "./support/paths.ts";
 
 const path = join(projectRoot, "src/docs/flags.md");

@@ -16,7 +16,7 @@ const concurrentFilesMax = 2;
 /** A file that takes longer is taken for hung: it is ended and named. The longest takes half of it. */
 const fileTimeoutMs = 300_000;
 /** Folders whose tests start no cluster, no client and no long search. */
-const quickRooms = /^test\/(api|apply|base|bolt|config|grpc|http2|lease|mvcc|proto|raft|watch)\//;
+const quickRooms = /^test\/(base|protocol|raft|state|server\/(api|grpc)|cli\/serve)\//;
 /** Files that the closing lines name, by the time they took. */
 const slowestShown = 10;
 

@@ -29,8 +29,8 @@ const entries = [
   "src/browser.ts",
   "src/ui/main.tsx",
   "src/testing.ts",
-  "src/testing/setup.ts",
-  "src/testing/teardown.ts",
+  "src/cluster/testing/setup.ts",
+  "src/cluster/testing/teardown.ts",
   ...sourcesIn("workers").map(({ path }) => path),
 ];
 
@@ -169,12 +169,16 @@ test("each broken rule is found", () => {
       want: "no arrow from member/x to storage/lmdb",
     },
     {
-      path: "src/api/x.ts",
+      path: "src/server/api/x.ts",
       source: '// x\nimport { a } from "../../bench/a.ts";\n',
       want: "no arrow from api/x to bench/a.ts",
     },
     { source: '// x\nimport { a } from "node:fs";\n', want: 'a pure room imports "node:fs"' },
-    { path: "src/http2/x.ts", source: '// x\nimport { a } from "node:fs";\n', want: undefined },
+    {
+      path: "src/protocol/http2/x.ts",
+      source: '// x\nimport { a } from "node:fs";\n',
+      want: undefined,
+    },
     { source: "// x\nconst a = Date.now();\n", want: "a pure room names Date" },
     { source: "// x\nconst a = Math.random();\n", want: "a pure room names Math.random" },
     { source: "// x\nsetTimeout(a, 1);\n", want: "a pure room names setTimeout" },
@@ -185,7 +189,7 @@ test("each broken rule is found", () => {
       want: undefined,
     },
     { source: "// x\nthis.process.a();\n", want: undefined },
-    { path: "src/grpc/x.ts", source: "// x\nconst a = Date.now();\n", want: undefined },
+    { path: "src/server/grpc/x.ts", source: "// x\nconst a = Date.now();\n", want: undefined },
     { source: "// x\nexport default 1;\n", want: "a default export" },
     { source: "// x\nconst a: any = 1;\n", want: "the type any" },
     { source: "// x\nawaitAll(Promise.any(a));\n", want: undefined },

@@ -11,9 +11,9 @@ import { runApply } from "../bench/path/apply.ts";
 import type { ApplyTask } from "../bench/path/applyPool.ts";
 import type { BenchResult } from "../bench/result.ts";
 import { type RangesDone, type RangesTask, takeRanges as take } from "../bench/scale/ranges.ts";
-import { webSocketUrl } from "../src/client/memberUrl.ts";
-import { dialNode } from "../src/client/nodeSocket.ts";
-import { SocketChannel } from "../src/client/socketChannel.ts";
+import { webSocketUrl } from "../src/client/connection/memberUrl.ts";
+import { dialNode } from "../src/client/connection/nodeSocket.ts";
+import { SocketChannel } from "../src/client/connection/socketChannel.ts";
 
 export async function generateLoad(task: LoadTask): Promise<LoadResult> {
   const count = Math.min(task.conns, task.clients);

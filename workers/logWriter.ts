@@ -1,7 +1,7 @@
 // Entry of the log thread. Each message opens a new feed.
 import { parentPort } from "node:worker_threads";
-import type { NewFeed } from "../src/logs/logThread.ts";
-import { LogWriter } from "../src/logs/logWriter.ts";
+import type { NewFeed } from "../src/server/logging/logThread.ts";
+import { LogWriter } from "../src/server/logging/logWriter.ts";
 
 const writer = new LogWriter();
 parentPort?.on("message", (feed: NewFeed) => writer.open(feed));

@@ -2,9 +2,9 @@
 // everything else.
 import { parentPort, workerData } from "node:worker_threads";
 import { Mistake } from "../src/base/assert.ts";
-import type { MemberThreadData, ToMember } from "../src/cluster/protocol.ts";
-import { MemberHost } from "../src/host/memberHost.ts";
-import { warmUp } from "../src/host/warmUp/warmUp.ts";
+import type { MemberThreadData, ToMember } from "../src/server/host/control.ts";
+import { MemberHost } from "../src/server/host/memberHost.ts";
+import { warmUp } from "../src/server/host/warmUp/warmUp.ts";
 
 if (parentPort === null) throw new Mistake("this file runs as a member thread");
 const main = parentPort;

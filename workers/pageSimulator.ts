@@ -1,7 +1,7 @@
 // Entry of the browser's worker that runs the simulator for the live page.
-import type { Recording, RunName } from "../src/inspect/scene.ts";
-import { recordSeed } from "../test/sim/recorder.ts";
-import { recordTour } from "../test/sim/tour.ts";
+import type { Recording, RunName } from "../src/server/inspect/scene.ts";
+import { recordSeed } from "../src/simulator/recorder.ts";
+import { recordTour } from "../src/simulator/tour.ts";
 
 declare const self: {
   onmessage: (event: { readonly data: RunName }) => void;

@@ -1,7 +1,7 @@
 // Piscina tasks that hash passwords, each about fifty milliseconds of work. Their thread has a
 // lower priority than the members'.
 import { compareSync, encodeBase64, hashSync } from "bcryptjs";
-import type { CheckTask, HashTask } from "../src/host/passwordPool.ts";
+import type { CheckTask, HashTask } from "../src/server/host/passwordPool.ts";
 
 /** The prefix of Go's bcrypt; the algorithm is the same. */
 const marked = "$2a$";

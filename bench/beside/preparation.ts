@@ -1,10 +1,10 @@
 // What heavy works need: many keys with some history, a lease with many keys, many leases.
 
 import { LeaseId, noLease } from "../../src/base/brand.ts";
-import { decodePutResponse } from "../../src/proto/decodeResponses.ts";
-import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
-import { Malformed } from "../../src/proto/reader.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { decodePutResponse } from "../../src/protocol/proto/decodeResponses.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Malformed } from "../../src/protocol/proto/reader.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
 import { callAll, putPath } from "../scale/callers.ts";
 import { fillKeys } from "../scale/fill.ts";

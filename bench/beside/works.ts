@@ -6,7 +6,7 @@ import {
   encodePutRequest,
   encodeRangeRequest,
   encodeTxnRequest,
-} from "../../src/proto/encodeRequests.ts";
+} from "../../src/protocol/proto/encodeRequests.ts";
 import {
   type Compare,
   CompareResult,
@@ -15,15 +15,15 @@ import {
   type RequestOp,
   SortOrder,
   SortTarget,
-} from "../../src/proto/kv.ts";
+} from "../../src/protocol/proto/kv.ts";
 import {
   encodeLeaseGrantRequest,
   encodeLeaseIdRequest,
   encodeLeaseTimeToLiveRequest,
-} from "../../src/proto/leaseCodec.ts";
-import { WatchFilter } from "../../src/proto/watch.ts";
-import { encodeWatchRequest } from "../../src/proto/watchCodec.ts";
-import { Writer } from "../../src/proto/writer.ts";
+} from "../../src/protocol/proto/leaseCodec.ts";
+import { WatchFilter } from "../../src/protocol/proto/watch.ts";
+import { encodeWatchRequest } from "../../src/protocol/proto/watchCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { allKeys, putOf } from "../load/manyKeys.ts";
 import type { Door, HeavyCall } from "./heavyCall.ts";
 

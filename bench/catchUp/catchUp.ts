@@ -3,8 +3,8 @@
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { noLease } from "../../src/base/brand.ts";
-import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { usageOf } from "../measure/usage.ts";
 import { callAll, Puts, pause } from "../scale/callers.ts";

@@ -1,5 +1,5 @@
 // Calls from within the process: message ports to the members instead of sockets.
-import type { Channel } from "../../src/client/channel.ts";
+import type { Channel } from "../../src/client/connection/channel.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 
 export class EmbeddedCaller implements Caller {

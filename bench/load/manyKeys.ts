@@ -1,7 +1,12 @@
 // The pairs that measurements fill a store with, and the requests that read them.
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
 import { emptyBytes } from "../../src/base/bytes.ts";
-import { type PutRequest, type RangeRequest, SortOrder, SortTarget } from "../../src/proto/kv.ts";
+import {
+  type PutRequest,
+  type RangeRequest,
+  SortOrder,
+  SortTarget,
+} from "../../src/protocol/proto/kv.ts";
 
 const valueBytes = 256;
 /** Odd, so that values sort in another order than keys. */

@@ -1,5 +1,5 @@
 // Where a member stands, as its status tells it.
-import { Reader } from "../../src/proto/reader.ts";
+import { Reader } from "../../src/protocol/proto/reader.ts";
 import type { Caller } from "../load/caller.ts";
 
 const emptyMessage = new Uint8Array(0);

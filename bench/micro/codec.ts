@@ -5,21 +5,24 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
 import { noLease } from "../../src/base/brand.ts";
-import { RowWriter, rowAt } from "../../src/mvcc/row.ts";
 import {
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
-} from "../../src/proto/decodeRequests.ts";
-import { decodePutResponse, decodeRangeResponse } from "../../src/proto/decodeResponses.ts";
-import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
+} from "../../src/protocol/proto/decodeRequests.ts";
+import {
+  decodePutResponse,
+  decodeRangeResponse,
+} from "../../src/protocol/proto/decodeResponses.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import {
   encodeHeaderIds,
   encodePutResponse,
   encodeRangeResponse,
-} from "../../src/proto/encodeResponses.ts";
-import { pairOf } from "../../src/proto/row.ts";
-import { Writer } from "../../src/proto/writer.ts";
+} from "../../src/protocol/proto/encodeResponses.ts";
+import { pairOf } from "../../src/protocol/proto/row.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { RowWriter, rowAt } from "../../src/state/mvcc/row.ts";
 
 type TypeByName = (name: string) => protobuf.Type;
 type ResponseHeader = Parameters<typeof encodePutResponse>[1];
@@ -175,7 +178,7 @@ function encoded(type: protobuf.Type, fields: object): Buffer {
 function definitions(): (name: string) => protobuf.Type {
   // What is built lies one folder deeper; the definitions are not built.
   const root = import.meta.filename.endsWith(".js") ? "../../.." : "../..";
-  const folder = join(import.meta.dirname, root, "src/proto/");
+  const folder = join(import.meta.dirname, root, "src/protocol/proto/");
   const types = new protobuf.Root();
   types.resolvePath = (_origin, target) => folder + target;
   types.loadSync(

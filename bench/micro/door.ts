@@ -2,18 +2,18 @@
 // over an in-memory socket. Usage: tsx bench/micro/door.ts serve [PORT] | tsx bench/micro/door.ts
 import { Duplex } from "node:stream";
 import { fileURLToPath } from "node:url";
-import type { MethodTable, UnaryCall } from "../../src/api/call.ts";
-import { Listener } from "../../src/door/listener.ts";
-import { defaultGrpcLimits } from "../../src/grpc/exchange.ts";
-import { messagePrefixBytes } from "../../src/grpc/messageReader.ts";
-import { GrpcServer } from "../../src/grpc/server.ts";
-import { usualFields } from "../../src/grpc/status.ts";
-import { connectionPreface, Flag, FrameType } from "../../src/http2/frames.ts";
-import { defaultHttp2Limits } from "../../src/http2/limits.ts";
-import { writeFrameHeader } from "../../src/http2/output.ts";
-import { literalFields } from "../../src/http2/responseBlocks.ts";
-import { Http2Server } from "../../src/http2/server.ts";
-import { systemTimers } from "../../src/http2/timers.ts";
+import { connectionPreface, Flag, FrameType } from "../../src/protocol/http2/frames.ts";
+import { defaultHttp2Limits } from "../../src/protocol/http2/limits.ts";
+import { writeFrameHeader } from "../../src/protocol/http2/output.ts";
+import { literalFields } from "../../src/protocol/http2/responseBlocks.ts";
+import { Http2Server } from "../../src/protocol/http2/server.ts";
+import { systemTimers } from "../../src/protocol/http2/timers.ts";
+import type { MethodTable, UnaryCall } from "../../src/server/api/call.ts";
+import { defaultGrpcLimits } from "../../src/server/grpc/exchange.ts";
+import { messagePrefixBytes } from "../../src/server/grpc/messageReader.ts";
+import { GrpcServer } from "../../src/server/grpc/server.ts";
+import { usualFields } from "../../src/server/grpc/status.ts";
+import { Listener } from "../../src/server/listener/listener.ts";
 
 // ResponseHeader { cluster_id, member_id: 10-byte varints; revision, raft_term: 2 }.
 const id = "ffffffffffffffffff01";

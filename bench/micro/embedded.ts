@@ -3,8 +3,8 @@
 import { pathToFileURL } from "node:url";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { MemberId } from "../../src/base/brand.ts";
-import { BatchChannel } from "../../src/client/batchChannel.ts";
 import { Client } from "../../src/client/client.ts";
+import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
 import { portOfEmbedded } from "../../src/cluster/embeddedPort.ts";
 
 export interface EmbeddedRow {

@@ -1,9 +1,9 @@
 // Encode and decode of frames: µs an entry, by entries a frame. Run: npx tsx bench/micro/frame.ts
 import { pathToFileURL } from "node:url";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
+import { decodeFrame, FrameWriter } from "../../src/member/peer/frame.ts";
 import type { AppendMessage } from "../../src/raft/message.ts";
 import { EntryKind } from "../../src/raft/types.ts";
-import { decodeFrame, FrameWriter } from "../../src/transport/frame.ts";
 
 const from = MemberId(0x1111_2222_3333_4444n);
 const to = MemberId(0x5555_6666_7777_8888n);

@@ -1,6 +1,6 @@
 // Header blocks of a gRPC call: nanoseconds a block. Run: npx tsx bench/micro/hpack.ts [blocks]
 import { pathToFileURL } from "node:url";
-import { HpackDecoder } from "../../src/http2/hpack.ts";
+import { HpackDecoder } from "../../src/protocol/http2/hpack.ts";
 
 export interface HpackRow {
   readonly name: string;

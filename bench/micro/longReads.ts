@@ -3,11 +3,11 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beginRange, LongRange } from "../../src/apply/longRange.ts";
 import { LogIndex, noLease, Term } from "../../src/base/brand.ts";
-import { Store } from "../../src/mvcc/store.ts";
-import { type RangeRequest, SortOrder, SortTarget } from "../../src/proto/kv.ts";
-import { pairOf } from "../../src/proto/row.ts";
+import { type RangeRequest, SortOrder, SortTarget } from "../../src/protocol/proto/kv.ts";
+import { pairOf } from "../../src/protocol/proto/row.ts";
+import { beginRange, LongRange } from "../../src/state/apply/longRange.ts";
+import { Store } from "../../src/state/mvcc/store.ts";
 import { defaultMapBytes, LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { allKeys, putOf } from "../load/manyKeys.ts";
 

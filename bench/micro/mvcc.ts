@@ -1,16 +1,16 @@
 // What the store costs in memory: µs per put, get, range and compaction step, bytes per key, time to open.
 // Run: npx tsx --expose-gc bench/micro/mvcc.ts [keys]. Machine and noise: quote ratios, not figures.
 
-import { Applier } from "../../src/apply/applier.ts";
-import { BatchBuilder, CommandKind } from "../../src/apply/command.ts";
 import { Mistake } from "../../src/base/assert.ts";
 import { LogIndex, MemberId, noLease, Term } from "../../src/base/brand.ts";
-import { Index } from "../../src/mvcc/index.ts";
-import { Store } from "../../src/mvcc/store.ts";
-import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
-import type { RangeRequest } from "../../src/proto/kv.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import type { RangeRequest } from "../../src/protocol/proto/kv.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { EntryKind } from "../../src/raft/types.ts";
+import { Applier } from "../../src/state/apply/applier.ts";
+import { BatchBuilder, CommandKind } from "../../src/state/apply/command.ts";
+import { Index } from "../../src/state/mvcc/index.ts";
+import { Store } from "../../src/state/mvcc/store.ts";
 import { type Engine, type EngineRow, Table, tableCount } from "../../src/storage/engine.ts";
 
 const valueBytes = 256;

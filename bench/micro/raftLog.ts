@@ -9,9 +9,9 @@ import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { crc32c } from "../../src/base/crc.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { FsLogDisk } from "../../src/storage/log/diskFs.ts";
-import type { LogDisk, SegmentFile } from "../../src/storage/log/logDisk.ts";
-import { type DiskRaftLog, openRaftLog } from "../../src/storage/log/raftLog.ts";
+import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
+import type { LogDisk, SegmentFile } from "../../src/storage/wal/logDisk.ts";
+import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 
 type Print = (line: string) => void;
 type Mode = "inline" | "pooled";

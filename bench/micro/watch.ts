@@ -2,26 +2,26 @@
 // watchers, many puts to a few, and reading of history. From the store to the bytes of the answers.
 // Run: npx tsx --expose-gc bench/micro/watch.ts [watchers]. Quote ratios, not figures.
 
-import type { StreamCall, StreamHandler } from "../../src/api/call.ts";
-import { Headers } from "../../src/api/header.ts";
-import { WatchService } from "../../src/api/watch.ts";
-import { Access, anonymous } from "../../src/auth/access.ts";
-import { AuthState } from "../../src/auth/authState.ts";
 import { unreachable } from "../../src/base/assert.ts";
 import { MemberId, noLease, Revision, Term } from "../../src/base/brand.ts";
 import { fromLatin1 } from "../../src/base/bytes.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { systemClock } from "../../src/base/system.ts";
+import { MemberTally } from "../../src/member/counters.ts";
 import type { MemberService, MemberStatus } from "../../src/member/service.ts";
-import { MemberTally } from "../../src/member/tally.ts";
 import { RequestTimes } from "../../src/member/turn/requestTimes.ts";
-import { Store } from "../../src/mvcc/store.ts";
-import { pairOf } from "../../src/proto/row.ts";
-import { encodeEvent, encodeWatchRequest } from "../../src/proto/watchCodec.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { pairOf } from "../../src/protocol/proto/row.ts";
+import { encodeEvent, encodeWatchRequest } from "../../src/protocol/proto/watchCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import type { StreamCall, StreamHandler } from "../../src/server/api/call.ts";
+import { Headers } from "../../src/server/api/header.ts";
+import { WatchService } from "../../src/server/api/watch.ts";
+import { Access, anonymous } from "../../src/state/auth/access.ts";
+import { AuthState } from "../../src/state/auth/authState.ts";
+import { Store } from "../../src/state/mvcc/store.ts";
+import { WatchHub } from "../../src/state/watch/hub.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
-import { WatchHub } from "../../src/watch/hub.ts";
 
 const watchersMax = Number(process.argv[2] ?? 100_000);
 const value = Buffer.alloc(256, "v");

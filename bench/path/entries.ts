@@ -1,15 +1,16 @@
 // Entries as they come out of the log: batches of encoded puts, made before anything is timed.
-import { BatchBuilder, CommandKind } from "../../src/apply/command.ts";
+
 import { MemberId } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { BatchBuilder, CommandKind } from "../../src/state/apply/command.ts";
 import { KeyPicker, Template, templatePut } from "../load/scenarios/keys.ts";
 import type { ApplyOptions } from "../options.ts";
 
 type Shape = Pick<ApplyOptions, "keySize" | "valSize" | "keySpace" | "batch" | "seed">;
 
-/** Where a batch holds its sequence; see apply/command.ts. */
+/** Where a batch holds its sequence; see state/apply/command.ts. */
 const sequenceAt = 15;
 
 /** The first `count` numbers of a fixed walk that meets each of `keySpace` once. */

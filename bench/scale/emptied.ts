@@ -2,8 +2,8 @@
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
-} from "../../src/proto/encodeRequests.ts";
-import { Writer } from "../../src/proto/writer.ts";
+} from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { revisionAfterPut } from "../beside/preparation.ts";
 import type { Caller } from "../load/caller.ts";
 import { allKeys } from "../load/manyKeys.ts";

@@ -1,9 +1,9 @@
 // Many keys of 256 bytes in little time: a hundred puts in a transaction.
 
 import type { LeaseId } from "../../src/base/brand.ts";
-import { encodeTxnRequest } from "../../src/proto/encodeRequests.ts";
-import type { RequestOp } from "../../src/proto/kv.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import type { RequestOp } from "../../src/protocol/proto/kv.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
 import { putOf } from "../load/manyKeys.ts";
 import { callAll } from "./callers.ts";

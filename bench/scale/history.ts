@@ -1,9 +1,12 @@
 // scale-compaction: what puts lose while much history goes.
 
-import { decodePutResponse } from "../../src/proto/decodeResponses.ts";
-import { encodeCompactionRequest, encodePutRequest } from "../../src/proto/encodeRequests.ts";
-import { Malformed } from "../../src/proto/reader.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { decodePutResponse } from "../../src/protocol/proto/decodeResponses.ts";
+import {
+  encodeCompactionRequest,
+  encodePutRequest,
+} from "../../src/protocol/proto/encodeRequests.ts";
+import { Malformed } from "../../src/protocol/proto/reader.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
 import { putOf } from "../load/manyKeys.ts";
 import type { Target } from "../targets/target.ts";

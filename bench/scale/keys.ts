@@ -4,8 +4,8 @@
 
 import { type Command, Option } from "commander";
 import { Prng } from "../../src/base/prng.ts";
-import { encodePutRequest, encodeRangeRequest } from "../../src/proto/encodeRequests.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodePutRequest, encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { putOf, readOf } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";

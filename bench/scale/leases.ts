@@ -1,10 +1,13 @@
 // scale-leases: what many leases cost in memory, and how fast they end at once while puts go on.
 import { LeaseId, noLease } from "../../src/base/brand.ts";
-import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
-import { encodeLeaseGrantRequest, encodeLeaseIdRequest } from "../../src/proto/leaseCodec.ts";
-import { Malformed } from "../../src/proto/reader.ts";
-import { decodeWatchResponse, encodeWatchRequest } from "../../src/proto/watchCodec.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import {
+  encodeLeaseGrantRequest,
+  encodeLeaseIdRequest,
+} from "../../src/protocol/proto/leaseCodec.ts";
+import { Malformed } from "../../src/protocol/proto/reader.ts";
+import { decodeWatchResponse, encodeWatchRequest } from "../../src/protocol/proto/watchCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
 import type { Target } from "../targets/target.ts";
 import { callAll, Puts, restingMiB, signal } from "./callers.ts";

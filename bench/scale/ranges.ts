@@ -3,8 +3,8 @@
 
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { Piscina } from "piscina";
-import { encodePutRequest, encodeRangeRequest } from "../../src/proto/encodeRequests.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodePutRequest, encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { putOf } from "../load/manyKeys.ts";

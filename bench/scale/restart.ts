@@ -2,8 +2,8 @@
 // answers a linearizable read, what CPU that took, and what memory it holds then.
 
 import { type Command, Option } from "commander";
-import { encodeRangeRequest } from "../../src/proto/encodeRequests.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { readOf } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";

@@ -1,9 +1,9 @@
 // scale-watchers: what idle watchers of distinct keys cost in memory, and puts to other keys beside them.
 
-import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
-import { Malformed } from "../../src/proto/reader.ts";
-import { decodeWatchResponse, encodeWatchRequest } from "../../src/proto/watchCodec.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Malformed } from "../../src/protocol/proto/reader.ts";
+import { decodeWatchResponse, encodeWatchRequest } from "../../src/protocol/proto/watchCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { putOf } from "../load/manyKeys.ts";

@@ -1,7 +1,11 @@
 // A cluster of our own whose users are switched on, and one of them, who has a role like those of applications.
-import { decodeToken, encodePairRequest, encodeUserAddRequest } from "../../src/proto/authCodec.ts";
-import { Malformed } from "../../src/proto/reader.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import {
+  decodeToken,
+  encodePairRequest,
+  encodeUserAddRequest,
+} from "../../src/protocol/proto/authCodec.ts";
+import { Malformed } from "../../src/protocol/proto/reader.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import type { Target } from "./target.ts";
 

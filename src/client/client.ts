@@ -7,25 +7,28 @@ import {
   decodePutResponse,
   decodeRangeResponse,
   decodeTxnResponse,
-} from "../proto/decodeResponses.ts";
+} from "../protocol/proto/decodeResponses.ts";
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
   encodePutRequest,
   encodeRangeRequest,
   encodeTxnRequest,
-} from "../proto/encodeRequests.ts";
-import type { CompactionRequest, Compare, RequestOp } from "../proto/kv.ts";
-import { Writer } from "../proto/writer.ts";
-import { ask } from "./ask.ts";
-import type { CallOptions, Channel, ConnectionEvent } from "./channel.ts";
+} from "../protocol/proto/encodeRequests.ts";
+import type { CompactionRequest, Compare, RequestOp } from "../protocol/proto/kv.ts";
+import { Writer } from "../protocol/proto/writer.ts";
 import {
   decodeMemberList,
   decodeStatus,
   type MemberListResult,
   type StatusResult,
-} from "./clusterAnswers.ts";
-import { Election } from "./election.ts";
+} from "./clusterResponses.ts";
+import { Election } from "./concurrency/election.ts";
+import type { KeyStore } from "./concurrency/keyStore.ts";
+import type { Lease, LeaseOptions, TimeToLive } from "./concurrency/lease.ts";
+import { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
+import { acquireAtOnce, acquireLock, type HoldOptions, type Lock } from "./concurrency/lock.ts";
+import type { CallOptions, Channel, ConnectionEvent } from "./connection/channel.ts";
 import {
   type FollowBatch,
   type FollowOptions,
@@ -34,10 +37,6 @@ import {
   pagesOf,
 } from "./follow.ts";
 import { allKeys, type KeyScope } from "./keyScope.ts";
-import type { KeyStore } from "./keyStore.ts";
-import type { Lease, LeaseOptions, TimeToLive } from "./lease.ts";
-import { LeaseKeeper } from "./leaseKeeper.ts";
-import { acquireAtOnce, acquireLock, type HoldOptions, type Lock } from "./lock.ts";
 import { Maintenance } from "./maintenance.ts";
 import { integerOf } from "./numbers.ts";
 import {
@@ -69,6 +68,7 @@ import {
 import { type RevertOptions, type RevertResult, revertRange } from "./revert.ts";
 import { type ScanOptions, scanRange } from "./scan.ts";
 import { compare, op, Txn } from "./txn.ts";
+import { ask } from "./unaryCall.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
 import { WatchPool } from "./watchPool.ts";
 

@@ -1,10 +1,10 @@
 // Connects programs that run on Node to members in other processes.
 import { Client } from "./client.ts";
-import { memberUrl } from "./memberUrl.ts";
-import { dialNode } from "./nodeSocket.ts";
-import { SocketChannel, type SocketOptions } from "./socketChannel.ts";
-import type { TlsOptions } from "./tlsOptions.ts";
-import { asUser } from "./userChannel.ts";
+import { asUser } from "./connection/authChannel.ts";
+import { memberUrl } from "./connection/memberUrl.ts";
+import { dialNode } from "./connection/nodeSocket.ts";
+import { SocketChannel, type SocketOptions } from "./connection/socketChannel.ts";
+import type { TlsOptions } from "./connection/tlsOptions.ts";
 
 export interface ConnectOptions extends SocketOptions {
   /** TLS options for members with https and wss. If set, addresses without a scheme use https. */

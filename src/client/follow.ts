@@ -1,11 +1,11 @@
 // Reads a range and then its changes, without gaps or repetitions, even after a restart of the
 // program.
 import { isCompacted } from "./callError.ts";
-import type { CallOptions } from "./channel.ts";
-import type { KeyStore } from "./keyStore.ts";
+import type { KeyStore } from "./concurrency/keyStore.ts";
+import type { CallOptions } from "./connection/channel.ts";
+import { untilAnswered } from "./connection/retry.ts";
 import { type KeyRange, type RangeOptions, rangeOf } from "./requests.ts";
 import type { Pair, RangeResult } from "./results.ts";
-import { untilAnswered } from "./retry.ts";
 import { CompactedError, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
 export interface FollowOptions {

@@ -8,7 +8,7 @@ import type {
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from "../proto/kv.ts";
+} from "../protocol/proto/kv.ts";
 import { prefixEnd } from "./requests.ts";
 
 interface Keys {

@@ -1,15 +1,15 @@
 // Calls for operators, about the cluster and single members.
 import { MemberId } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
-import type { Malformed } from "../proto/reader.ts";
-import { Reader } from "../proto/reader.ts";
-import { Writer } from "../proto/writer.ts";
-import { ask } from "./ask.ts";
-import type { CallOptions, Channel } from "./channel.ts";
-import { type ClusterMember, decodeMemberList } from "./clusterAnswers.ts";
+import type { Malformed } from "../protocol/proto/reader.ts";
+import { Reader } from "../protocol/proto/reader.ts";
+import { Writer } from "../protocol/proto/writer.ts";
+import { type ClusterMember, decodeMemberList } from "./clusterResponses.ts";
+import type { CallOptions, Channel } from "./connection/channel.ts";
 import { messagesOf } from "./messages.ts";
 import { integerOf } from "./numbers.ts";
 import { parsed } from "./results.ts";
+import { ask } from "./unaryCall.ts";
 
 export interface Alarm {
   readonly memberId: bigint;

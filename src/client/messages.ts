@@ -1,7 +1,7 @@
 // The messages of a server stream as an async iterator. The member sends more messages as they are
 // read.
 import type { EtcdError } from "../base/errors.ts";
-import type { Channel, ClientStream, StreamOptions } from "./channel.ts";
+import type { Channel, ClientStream, StreamOptions } from "./connection/channel.ts";
 
 interface StreamQuestion {
   readonly path: string;

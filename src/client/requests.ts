@@ -7,7 +7,7 @@ import {
   type RangeRequest,
   SortOrder,
   SortTarget,
-} from "../proto/kv.ts";
+} from "../protocol/proto/kv.ts";
 import { integerOf, oneOf } from "./numbers.ts";
 
 /** A string means its UTF-8 bytes. */

@@ -2,8 +2,8 @@
 import type { LeaseId } from "../base/brand.ts";
 import { copyBytes, utf8Text } from "../base/bytes.ts";
 import { errMalformed } from "../base/errors.ts";
-import type { KeyValue } from "../proto/kv.ts";
-import { Malformed } from "../proto/reader.ts";
+import type { KeyValue } from "../protocol/proto/kv.ts";
+import { Malformed } from "../protocol/proto/reader.ts";
 import type {
   DeleteRangeResponse,
   PutResponse,
@@ -11,7 +11,7 @@ import type {
   ResponseHeader,
   ResponseOp,
   TxnResponse,
-} from "../proto/responses.ts";
+} from "../protocol/proto/responses.ts";
 import type { Codec } from "./codec.ts";
 import type { KeyScope } from "./keyScope.ts";
 

@@ -4,13 +4,13 @@ import { type LeaseId, noLease } from "../base/brand.ts";
 import { copyBytes } from "../base/bytes.ts";
 import { EtcdError, errLeaseNotFound, StatusCode } from "../base/errors.ts";
 import { CallError } from "./callError.ts";
-import type { CallOptions } from "./channel.ts";
-import type { KeyStore } from "./keyStore.ts";
-import type { TimeToLive } from "./lease.ts";
+import type { KeyStore } from "./concurrency/keyStore.ts";
+import type { TimeToLive } from "./concurrency/lease.ts";
+import type { CallOptions } from "./connection/channel.ts";
+import { untilAnswered } from "./connection/retry.ts";
 import { boundOf, integerOf } from "./numbers.ts";
 import type { KeyRange } from "./requests.ts";
 import { Pair, type TxnOpResult, type TxnResult } from "./results.ts";
-import { untilAnswered } from "./retry.ts";
 import type { ScanOptions } from "./scan.ts";
 import { compare, op } from "./txn.ts";
 

@@ -1,18 +1,18 @@
 // Reads all pairs of a range, however many: first a page, then a stream of the rest at the same
 // revision. For servers without RangeStream, such as etcd before 3.7, it reads pages.
 import { EtcdError, StatusCode } from "../base/errors.ts";
-import { decodeRangeResponse } from "../proto/decodeResponses.ts";
-import { encodeRangeRequest } from "../proto/encodeRequests.ts";
-import { Reader } from "../proto/reader.ts";
-import { Writer } from "../proto/writer.ts";
-import type { Channel } from "./channel.ts";
+import { decodeRangeResponse } from "../protocol/proto/decodeResponses.ts";
+import { encodeRangeRequest } from "../protocol/proto/encodeRequests.ts";
+import { Reader } from "../protocol/proto/reader.ts";
+import { Writer } from "../protocol/proto/writer.ts";
+import type { KeyStore } from "./concurrency/keyStore.ts";
+import type { Channel } from "./connection/channel.ts";
+import { Backoff, isTransient, pause, untilAnswered } from "./connection/retry.ts";
 import { pagesOf } from "./follow.ts";
 import type { KeyScope } from "./keyScope.ts";
-import type { KeyStore } from "./keyStore.ts";
 import { messagesOf } from "./messages.ts";
 import { type KeyRange, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
 import { type Pair, parsed, toRangeResult } from "./results.ts";
-import { Backoff, isTransient, pause, untilAnswered } from "./retry.ts";
 
 export interface ScanOptions extends Pick<RangeOptions, "revision" | "keysOnly" | "serializable"> {
   readonly signal?: AbortSignal;

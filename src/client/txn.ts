@@ -7,9 +7,14 @@
 //     .else(op.get("lock"))
 //     .commit();
 import { emptyBytes } from "../base/bytes.ts";
-import type { TxnRequest } from "../proto/kv.ts";
-import { type Compare, CompareResult, CompareTarget, type RequestOp } from "../proto/kv.ts";
-import type { CallOptions } from "./channel.ts";
+import type { TxnRequest } from "../protocol/proto/kv.ts";
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  type RequestOp,
+} from "../protocol/proto/kv.ts";
+import type { CallOptions } from "./connection/channel.ts";
 import { integerOf, oneOf } from "./numbers.ts";
 import {
   type Bytes,

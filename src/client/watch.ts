@@ -6,8 +6,8 @@
 //                       │  └──── buffer full ───▲         begins again, in the past, once it is read
 //                       └── close, abort, compacted, refused ──► over
 import { type EtcdError, StatusCode } from "../base/errors.ts";
-import type { WatchCreateRequest, WatchEventMessage } from "../proto/watch.ts";
-import { WatchFilter } from "../proto/watch.ts";
+import type { WatchCreateRequest, WatchEventMessage } from "../protocol/proto/watch.ts";
+import { WatchFilter } from "../protocol/proto/watch.ts";
 import { CallError, callAborted } from "./callError.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { boundOf, integerOf } from "./numbers.ts";

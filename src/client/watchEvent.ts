@@ -3,8 +3,8 @@
 import { noLease } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import { EtcdError, errCompacted } from "../base/errors.ts";
-import type { KeyValue } from "../proto/kv.ts";
-import { EventType, type WatchEventMessage } from "../proto/watch.ts";
+import type { KeyValue } from "../protocol/proto/kv.ts";
+import { EventType, type WatchEventMessage } from "../protocol/proto/watch.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { Pair } from "./results.ts";
 

@@ -8,20 +8,20 @@ import {
   reasonEmptyRange,
   StatusCode,
 } from "../base/errors.ts";
-import { encodeRangeRequest } from "../proto/encodeRequests.ts";
-import { Malformed } from "../proto/reader.ts";
-import type { WatchResponse } from "../proto/watch.ts";
-import { decodeWatchResponse, encodeWatchRequest } from "../proto/watchCodec.ts";
-import { Writer } from "../proto/writer.ts";
-import { ask } from "./ask.ts";
+import { encodeRangeRequest } from "../protocol/proto/encodeRequests.ts";
+import { Malformed } from "../protocol/proto/reader.ts";
+import type { WatchResponse } from "../protocol/proto/watch.ts";
+import { decodeWatchResponse, encodeWatchRequest } from "../protocol/proto/watchCodec.ts";
+import { Writer } from "../protocol/proto/writer.ts";
 import { clientClosed } from "./callError.ts";
-import type { Channel, ClientStream } from "./channel.ts";
+import { isLoggedOut } from "./connection/authChannel.ts";
+import type { Channel, ClientStream } from "./connection/channel.ts";
+import { Backoff, errStreamEnded, isTransient, untilAnswered } from "./connection/retry.ts";
 import type { KeyScope } from "./keyScope.ts";
 import type { KeyRange } from "./requests.ts";
 import { rangeRequest } from "./requests.ts";
 import { ownAnswer } from "./results.ts";
-import { Backoff, errStreamEnded, isTransient, untilAnswered } from "./retry.ts";
-import { isLoggedOut } from "./userChannel.ts";
+import { ask } from "./unaryCall.ts";
 import { Watch, type WatchHost, type WatchOptions } from "./watch.ts";
 import { CompactedError } from "./watchEvent.ts";
 

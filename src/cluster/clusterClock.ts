@@ -1,7 +1,7 @@
 // Advances the clock of a cluster's members, for tests that cannot wait. As in the simulator,
 // members get their clock as an argument, so everything that depends on it behaves as usual.
 import { parseDuration } from "../base/duration.ts";
-import type { BatchChannel } from "../client/batchChannel.ts";
+import type { BatchChannel } from "../client/connection/batchChannel.ts";
 import { defaultTiming, type MemberTiming } from "../member/events.ts";
 import type { Faults } from "./faults.ts";
 import { whileHeld } from "./heldProcess.ts";

@@ -6,8 +6,8 @@ import type { MemberTiming } from "../member/events.ts";
 import type { ChangePolicy } from "../member/membership/changeRequest.ts";
 import type { AutoCompaction } from "../member/store/autoCompactor.ts";
 import type { QuotaSettings } from "../member/store/quota.ts";
+import type { AuthSettings } from "../server/host/authSettings.ts";
 import { type StoreEngine, storeEngineOf, storeEngines } from "../storage/engineNames.ts";
-import type { AuthSettings } from "./authSettings.ts";
 import type { ClusterTls } from "./clusterTls.ts";
 import type { MemberState } from "./memberState.ts";
 

@@ -1,6 +1,7 @@
 // The certificates that a cluster uses for its clients.
-import { makeCertificate } from "../door/ownCertificate.ts";
-import type { ClientDoor } from "./protocol.ts";
+
+import type { ClientDoor } from "../server/host/control.ts";
+import { makeCertificate } from "../server/tls/selfSigned.ts";
 
 /** Paths of files, which are read again when they change. */
 export interface ClusterTls {

@@ -1,10 +1,10 @@
 // Clients within the process of the cluster: each has a port to every member, also to those that start later.
 import { MessageChannel } from "node:worker_threads";
 import type { MemberId } from "../base/brand.ts";
-import { BatchChannel } from "../client/batchChannel.ts";
-import type { ClientOptions } from "../client/channel.ts";
+import { BatchChannel } from "../client/connection/batchChannel.ts";
+import type { ClientOptions } from "../client/connection/channel.ts";
+import type { ClientKind } from "../server/host/control.ts";
 import { portOfEmbedded } from "./embeddedPort.ts";
-import type { ClientKind } from "./protocol.ts";
 import type { Supervisor } from "./supervisor.ts";
 
 export class EmbeddedClients {

@@ -1,7 +1,7 @@
 // Connects an embedded client with a member thread over a MessagePort.
 import type { MessagePort } from "node:worker_threads";
-import { postBytes } from "../calls/postBytes.ts";
-import type { BatchPort } from "../client/batchPort.ts";
+import type { BatchPort } from "../client/connection/batchPort.ts";
+import { postBytes } from "../protocol/batch/postBytes.ts";
 
 export function portOfEmbedded(port: MessagePort): BatchPort {
   const connection: BatchPort = {

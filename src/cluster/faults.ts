@@ -1,7 +1,7 @@
 // Fault injection for a cluster in this process, for tests and demonstrations: crashed threads,
 // paused members, lost frames. It never changes the data.
 import type { MemberId } from "../base/brand.ts";
-import type { Harm } from "../inspect/protocol.ts";
+import type { Harm } from "../server/inspect/protocol.ts";
 import type { Supervisor } from "./supervisor.ts";
 
 /** Longest duration of `pause`. */

@@ -1,7 +1,7 @@
 // The main thread's side of a member thread: starts it, sends messages to it, stops or kills it.
 import { Worker } from "node:worker_threads";
 import { ThreadGate } from "../base/threadGate.ts";
-import type { FromMember, MemberThreadData, ToMember } from "./protocol.ts";
+import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
 import { threadFile } from "./threadFile.ts";
 
 /** A thread that has not ended after this time is terminated. */

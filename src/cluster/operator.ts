@@ -1,8 +1,8 @@
 // Membership changes that the owner of a cluster requests, over any channel.
 import { EtcdError, StatusCode } from "../base/errors.ts";
-import type { Channel } from "../client/channel.ts";
-import { Reader } from "../proto/reader.ts";
-import { Writer } from "../proto/writer.ts";
+import type { Channel } from "../client/connection/channel.ts";
+import { Reader } from "../protocol/proto/reader.ts";
+import { Writer } from "../protocol/proto/writer.ts";
 
 /**
  * @returns the id of the new member.

@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { isCompacted } from "../client/callError.ts";
 import type { Client } from "../client/client.ts";
 import { connect } from "../client/connect.ts";
+import { untilAnswered } from "../client/connection/retry.ts";
+import type { TlsOptions } from "../client/connection/tlsOptions.ts";
 import type { Pair } from "../client/results.ts";
-import { untilAnswered } from "../client/retry.ts";
-import type { TlsOptions } from "../client/tlsOptions.ts";
 import { type MemberSeed, memberId } from "./identity.ts";
 import { StartError } from "./startError.ts";
 

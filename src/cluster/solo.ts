@@ -3,30 +3,29 @@
 import type { Log } from "../base/ports.ts";
 import type { RequestLimits } from "../base/requestLimits.ts";
 import { type LogFormat, type LogLevel, systemLog } from "../base/system.ts";
-import { feedWriter, type LogFeed } from "../logs/outputs.ts";
 import { defaultTiming, type MemberTiming, type SlowMs } from "../member/events.ts";
 import type { ChangePolicy } from "../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import type { AutoCompaction } from "../member/store/autoCompactor.ts";
 import type { DataCheckSettings } from "../member/store/dataChecks.ts";
 import type { QuotaSettings } from "../member/store/quota.ts";
-import type { StoreEngine } from "../storage/engineNames.ts";
-import type { Address } from "./address.ts";
-import type { AuthSettings } from "./authSettings.ts";
-import type { MemberNotice } from "./clusterOptions.ts";
-
-import { compactionOf } from "./compaction.ts";
-import { type Home, openHome } from "./home.ts";
-import { type ClusterSeed, isWhole, type MemberSeed } from "./identity.ts";
-import type { MemberState } from "./memberState.ts";
-import { checkOpenFiles } from "./openFiles.ts";
+import type { Address } from "../server/host/address.ts";
+import type { AuthSettings } from "../server/host/authSettings.ts";
 import type {
   AccessLogSettings,
   ClientDoor,
   MemberThreadData,
   MeshAddress,
   MeshDoor,
-} from "./protocol.ts";
+} from "../server/host/control.ts";
+import { checkOpenFiles } from "../server/host/openFiles.ts";
+import { feedWriter, type LogFeed } from "../server/logging/outputs.ts";
+import type { StoreEngine } from "../storage/engineNames.ts";
+import type { MemberNotice } from "./clusterOptions.ts";
+import { compactionOf } from "./compaction.ts";
+import { type Home, openHome } from "./dataLocation.ts";
+import { type ClusterSeed, isWhole, type MemberSeed } from "./identity.ts";
+import type { MemberState } from "./memberState.ts";
 import { StartError } from "./startError.ts";
 import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
 import { Waiters } from "./waiters.ts";

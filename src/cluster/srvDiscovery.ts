@@ -1,7 +1,7 @@
 // Finds the members of a new cluster in DNS: SRV records of _etcd-server._tcp and
 // _etcd-server-ssl._tcp.
 import type { SrvRecord } from "node:dns";
-import { addressText } from "./address.ts";
+import { addressText } from "../server/host/address.ts";
 import type { MemberSeed } from "./identity.ts";
 import { StartError } from "./startError.ts";
 

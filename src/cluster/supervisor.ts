@@ -2,17 +2,22 @@
 // member.
 import type { MemberId } from "../base/brand.ts";
 import type { Log } from "../base/ports.ts";
-import type { Order } from "../inspect/protocol.ts";
-import type { LogFeed } from "../logs/outputs.ts";
 import type { RaftRole } from "../raft/types.ts";
+import { addressText } from "../server/host/address.ts";
+import type {
+  FromMember,
+  MemberThreadData,
+  OrderOutcome,
+  ToMember,
+} from "../server/host/control.ts";
+import { progressText } from "../server/host/startProgress.ts";
+import type { Order } from "../server/inspect/protocol.ts";
+import type { LogFeed } from "../server/logging/outputs.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
-import type { SharedFiles } from "../storage/log/sharedDisk.ts";
-import { addressText } from "./address.ts";
-import type { Boot } from "./home.ts";
+import type { SharedFiles } from "../storage/wal/sharedDisk.ts";
+import type { Boot } from "./dataLocation.ts";
 import type { MemberState } from "./memberState.ts";
 import { MemberThread } from "./memberThread.ts";
-import type { FromMember, MemberThreadData, OrderOutcome, ToMember } from "./protocol.ts";
-import { progressText } from "./startProgress.ts";
 
 /** Pause before a crashed member is restarted: doubles with each crash, up to the maximum. */
 export const restartDelayMsMin = 100;

@@ -1,17 +1,17 @@
 // Builds a member from the data on its disk: first the state machine, then raft.
 
-import { Applier, type ApplierOptions } from "../apply/applier.ts";
 import { type MemberId, Term } from "../base/brand.ts";
-import type { IndexBuilder } from "../mvcc/indexBuilder.ts";
-import { drawHashSeed } from "../mvcc/keyHash.ts";
-import { encodeEvent } from "../proto/watchCodec.ts";
+import { encodeEvent } from "../protocol/proto/watchCodec.ts";
 import { RaftNode } from "../raft/node.ts";
-import { LogFault, type RaftLog } from "../storage/log/log.ts";
-import { WatchHub } from "../watch/hub.ts";
+import { Applier, type ApplierOptions } from "../state/apply/applier.ts";
+import type { IndexBuilder } from "../state/mvcc/indexBuilder.ts";
+import { drawHashSeed } from "../state/mvcc/keyHash.ts";
+import { WatchHub } from "../state/watch/hub.ts";
+import { LogFault, type RaftLog } from "../storage/wal/log.ts";
+import { MemberTally } from "./counters.ts";
 import { Member } from "./member.ts";
 import type { MemberConfig, MemberPorts } from "./memberParts.ts";
 import { forceAlone } from "./membership/forceAlone.ts";
-import { MemberTally } from "./tally.ts";
 import { RequestTimes } from "./turn/requestTimes.ts";
 
 /** etcd's interval of progress messages to idle watchers. */

@@ -1,9 +1,10 @@
 // A member as one caller may use it; see `MemberService.as`.
-import type { AlarmRecord } from "../apply/alarms.ts";
-import { CalledWriter } from "../apply/calledCommand.ts";
-import { CommandKind } from "../apply/command.ts";
-import type { Access, Caller } from "../auth/access.ts";
+
 import type { MemberId, Term } from "../base/brand.ts";
+import type { AlarmRecord } from "../state/apply/alarms.ts";
+import { CalledWriter } from "../state/apply/calledCommand.ts";
+import { CommandKind } from "../state/apply/command.ts";
+import type { Access, Caller } from "../state/auth/access.ts";
 import { guarded } from "./guarded.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";

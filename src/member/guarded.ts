@@ -1,6 +1,7 @@
 // A view of the applied state that checks the caller's permissions.
-import type { Access } from "../auth/access.ts";
+
 import type { EtcdError } from "../base/errors.ts";
+import type { Access } from "../state/auth/access.ts";
 import type { StateReader } from "./service.ts";
 
 /** @param now returns the state in use, which a snapshot replaces. */

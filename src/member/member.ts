@@ -1,33 +1,36 @@
 // One Raft member: raft, log, state machine and waiting callers behind one `handle(event)`.
 // Everything runs to completion. The owner calls `turn()` once after the events of an event-loop
 // turn.
-import { type AlarmRecord, wouldTakeSpace } from "../apply/alarms.ts";
-import type { Applier } from "../apply/applier.ts";
-import type { ArrivingState } from "../apply/arrivingState.ts";
-import type { CommandKind } from "../apply/command.ts";
-import { Access, anonymous, type Caller, memberItself } from "../auth/access.ts";
-import type { AuthState } from "../auth/authState.ts";
+
 import { type MemberId, noMember, type Term } from "../base/brand.ts";
 import { errNoLeader, errNoSpace, errStopped, errTooManyRequests } from "../base/errors.ts";
-import { SeldomLog } from "../base/seldomLog.ts";
-import type { HashKind } from "../mvcc/hash.ts";
+import { SeldomLog } from "../base/rateLimitedLog.ts";
 import type { RaftNode } from "../raft/node.ts";
 import type { Ready } from "../raft/ready.ts";
 import { type Entry, EntryKind } from "../raft/types.ts";
+import { type AlarmRecord, wouldTakeSpace } from "../state/apply/alarms.ts";
+import type { Applier } from "../state/apply/applier.ts";
+import type { ArrivingState } from "../state/apply/arrivingState.ts";
+import type { CommandKind } from "../state/apply/command.ts";
+import { Access, anonymous, type Caller, memberItself } from "../state/auth/access.ts";
+import type { AuthState } from "../state/auth/authState.ts";
+import type { HashKind } from "../state/mvcc/hash.ts";
+import type { WatchHub } from "../state/watch/hub.ts";
 import type { EngineBatch } from "../storage/engine.ts";
-import type { WatchHub } from "../watch/hub.ts";
 import { CallerMember } from "./callerMember.ts";
+import { type MemberNumbers, type MemberTally, numbersOf, readRetryMs } from "./counters.ts";
 import { type MemberEvent, requestTicksMax } from "./events.ts";
 import { guarded } from "./guarded.ts";
 import { Inbox } from "./inbox.ts";
-import type { MemberInsides, MemberObserver } from "./insides.ts";
+import type { MemberInsides, MemberObserver } from "./internals.ts";
 import { Leases } from "./leases/leases.ts";
 import { LeaseView } from "./leases/leaseView.ts";
+import { Upkeep } from "./maintenance.ts";
 import type { MemberConfig, MemberCore, MemberPorts } from "./memberParts.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import { ClusterDuties } from "./membership/clusterDuties.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
-import type { Roster } from "./membership/roster.ts";
+import type { Roster } from "./membership/memberList.ts";
 import { refusing } from "./refusing.ts";
 import type {
   ChangeCompletion,
@@ -44,22 +47,20 @@ import { Backups } from "./snapshots/backups.ts";
 import { SnapshotTransfers } from "./snapshots/snapshotTransfers.ts";
 import { statusOf } from "./status.ts";
 import { Defragment } from "./store/defragment.ts";
-import { DiskRoom } from "./store/diskRoom.ts";
+import { DiskRoom } from "./store/diskSpace.ts";
 import { defaultCompactionBounds, LogCompaction } from "./store/logCompaction.ts";
 import { noQuota } from "./store/quota.ts";
 import { StoreWriter } from "./store/storeWriter.ts";
-import { type MemberNumbers, type MemberTally, numbersOf, readRetryMs } from "./tally.ts";
-import { CutOff } from "./turn/cutOff.ts";
+import { Pulse } from "./turn/busyHeartbeat.ts";
 import { Jobs } from "./turn/jobs.ts";
 import { LeaderLoss } from "./turn/leaderLoss.ts";
 import { Outbox } from "./turn/outbox.ts";
 import { answerAll, Pending } from "./turn/pending.ts";
-import { Pulse } from "./turn/pulse.ts";
 import { Pump } from "./turn/pump.ts";
+import { CutOff } from "./turn/quorumLoss.ts";
 import { Reads } from "./turn/reads.ts";
 import type { RequestTimes } from "./turn/requestTimes.ts";
 import { Rounds } from "./turn/rounds.ts";
-import { Upkeep } from "./upkeep.ts";
 import type { Watches } from "./watches.ts";
 
 /** New proposals are refused while more applied bytes than this are not written to the store. */

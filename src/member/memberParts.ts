@@ -1,29 +1,29 @@
 // The parts of a member: its settings, its ports to the outside, and what boot.ts has opened.
 
-import type { Applier } from "../apply/applier.ts";
-import type { ArrivingState } from "../apply/arrivingState.ts";
-import type { ReadBounds } from "../apply/readBounds.ts";
 import type { LeaseId, MemberId } from "../base/brand.ts";
 import type { Clock, Log, OnProgress, Random } from "../base/ports.ts";
-import type { HashSeed } from "../mvcc/keyHash.ts";
-import type { LongDeleteBounds } from "../mvcc/state.ts";
 import type { RaftConfig } from "../raft/config.ts";
 import type { RaftNode } from "../raft/node.ts";
-import type { RaftLog } from "../storage/log/log.ts";
-import type { StoreHome } from "../storage/storeHome.ts";
-import type { PeerLink } from "../transport/link.ts";
-import type { WatchHub } from "../watch/hub.ts";
+import type { Applier } from "../state/apply/applier.ts";
+import type { ArrivingState } from "../state/apply/arrivingState.ts";
+import type { ReadBounds } from "../state/apply/readBounds.ts";
+import type { HashSeed } from "../state/mvcc/keyHash.ts";
+import type { LongDeleteBounds } from "../state/mvcc/state.ts";
+import type { WatchHub } from "../state/watch/hub.ts";
+import type { StoreHome } from "../storage/storeBackend.ts";
+import type { RaftLog } from "../storage/wal/log.ts";
+import type { MemberTally } from "./counters.ts";
 import type { MemberTiming, SlowMs } from "./events.ts";
 import type { ChangePolicy } from "./membership/changeRequest.ts";
 import type { MemberTold } from "./membership/clusterDuties.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
-import type { Births, LinkInfo } from "./membership/roster.ts";
+import type { Births, LinkInfo } from "./membership/memberList.ts";
+import type { PeerLink } from "./peer/link.ts";
 import type { MemberStatus } from "./service.ts";
 import type { AutoCompaction } from "./store/autoCompactor.ts";
 import type { DataCheckSettings } from "./store/dataChecks.ts";
 import type { CompactionBounds } from "./store/logCompaction.ts";
 import type { QuotaSettings } from "./store/quota.ts";
-import type { MemberTally } from "./tally.ts";
 import type { RequestTimes } from "./turn/requestTimes.ts";
 
 export interface MemberConfig {

@@ -1,11 +1,16 @@
 // The member's interface for api/: proposals, reads and status. Completions are called in the
 // member's thread, and never within the call that registers them unless stated.
 
-import type { AlarmRecord } from "../apply/alarms.ts";
-import type { CommandKind } from "../apply/command.ts";
-import type { LongCompares } from "../apply/longCompares.ts";
-import type { LongRange } from "../apply/longRange.ts";
-import type { LongTxn } from "../apply/longTxn.ts";
+import type { LogIndex, MemberId, Revision, Term } from "../base/brand.ts";
+import type { EtcdError } from "../base/errors.ts";
+import type { Findings } from "../protocol/proto/compareResults.ts";
+import type { RangeRequest, TxnRequest } from "../protocol/proto/kv.ts";
+import type { RaftRole } from "../raft/types.ts";
+import type { AlarmRecord } from "../state/apply/alarms.ts";
+import type { CommandKind } from "../state/apply/command.ts";
+import type { LongCompares } from "../state/apply/longCompares.ts";
+import type { LongRange } from "../state/apply/longRange.ts";
+import type { LongTxn } from "../state/apply/longTxn.ts";
 import type {
   LongRangeOutcome,
   LongTxnOutcome,
@@ -13,16 +18,11 @@ import type {
   RangeOutcome,
   RangePart,
   TxnOutcome,
-} from "../apply/outcome.ts";
-import type { RequestTally } from "../apply/requestTally.ts";
-import type { StreamedRange } from "../apply/streamedRange.ts";
-import type { Access, Caller } from "../auth/access.ts";
-import type { AuthState } from "../auth/authState.ts";
-import type { LogIndex, MemberId, Revision, Term } from "../base/brand.ts";
-import type { EtcdError } from "../base/errors.ts";
-import type { Findings } from "../proto/findings.ts";
-import type { RangeRequest, TxnRequest } from "../proto/kv.ts";
-import type { RaftRole } from "../raft/types.ts";
+} from "../state/apply/outcome.ts";
+import type { RequestTally } from "../state/apply/requestCounters.ts";
+import type { StreamedRange } from "../state/apply/streamedRange.ts";
+import type { Access, Caller } from "../state/auth/access.ts";
+import type { AuthState } from "../state/auth/authState.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
@@ -149,7 +149,7 @@ export interface StateReader {
 /** Details about a slow request for the log. */
 export interface RequestFacts {
   readonly prefix: string;
-  /** The request without values, as formatted by proto/requestText.ts. */
+  /** The request without values, as formatted by protocol/proto/requestText.ts. */
   readonly request: string;
   readonly response: string;
   readonly error?: string;

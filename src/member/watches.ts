@@ -1,5 +1,5 @@
 // The member's interface for watches that api/ uses. The watch hub implements it.
-import type { WatchGuard, WatchSink, WatchStream } from "../watch/stream.ts";
+import type { WatchGuard, WatchSink, WatchStream } from "../state/watch/stream.ts";
 
 /** The watchers of one client stream. */
 export type WatchCalls = Pick<

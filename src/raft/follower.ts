@@ -1,8 +1,8 @@
 // The follower's part: appends, heartbeats and snapshots of the leader (thesis 3.5, 5).
 import { LogIndex, type MemberId, noMember, Term } from "../base/brand.ts";
 import type { Core } from "./core.ts";
+import { heedCommit } from "./logRepair.ts";
 import type { AppendMessage, HeartbeatMessage, SnapshotMessage } from "./message.ts";
-import { heedCommit } from "./refill.ts";
 import { type Entry, EntryKind } from "./types.ts";
 
 /**

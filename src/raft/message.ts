@@ -1,4 +1,4 @@
-// The messages between members. transport/frame.ts encodes them.
+// The messages between members. member/peer/frame.ts encodes them.
 import type { LogIndex, MemberId, Term } from "../base/brand.ts";
 import type { Entry, SnapshotMeta } from "./types.ts";
 

@@ -15,12 +15,12 @@ import {
   releaseUncommitted,
   tickLeader,
 } from "./leader.ts";
+import { endRefill, isRefilled } from "./logRepair.ts";
 import type { MembershipChange } from "./membership.ts";
 import type { Message } from "./message.ts";
 import type { ProgressState } from "./progress.ts";
 import type { MembershipResult, PersistMark, ProposeResult, RaftStatus, Ready } from "./ready.ts";
 import { leaveJoint, proposeChange, resignIfRemoved } from "./reconfigure.ts";
-import { endRefill, isRefilled } from "./refill.ts";
 import { step } from "./step.ts";
 import { beginTransfer } from "./transfer.ts";
 import type { Entry, HardState, LogReader, Membership, RaftRole } from "./types.ts";

@@ -5,7 +5,7 @@
 export const Table = {
   /** Applied index and term, compacted revision, format, origins of batches. */
   meta: 0,
-  /** History of keys: revision → row (see mvcc/revision.ts). */
+  /** History of keys: revision → row (see state/mvcc/revision.ts). */
   key: 1,
   lease: 2,
   members: 3,

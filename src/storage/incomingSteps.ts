@@ -1,7 +1,7 @@
 // Enforces the order of steps that the `IncomingStore` contract demands, for every kind of store.
 import { assert } from "../base/assert.ts";
 import type { EngineBatch, TableRow } from "./engine.ts";
-import type { IncomingStore, StoreMoment } from "./storeHome.ts";
+import type { IncomingStore, StoreMoment } from "./storeBackend.ts";
 
 type Done = (error: Error | undefined) => void;
 /**

@@ -1,7 +1,7 @@
 // The frame of the page: who is logged in, which view is open, and how the cluster is doing.
 import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Credentials } from "../client/channel.ts";
+import type { Credentials } from "../client/connection/channel.ts";
 import { ClusterView } from "./cluster/clusterView.tsx";
 import { KeysView } from "./keys/keysView.tsx";
 import { Empty } from "./kit/parts.tsx";

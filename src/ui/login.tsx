@@ -1,6 +1,6 @@
 // Asks for a user and a password.
 import { useState } from "preact/hooks";
-import type { Credentials } from "../client/channel.ts";
+import type { Credentials } from "../client/connection/channel.ts";
 import { Field, Form } from "./kit/inputs.tsx";
 import { Card, Problem } from "./kit/parts.tsx";
 

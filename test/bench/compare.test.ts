@@ -17,7 +17,7 @@ import { comparisons, losses, sidesOf } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
 import { warningsOf } from "../../bench/result.ts";
-import { perfLines } from "../../src/ctl/perfVerdict.ts";
+import { perfLines } from "../../src/cli/perfVerdict.ts";
 import { resultOf } from "./support.ts";
 
 test("a ratio is the median of the pairs' ratios, and unknown where a figure is missing", () => {

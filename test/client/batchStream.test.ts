@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Term } from "../../src/base/brand.ts";
 import { type EtcdError, errNoLeader, StatusCode } from "../../src/base/errors.ts";
-import { BatchChannel } from "../../src/client/batchChannel.ts";
-import type { ClientStream, StreamOptions } from "../../src/client/channel.ts";
+import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
+import type { ClientStream, StreamOptions } from "../../src/client/connection/channel.ts";
 import { turnsUntil } from "../support/turns.ts";
 import {
   attach,

@@ -3,18 +3,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../src/base/brand.ts";
 import { type EtcdError, StatusCode } from "../../src/base/errors.ts";
-import type { CallOptions, Channel, ClientStream } from "../../src/client/channel.ts";
 import { Client } from "../../src/client/client.ts";
+import type { CallOptions, Channel, ClientStream } from "../../src/client/connection/channel.ts";
 import { prefixEnd } from "../../src/client/requests.ts";
 import { compare, op } from "../../src/client/txn.ts";
-import { encodeMemberListResponse } from "../../src/proto/clusterCodec.ts";
+import { encodeMemberListResponse } from "../../src/protocol/proto/clusterCodec.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
-} from "../../src/proto/decodeRequests.ts";
+} from "../../src/protocol/proto/decodeRequests.ts";
 import {
   encodeCompactionResponse,
   encodeDeleteRangeResponse,
@@ -22,9 +22,9 @@ import {
   encodePutResponse,
   encodeRangeResponse,
   encodeTxnResponse,
-} from "../../src/proto/encodeResponses.ts";
-import { encodeStatusResponse } from "../../src/proto/maintenanceCodec.ts";
-import { Writer } from "../../src/proto/writer.ts";
+} from "../../src/protocol/proto/encodeResponses.ts";
+import { encodeStatusResponse } from "../../src/protocol/proto/maintenanceCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { encodeKeyValue } from "../support/rows.ts";
 
 const writer = new Writer();

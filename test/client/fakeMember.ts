@@ -2,13 +2,18 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import type { StreamCall, StreamHandler, UnaryCall, UnaryMethod } from "../../src/api/call.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import type { EtcdError, StatusCode } from "../../src/base/errors.ts";
-import { BatchChannel, type BatchChannelLimits } from "../../src/client/batchChannel.ts";
+import { BatchChannel, type BatchChannelLimits } from "../../src/client/connection/batchChannel.ts";
 import { portOfEmbedded } from "../../src/cluster/embeddedPort.ts";
-import { overMessagePort as doorPort } from "../../src/door/doorPort.ts";
-import { EmbeddedDoor } from "../../src/door/embedded.ts";
+import type {
+  StreamCall,
+  StreamHandler,
+  UnaryCall,
+  UnaryMethod,
+} from "../../src/server/api/call.ts";
+import { EmbeddedDoor } from "../../src/server/listener/batchServer.ts";
+import { overMessagePort as doorPort } from "../../src/server/listener/sessionPort.ts";
 
 export const watchPath = "/etcdserverpb.Watch/Watch";
 

@@ -1,8 +1,11 @@
 // Numbers that cannot be meant are refused by name, before anything is sent; those that only look odd do what they say.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BatchChannel, defaultBatchChannelLimits } from "../../src/client/batchChannel.ts";
 import { Client } from "../../src/client/client.ts";
+import {
+  BatchChannel,
+  defaultBatchChannelLimits,
+} from "../../src/client/connection/batchChannel.ts";
 
 const wrong = [-1, Number.NaN, Number.NEGATIVE_INFINITY, "5", null] as unknown as readonly number[];
 

@@ -5,11 +5,11 @@ import { tracingChannel } from "node:diagnostics_channel";
 import { test } from "node:test";
 import { errNoLeader } from "../../src/base/errors.ts";
 import { CallError } from "../../src/client/callError.ts";
-import type { Channel } from "../../src/client/channel.ts";
 import { Client } from "../../src/client/client.ts";
+import type { Channel } from "../../src/client/connection/channel.ts";
 import type { ObservedCall, Tracer } from "../../src/client/observe.ts";
-import { encodeHeaderIds, encodePutResponse } from "../../src/proto/encodeResponses.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodeHeaderIds, encodePutResponse } from "../../src/protocol/proto/encodeResponses.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 
 const header = { ids: encodeHeaderIds(1n, 2n), revision: 5, raftTerm: 3 };
 

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Term } from "../../src/base/brand.ts";
 import { StatusCode } from "../../src/base/errors.ts";
-import { BatchChannel } from "../../src/client/batchChannel.ts";
 import type { CallError } from "../../src/client/callError.ts";
+import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
 import { turnsUntil } from "../support/turns.ts";
 import {
   attach,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Client } from "../../src/client/client.ts";
-import type { Lease } from "../../src/client/lease.ts";
+import type { Lease } from "../../src/client/concurrency/lease.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { turnsUntil } from "../support/turns.ts";
 

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { ThreadGate } from "../../src/base/threadGate.ts";
-import type { MemberThreadData } from "../../src/cluster/protocol.ts";
 import { defaultTiming } from "../../src/member/events.ts";
+import type { MemberThreadData } from "../../src/server/host/control.ts";
 import { runnable } from "../support/paths.ts";
 
 test("a door that cannot be closed does not keep the thread of a member that crashed", async () => {

@@ -1,8 +1,8 @@
 // A member thread whose peers' door cannot be closed, and that crashes.
 import { workerData } from "node:worker_threads";
-import type { MemberThreadData } from "../../src/cluster/protocol.ts";
-import { MemberHost } from "../../src/host/memberHost.ts";
-import { PeerDoor } from "../../src/host/peerDoor.ts";
+import type { MemberThreadData } from "../../src/server/host/control.ts";
+import { MemberHost } from "../../src/server/host/memberHost.ts";
+import { PeerDoor } from "../../src/server/host/peerNetwork.ts";
 
 PeerDoor.prototype.close = () => {
   throw new Error("this door does not close");

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { checkOpenFiles, clientConnectionsMax } from "../../src/cluster/openFiles.ts";
 import { StartError } from "../../src/quorlet.ts";
+import { checkOpenFiles, clientConnectionsMax } from "../../src/server/host/openFiles.ts";
 import { Child } from "../support/child.ts";
 import { serverEntry } from "../support/paths.ts";
 

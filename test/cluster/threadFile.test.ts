@@ -34,7 +34,7 @@ test("a thread runs the bundle that is as new as the modules, else the modules",
     // A copy may give all files one time.
     { files: { ...modules, "bundle/member.js": 5 }, want: "bundle/member.js" },
     { files: { ...modules, "bundle/member.js": 9, "src/raft/core.js": 10 } },
-    { files: { ...modules, "bundle/member.js": 9, "src/host/memberHost.js": 10 } },
+    { files: { ...modules, "bundle/member.js": 9, "src/server/host/memberHost.js": 10 } },
     {
       files: { ...modules, "bundle/member.js": 9, "src/raft/core.js.map": 10 },
       want: "bundle/member.js",

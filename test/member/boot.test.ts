@@ -7,13 +7,13 @@ import { Prng } from "../../src/base/prng.ts";
 import { bootMember } from "../../src/member/boot.ts";
 import { defaultTiming } from "../../src/member/events.ts";
 import type { Member } from "../../src/member/member.ts";
-import { encodeSavedState, freshState, savedStateKey } from "../../src/mvcc/savedState.ts";
 import { type Entry, EntryKind } from "../../src/raft/types.ts";
+import { encodeSavedState, freshState, savedStateKey } from "../../src/state/mvcc/savedState.ts";
 import { Table } from "../../src/storage/engine.ts";
-import { LogFault } from "../../src/storage/log/log.ts";
-import { MemoryLog } from "../../src/storage/log/memoryLog.ts";
+import { MemoryStoreHome } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
-import { MemoryStoreHome } from "../../src/storage/memory/memoryHome.ts";
+import { LogFault } from "../../src/storage/wal/log.ts";
+import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 
 const id = MemberId(1n);
 const membership = { voters: [id], outgoing: [], learners: [] };

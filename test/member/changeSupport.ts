@@ -1,11 +1,12 @@
 // Requests to members of a local cluster, and what became of them.
-import { CommandKind } from "../../src/apply/command.ts";
+
 import { MemberId, noLease } from "../../src/base/brand.ts";
 import type { Member } from "../../src/member/member.ts";
 import type { ChangeRequest } from "../../src/member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../src/member/membership/memberInfo.ts";
-import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster, type LocalOptions } from "../support/localCluster.ts";
 
 /** "waiting", then what it came to: "done" or the text of the refusal. */

@@ -10,7 +10,7 @@ import {
   noDataChecks,
 } from "../../src/member/store/dataChecks.ts";
 import { decodeHashFrame, encodeHashFrame } from "../../src/member/store/hashFrames.ts";
-import { AlarmKind } from "../../src/proto/maintenanceCodec.ts";
+import { AlarmKind } from "../../src/protocol/proto/maintenanceCodec.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { LocalCluster } from "../support/localCluster.ts";

@@ -10,7 +10,7 @@ import {
   LeaseAsk,
   leaseRecordsMax,
 } from "../../src/member/leases/leaseFrames.ts";
-import { FrameKind, frameKind } from "../../src/transport/frame.ts";
+import { FrameKind, frameKind } from "../../src/member/peer/frame.ts";
 
 const questions = [
   { request: 0, what: LeaseAsk.renew, id: LeaseId(-(2n ** 63n)) },

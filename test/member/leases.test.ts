@@ -1,8 +1,6 @@
 // Leases of three members in one thread: renewals from anywhere, expiry, changes of leader, checkpoints.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CommandKind } from "../../src/apply/command.ts";
-import type { Outcome } from "../../src/apply/outcome.ts";
 import { LeaseId, type MemberId, noLease } from "../../src/base/brand.ts";
 import { type EtcdError, errStopped } from "../../src/base/errors.ts";
 import type { SortSteps } from "../../src/base/sortSteps.ts";
@@ -13,9 +11,14 @@ import {
 } from "../../src/member/leases/leaseRequests.ts";
 import { expiryLeasesMax } from "../../src/member/leases/leaseTerm.ts";
 import type { Member } from "../../src/member/member.ts";
-import { encodePutRequest } from "../../src/proto/encodeRequests.ts";
-import { encodeLeaseGrantRequest, encodeLeaseIdRequest } from "../../src/proto/leaseCodec.ts";
-import { Writer } from "../../src/proto/writer.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import {
+  encodeLeaseGrantRequest,
+  encodeLeaseIdRequest,
+} from "../../src/protocol/proto/leaseCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
+import type { Outcome } from "../../src/state/apply/outcome.ts";
 import { LocalCluster, type LocalOptions } from "../support/localCluster.ts";
 
 const tickMs = 100;

@@ -5,7 +5,7 @@ import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { LogCompaction } from "../../src/member/store/logCompaction.ts";
 import type { PeerStatus } from "../../src/raft/node.ts";
 import { type Entry, EntryKind, type Membership } from "../../src/raft/types.ts";
-import { MemoryLog } from "../../src/storage/log/memoryLog.ts";
+import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 
 const mebibyte = 1 << 20;
 const membership: Membership = { voters: [MemberId(1n)], outgoing: [], learners: [] };

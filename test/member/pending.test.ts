@@ -1,8 +1,6 @@
 // Proposals that wait: batches per turn, outcomes by position, repeats, bounds, time-outs.
 import assert from "node:assert/strict";
 import test from "node:test";
-import { batchOrigin, CommandKind, forEachCommand } from "../../src/apply/command.ts";
-import type { Outcome } from "../../src/apply/outcome.ts";
 import { MemberId, Revision } from "../../src/base/brand.ts";
 import {
   type EtcdError,
@@ -22,6 +20,8 @@ import {
   pendingBytesMax,
   proposalBytesMax,
 } from "../../src/member/turn/pending.ts";
+import { batchOrigin, CommandKind, forEachCommand } from "../../src/state/apply/command.ts";
+import type { Outcome } from "../../src/state/apply/outcome.ts";
 
 class Caller implements ProposalCompletion {
   outcome: Outcome | undefined;

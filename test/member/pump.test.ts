@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
+import { decodeFrame } from "../../src/member/peer/frame.ts";
 import { Outbox } from "../../src/member/turn/outbox.ts";
 import { Pump } from "../../src/member/turn/pump.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { RaftNode } from "../../src/raft/node.ts";
 import { type Entry, EntryKind } from "../../src/raft/types.ts";
-import { MemoryLog } from "../../src/storage/log/memoryLog.ts";
-import { decodeFrame } from "../../src/transport/frame.ts";
+import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 import { defaults } from "../raft/testMember.ts";
 
 const [self, leader] = [MemberId(1n), MemberId(2n)];

@@ -2,7 +2,6 @@
 // waited for.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CommandKind } from "../../src/apply/command.ts";
 import { MemberId, Term } from "../../src/base/brand.ts";
 import { overlapMsMin } from "../../src/member/turn/overlap.ts";
 import { batchesOverlappingMax, Pending } from "../../src/member/turn/pending.ts";
@@ -12,6 +11,7 @@ import {
   pauseMsMax,
   Rounds,
 } from "../../src/member/turn/rounds.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
 
 const self = MemberId(1n);
 const caller = { onOutcome: () => {}, onRefused: () => {} };

@@ -1,19 +1,19 @@
 // Slow work is told in the log with etcd's keys: each request once, without its values, within bounds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bindMethods } from "../../src/api/methods.ts";
-import { CommandKind } from "../../src/apply/command.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { pacedLinesMax, pacedMs } from "../../src/base/pacedLog.ts";
 import type { Log, LogFields } from "../../src/base/ports.ts";
-import { SeldomLog } from "../../src/base/seldomLog.ts";
-import { MemberTally } from "../../src/member/tally.ts";
+import { SeldomLog } from "../../src/base/rateLimitedLog.ts";
+import { MemberTally } from "../../src/member/counters.ts";
 import { Pending } from "../../src/member/turn/pending.ts";
 import { RequestTimes, slowApplyMs } from "../../src/member/turn/requestTimes.ts";
-import { requestTextMax } from "../../src/proto/requestText.ts";
+import { requestTextMax } from "../../src/protocol/proto/requestText.ts";
+import { bindMethods } from "../../src/server/api/methods.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
 import type { Table } from "../../src/storage/engine.ts";
 import { MemoryEngine, type MemoryEngineOptions } from "../../src/storage/memory/memoryEngine.ts";
-import { FakeCall } from "../api/fakeMember.ts";
+import { FakeCall } from "../server/api/fakeMember.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { encodeMessage } from "../support/messages.ts";
 

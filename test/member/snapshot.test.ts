@@ -5,13 +5,13 @@ import type { MemberId } from "../../src/base/brand.ts";
 import { errTimeoutLeaderFail } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { Member } from "../../src/member/member.ts";
+import { FrameKind, frameKind } from "../../src/member/peer/frame.ts";
 import {
   decodeSnapshotFrame,
   type SnapshotFrame,
 } from "../../src/member/snapshots/snapshotFrames.ts";
-import { writeSnapshots } from "../../src/metrics/memberFamilies.ts";
-import { MetricsText } from "../../src/metrics/text.ts";
-import { FrameKind, frameKind } from "../../src/transport/frame.ts";
+import { writeSnapshots } from "../../src/server/metrics/memberFamilies.ts";
+import { MetricsText } from "../../src/server/metrics/text.ts";
 import { type Frame, LocalCluster } from "../support/localCluster.ts";
 import { type Family, numberOf, parseMetrics } from "../support/metricsPage.ts";
 import { assertEqualStates, compact, hashOf, kindOf, put } from "./support.ts";

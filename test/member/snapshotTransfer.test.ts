@@ -1,7 +1,6 @@
 // One transfer without members: sender and receiver over a link that the test turns.
 import assert from "node:assert/strict";
 import test from "node:test";
-import { ArrivingState } from "../../src/apply/arrivingState.ts";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import {
@@ -25,10 +24,11 @@ import {
   stalledTicksMax,
   windowFramesMax,
 } from "../../src/member/snapshots/snapshotSender.ts";
+import { ArrivingState } from "../../src/state/apply/arrivingState.ts";
 import { type PinnedRows, Table, type TableRow } from "../../src/storage/engine.ts";
+import { MemoryStoreHome } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
-import { MemoryStoreHome } from "../../src/storage/memory/memoryHome.ts";
-import type { StoreHome } from "../../src/storage/storeHome.ts";
+import type { StoreHome } from "../../src/storage/storeBackend.ts";
 
 const membership = { voters: [MemberId(1n), MemberId(2n)], outgoing: [], learners: [] };
 const meta = { index: LogIndex(9), term: Term(2), membership };

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { takeSnapshot } from "../../src/member/snapshots/stateSnapshot.ts";
-import { encodeSavedState, freshState, savedStateKey } from "../../src/mvcc/savedState.ts";
 import type { Configuration } from "../../src/raft/types.ts";
+import { encodeSavedState, freshState, savedStateKey } from "../../src/state/mvcc/savedState.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 

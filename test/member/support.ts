@@ -1,7 +1,5 @@
 // Calls to members of a LocalCluster, and what became of them.
 import assert from "node:assert/strict";
-import { CommandKind } from "../../src/apply/command.ts";
-import type { Outcome } from "../../src/apply/outcome.ts";
 import { type MemberId, noLease } from "../../src/base/brand.ts";
 import type { EtcdError } from "../../src/base/errors.ts";
 import type { Member } from "../../src/member/member.ts";
@@ -9,8 +7,10 @@ import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
   encodePutRequest,
-} from "../../src/proto/encodeRequests.ts";
-import { Writer } from "../../src/proto/writer.ts";
+} from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
+import type { Outcome } from "../../src/state/apply/outcome.ts";
 import type { LocalCluster } from "../support/localCluster.ts";
 
 export interface Result {

@@ -79,7 +79,7 @@ test("trap: etcd #21610: a member that was away when it was removed disturbs nob
   cluster.cut.clear();
   cluster.tick(60);
   assert.deepEqual(cluster.faults, []);
-  // Nobody talks to it as a peer any more; the handshake is what tells it (transport/handshake.ts).
+  // Nobody talks to it as a peer any more; the handshake is what tells it (server/transport/handshake.ts).
   assert.equal(leader.roster.standingOf(victim, 0), "removed");
   assert.equal(cluster.member(victim).status().term, leader.status().term, "it asks in vain");
   assert.equal(cluster.leader().id, leader.id, "and it disturbs nobody");

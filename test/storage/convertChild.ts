@@ -2,7 +2,7 @@
 // it is told.
 //   convertChild.ts DIRECTORY PACKAGE STEP
 import { storeEngineOf } from "../../src/storage/engineNames.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbHome.ts";
+import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { homeOptions } from "./storeFixture.ts";
 
 const [, , directory = "", wanted, step] = process.argv;

@@ -5,10 +5,10 @@ import { test } from "node:test";
 import { LogIndex } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { LogFault } from "../../src/storage/log/log.ts";
-import { type DiskRaftLog, openRaftLog } from "../../src/storage/log/raftLog.ts";
-import { segmentHeadBytes } from "../../src/storage/log/segment.ts";
-import { FaultyDisk, sector } from "./faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { LogFault } from "../../src/storage/wal/log.ts";
+import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
+import { segmentHeadBytes } from "../../src/storage/wal/segment.ts";
 import { entries, hardState, membership, options } from "./logFixture.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);

@@ -5,9 +5,9 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { after, test } from "node:test";
-import { FsLogDisk } from "../../src/storage/log/diskFs.ts";
-import { LogFault } from "../../src/storage/log/log.ts";
-import { type DiskRaftLog, openRaftLog } from "../../src/storage/log/raftLog.ts";
+import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
+import { LogFault } from "../../src/storage/wal/log.ts";
+import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { entries, entry, options, pictureOf, recordingLog } from "./logFixture.ts";
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-disk-"));

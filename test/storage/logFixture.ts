@@ -3,9 +3,9 @@ import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { crc32c } from "../../src/base/crc.ts";
 import { type Log, silentLog } from "../../src/base/ports.ts";
 import type { Entry, HardState, Membership } from "../../src/raft/types.ts";
-import type { RaftLog } from "../../src/storage/log/log.ts";
-import type { LogDisk } from "../../src/storage/log/logDisk.ts";
-import type { RaftLogOptions } from "../../src/storage/log/openLog.ts";
+import type { RaftLog } from "../../src/storage/wal/log.ts";
+import type { LogDisk } from "../../src/storage/wal/logDisk.ts";
+import type { RaftLogOptions } from "../../src/storage/wal/openLog.ts";
 
 export const owner = { clusterId: 0xc1n, memberId: 0xa1n };
 export const membership: Membership = {

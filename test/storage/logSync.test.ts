@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { LogIndex } from "../../src/base/brand.ts";
-import { LogFault } from "../../src/storage/log/log.ts";
-import { syncWaitersMax } from "../../src/storage/log/logFile.ts";
-import { type DiskRaftLog, openRaftLog } from "../../src/storage/log/raftLog.ts";
-import { segmentHeadBytes } from "../../src/storage/log/segment.ts";
-import { FaultyDisk, sector } from "./faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { LogFault } from "../../src/storage/wal/log.ts";
+import { syncWaitersMax } from "../../src/storage/wal/logFile.ts";
+import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
+import { segmentHeadBytes } from "../../src/storage/wal/segment.ts";
 import { entry, hardState, membership, never, options, recordingLog } from "./logFixture.ts";
 
 function pooled(): { disk: FaultyDisk; log: DiskRaftLog } {

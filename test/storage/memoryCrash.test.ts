@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex } from "../../src/base/brand.ts";
 import { Table } from "../../src/storage/engine.ts";
-import { MemoryLog } from "../../src/storage/log/memoryLog.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
+import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 import { entries, entry, hardState, membership, never, pictureOf } from "./logFixture.ts";
 
 /** Completions wait here for the test to run them. */

@@ -7,8 +7,8 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { Table } from "../../src/storage/engine.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
+import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { checkLmdbFile } from "../../src/storage/lmdb/lmdbCheck.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbHome.ts";
 import {
   integerKeys,
   metaMagic,

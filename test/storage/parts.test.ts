@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { crc32c, joinedCrc32c } from "../../src/base/crc.ts";
-import { EntryIndex } from "../../src/storage/log/entryIndex.ts";
-import { useNativeCrc } from "../../src/storage/log/nativeCrc.ts";
-import { RecentEntries } from "../../src/storage/log/recentEntries.ts";
-import { SyncMode } from "../../src/storage/log/syncMode.ts";
+import { EntryIndex } from "../../src/storage/wal/entryIndex.ts";
+import { useNativeCrc } from "../../src/storage/wal/nativeCrc.ts";
+import { RecentEntries } from "../../src/storage/wal/recentEntries.ts";
+import { SyncMode } from "../../src/storage/wal/syncMode.ts";
 import { entry } from "./logFixture.ts";
 
 test("crc32c gives the published values", () => {

@@ -1,10 +1,10 @@
 // Which faults of a disk end a member for good, and which its next start may mend.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isPermanent } from "../../src/host/permanent.ts";
+import { isPermanent } from "../../src/server/host/permanent.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
-import { LogFault } from "../../src/storage/log/log.ts";
+import { LogFault } from "../../src/storage/wal/log.ts";
 
 const file = "0000000001.log";
 const saved = { from: 1, to: 2 };

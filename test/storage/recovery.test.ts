@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { LogIndex, MemberId, noMember, Term } from "../../src/base/brand.ts";
-import { LogFault, type LogTrouble } from "../../src/storage/log/log.ts";
-import { type DiskRaftLog, openRaftLog } from "../../src/storage/log/raftLog.ts";
-import { batchHeadBytes, RecordBuilder, recordHeadBytes } from "../../src/storage/log/record.ts";
-import { segmentHeadBytes, segmentSeed } from "../../src/storage/log/segment.ts";
-import { FaultyDisk, sector } from "./faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { LogFault, type LogTrouble } from "../../src/storage/wal/log.ts";
+import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
+import { batchHeadBytes, RecordBuilder, recordHeadBytes } from "../../src/storage/wal/record.ts";
+import { segmentHeadBytes, segmentSeed } from "../../src/storage/wal/segment.ts";
 import {
   entries,
   entry,

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { LogIndex } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { type DiskRaftLog, openRaftLog } from "../../src/storage/log/raftLog.ts";
-import { segmentHeadBytes } from "../../src/storage/log/segment.ts";
-import { FaultyDisk, sector } from "./faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
+import { segmentHeadBytes } from "../../src/storage/wal/segment.ts";
 import { entries, hardState, membership, options, pictureOf } from "./logFixture.ts";
 
 type Step =

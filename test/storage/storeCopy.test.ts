@@ -7,8 +7,8 @@ import { after } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { copyRowsMax, StoreCopy } from "../../src/member/store/storeCopy.ts";
 import { type Engine, type EngineBatch, Table } from "../../src/storage/engine.ts";
-import { type LmdbStoreHome, openLmdbHome } from "../../src/storage/lmdb/lmdbHome.ts";
-import type { IncomingStore } from "../../src/storage/storeHome.ts";
+import { type LmdbStoreHome, openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
+import type { IncomingStore } from "../../src/storage/storeBackend.ts";
 import { homeOptions, numbered, onEachEngine, submit } from "./storeFixture.ts";
 
 type Done = (error: Error | undefined) => void;

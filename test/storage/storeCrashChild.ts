@@ -4,7 +4,7 @@
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { Table, type TableRow } from "../../src/storage/engine.ts";
 import { storeEngineOf } from "../../src/storage/engineNames.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbHome.ts";
+import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { finished, homeOptions } from "./storeFixture.ts";
 
 const [, , directory = "", name = "", step = "", what = "snapshot"] = process.argv;

@@ -11,9 +11,9 @@ import { Prng } from "../../src/base/prng.ts";
 import { type Engine, Table } from "../../src/storage/engine.ts";
 import { EngineFault, type EngineTrouble } from "../../src/storage/engineFault.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
+import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { asideStoresMax } from "../../src/storage/lmdb/lmdbBoot.ts";
 import { checkLmdbFile } from "../../src/storage/lmdb/lmdbCheck.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbHome.ts";
 import { recordingLog } from "./logFixture.ts";
 import { homeOptions, numbered, onEachEngine, storeOwner, submit } from "./storeFixture.ts";
 

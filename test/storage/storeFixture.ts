@@ -5,8 +5,8 @@ import { silentLog } from "../../src/base/ports.ts";
 import { type Engine, type EngineBatch, Table } from "../../src/storage/engine.ts";
 import { type EngineName, engineNames } from "../../src/storage/engineNames.ts";
 import { loadAddon } from "../../src/storage/lmdb/engineChoice.ts";
-import type { LmdbHomeOptions } from "../../src/storage/lmdb/lmdbHome.ts";
-import type { StoreMoment } from "../../src/storage/storeHome.ts";
+import type { LmdbHomeOptions } from "../../src/storage/lmdb/lmdbBackend.ts";
+import type { StoreMoment } from "../../src/storage/storeBackend.ts";
 
 /** The packages that bind LMDB and load here. Neither is there for every Node and system. */
 export const engines: readonly EngineName[] = engineNames.filter((name) => {

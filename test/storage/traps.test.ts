@@ -7,13 +7,13 @@ import os from "node:os";
 import path from "node:path";
 import { after, test } from "node:test";
 import { LogIndex, MemberId } from "../../src/base/brand.ts";
-import { isPermanent } from "../../src/host/permanent.ts";
+import { isPermanent } from "../../src/server/host/permanent.ts";
+import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
-import { LogFault, type LogTrouble } from "../../src/storage/log/log.ts";
-import { type DiskRaftLog, openRaftLog } from "../../src/storage/log/raftLog.ts";
-import { batchHeadBytes, recordHeadBytes } from "../../src/storage/log/record.ts";
-import { FaultyDisk, sector } from "./faultyDisk.ts";
+import { LogFault, type LogTrouble } from "../../src/storage/wal/log.ts";
+import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
+import { batchHeadBytes, recordHeadBytes } from "../../src/storage/wal/record.ts";
 import { entries, entry, hardState, never, options, pictureOf } from "./logFixture.ts";
 import { numbered, onEachEngine, submit } from "./storeFixture.ts";
 

@@ -1,4 +1,4 @@
-// Etcd's own Go client, built from test/wire/goClient where Debian has its packages.
+// Etcd's own Go client, built from test/e2e/wire/goClient where Debian has its packages.
 import { execFile, execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -32,7 +32,7 @@ export async function goClient(folder: string): Promise<string> {
   if (built !== undefined) return built;
   const out = join(folder, "goClient");
   const env = { ...process.env, GO111MODULE: "off", GOPATH: goPath };
-  const source = join(projectRoot, "test/wire/goClient/main.go");
+  const source = join(projectRoot, "test/e2e/wire/goClient/main.go");
   await promisify(execFile)("go", ["build", "-o", out, source], { timeout: buildMsMax, env });
   return out;
 }

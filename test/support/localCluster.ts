@@ -10,14 +10,14 @@ import type { Member } from "../../src/member/member.ts";
 import type { MemberConfig } from "../../src/member/memberParts.ts";
 import type { ChangePolicy } from "../../src/member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../src/member/membership/memberInfo.ts";
+import type { PeerLink } from "../../src/member/peer/link.ts";
 import type { DataCheckSettings } from "../../src/member/store/dataChecks.ts";
 import type { CompactionBounds } from "../../src/member/store/logCompaction.ts";
 import type { QuotaSettings } from "../../src/member/store/quota.ts";
 import type { Membership } from "../../src/raft/types.ts";
-import { MemoryLog } from "../../src/storage/log/memoryLog.ts";
+import { MemoryStoreHome } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine, type MemoryEngineOptions } from "../../src/storage/memory/memoryEngine.ts";
-import { MemoryStoreHome } from "../../src/storage/memory/memoryHome.ts";
-import type { PeerLink } from "../../src/transport/link.ts";
+import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 
 export interface LocalOptions {
   readonly changePolicy?: Partial<ChangePolicy>;

@@ -5,8 +5,8 @@ import { MemberId } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { systemClock } from "../../src/base/system.ts";
 import { inspectDataDir, memberDirectory } from "../../src/storage/directory/dataDir.ts";
-import { FsLogDisk } from "../../src/storage/log/diskFs.ts";
-import { openRaftLog } from "../../src/storage/log/raftLog.ts";
+import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
+import { openRaftLog } from "../../src/storage/wal/raftLog.ts";
 
 /** @returns the last entry that the log no longer holds; 0 while it reaches back to the beginning. */
 export async function logBase(dataDir: string, id: bigint): Promise<number> {

@@ -1,6 +1,6 @@
 // A pair as the bytes that the store keeps of it.
-import type { KeyValue } from "../../src/proto/kv.ts";
-import { pairOf, rowFieldBytesMax, writeRow } from "../../src/proto/row.ts";
+import type { KeyValue } from "../../src/protocol/proto/kv.ts";
+import { pairOf, rowFieldBytesMax, writeRow } from "../../src/protocol/proto/row.ts";
 
 export function encodeKeyValue(pair: KeyValue): Buffer {
   const target = Buffer.alloc(rowFieldBytesMax + pair.key.length + pair.value.length);

@@ -86,7 +86,7 @@ const refused: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** What runners of tests load: they look for a default export. */
-const loadedByDefault = ["src/testing/setup.ts", "src/testing/teardown.ts"];
+const loadedByDefault = ["src/cluster/testing/setup.ts", "src/cluster/testing/teardown.ts"];
 
 function bannedSyntax(file: SourceFile): readonly Untidy[] {
   const mayDefault = loadedByDefault.includes(file.path);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import { switchUsersOn } from "../../src/testing/users.ts";
+import { switchUsersOn } from "../../src/cluster/testing/users.ts";
 import { Server } from "../support/server.ts";
 import { launch, skip, Tab } from "./browser.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { op } from "../../src/client/txn.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import { switchUsersOn } from "../../src/testing/users.ts";
+import { switchUsersOn } from "../../src/cluster/testing/users.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
 test("the data of a cluster", { skip }, async (t) => {

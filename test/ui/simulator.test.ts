@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import type { Doubles } from "../sim/doubles.ts";
-import { Recorder, recordSeed } from "../sim/recorder.ts";
-import { runSeed } from "../sim/runSeed.ts";
-import { recordTour } from "../sim/tour.ts";
+import type { Doubles } from "../../src/simulator/doubles.ts";
+import { Recorder, recordSeed } from "../../src/simulator/recorder.ts";
+import { runSeed } from "../../src/simulator/runSeed.ts";
+import { recordTour } from "../../src/simulator/tour.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
 /** QUORLET_PAGE_SEEDS=50 compares more of them. */

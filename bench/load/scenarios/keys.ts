@@ -2,7 +2,7 @@
 import { LeaseId } from "../../../src/base/brand.ts";
 import { emptyBytes } from "../../../src/base/bytes.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import type { PutRequest } from "../../../src/proto/kv.ts";
+import type { PutRequest } from "../../../src/protocol/proto/kv.ts";
 import type { ScenarioOptions } from "../../options.ts";
 
 /** Chooses keys at random, or each once in order. */

@@ -4,9 +4,9 @@ import {
   decodeLeaseTtlResponse,
   encodeLeaseGrantRequest,
   encodeLeaseIdRequest,
-} from "../../../src/proto/leaseCodec.ts";
-import { Malformed } from "../../../src/proto/reader.ts";
-import { Writer } from "../../../src/proto/writer.ts";
+} from "../../../src/protocol/proto/leaseCodec.ts";
+import { Malformed } from "../../../src/protocol/proto/reader.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { Caller, MessageStream, OnReply } from "../caller.ts";
 import { callOnce, type Scenario, type ScenarioParts } from "./scenario.ts";
 

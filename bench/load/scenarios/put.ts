@@ -1,6 +1,6 @@
 // put: one key with a value of fixed length.
-import { encodePutRequest } from "../../../src/proto/encodeRequests.ts";
-import { Writer } from "../../../src/proto/writer.ts";
+import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { Template, templatePut } from "./keys.ts";
 import { type Scenario, type ScenarioParts, shapeOf } from "./scenario.ts";
 

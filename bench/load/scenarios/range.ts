@@ -1,8 +1,8 @@
 // range: one key, or with a prefix some keys in a row; linearizable unless local reads are asked for.
 import { emptyBytes } from "../../../src/base/bytes.ts";
-import { encodeRangeRequest } from "../../../src/proto/encodeRequests.ts";
-import { type RangeRequest, SortOrder, SortTarget } from "../../../src/proto/kv.ts";
-import { Writer } from "../../../src/proto/writer.ts";
+import { encodeRangeRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import { type RangeRequest, SortOrder, SortTarget } from "../../../src/protocol/proto/kv.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { ScenarioOptions } from "../../options.ts";
 import { Template, templateEnd, templateKey } from "./keys.ts";
 import { type Scenario, type ScenarioParts, shapeOf } from "./scenario.ts";

@@ -1,17 +1,17 @@
 // stm: software transactional memory as etcd's clients do it. Read keys, then write them in a transaction
 // that holds only if nobody changed them meanwhile; else read again.
 import { emptyBytes } from "../../../src/base/bytes.ts";
-import { decodeTxnResponse } from "../../../src/proto/decodeResponses.ts";
-import { encodeTxnRequest } from "../../../src/proto/encodeRequests.ts";
+import { decodeTxnResponse } from "../../../src/protocol/proto/decodeResponses.ts";
+import { encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import {
   type Compare,
   CompareResult,
   CompareTarget,
   type RequestOp,
   type TxnRequest,
-} from "../../../src/proto/kv.ts";
-import { Malformed } from "../../../src/proto/reader.ts";
-import { Writer } from "../../../src/proto/writer.ts";
+} from "../../../src/protocol/proto/kv.ts";
+import { Malformed } from "../../../src/protocol/proto/reader.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { ScenarioOptions } from "../../options.ts";
 import type { Caller, OnReply } from "../caller.ts";
 import { keyOf, templatePut } from "./keys.ts";

@@ -1,13 +1,13 @@
 // txn-put: puts in one transaction, on request behind a compare that always holds. txn-mixed reads in one.
 import { emptyBytes } from "../../../src/base/bytes.ts";
-import { encodeTxnRequest } from "../../../src/proto/encodeRequests.ts";
+import { encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import {
   type Compare,
   CompareResult,
   CompareTarget,
   type RequestOp,
-} from "../../../src/proto/kv.ts";
-import { Writer } from "../../../src/proto/writer.ts";
+} from "../../../src/protocol/proto/kv.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { Template, templateKey, templatePut } from "./keys.ts";
 import { templateRange } from "./range.ts";
 import { type Scenario, type ScenarioParts, shapeOf } from "./scenario.ts";

@@ -1,10 +1,10 @@
 // watch, watch-latency: many watchers of one key, and puts to it. What is measured is an event at a
 // watcher, its latency the time since its put was sent, which the value carries.
 
-import { encodePutRequest } from "../../../src/proto/encodeRequests.ts";
-import { Malformed } from "../../../src/proto/reader.ts";
-import { decodeWatchResponse, encodeWatchRequest } from "../../../src/proto/watchCodec.ts";
-import { Writer } from "../../../src/proto/writer.ts";
+import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import { Malformed } from "../../../src/protocol/proto/reader.ts";
+import { decodeWatchResponse, encodeWatchRequest } from "../../../src/protocol/proto/watchCodec.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { ScenarioOptions } from "../../options.ts";
 import type { Caller, MessageStream, OnReply } from "../caller.ts";
 import { keyOf, templatePut } from "./keys.ts";

@@ -1,15 +1,16 @@
 // Writes the remaining time of long leases to the log, so that it survives a change of leader. A
 // renewal restores the whole TTL. It must therefore first clear a recorded remainder, from which
 // the next leader would otherwise count.
-import { CommandKind } from "../../apply/command.ts";
-import { type DutyHead, encodeCheckpoints } from "../../apply/leaseDuties.ts";
+
 import type { LeaseId } from "../../base/brand.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import { type DutyHead, encodeCheckpoints } from "../../state/apply/leaseDuties.ts";
 import {
   type Checkpoint,
   checkpointsPerCommandMax,
   dueCheckpoints,
-} from "../../lease/checkpoint.ts";
-import type { GrantedLease, Lessor } from "../../lease/lessor.ts";
+} from "../../state/lease/checkpoint.ts";
+import type { GrantedLease, Lessor } from "../../state/lease/lessor.ts";
 import { type ProposeDuty, retryTicks } from "./leaseDuty.ts";
 
 /** Checks for due checkpoints per period. */

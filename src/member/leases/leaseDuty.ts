@@ -1,6 +1,6 @@
 // Types and times shared by the parts that handle a leader's leases.
-import type { CommandKind } from "../../apply/command.ts";
-import type { DutyHead } from "../../apply/leaseDuties.ts";
+import type { CommandKind } from "../../state/apply/command.ts";
+import type { DutyHead } from "../../state/apply/leaseDuties.ts";
 import type { MemberTiming } from "../events.ts";
 import type { ProposalCompletion } from "../service.ts";
 

@@ -8,7 +8,7 @@
 //   asking (direction 1):    | request u48 | what u8 | lease i64                       |
 //   answering (direction 2): | request u48 | led u8  | TTL s f64   | granted TTL s f64 |
 import { LeaseId } from "../../base/brand.ts";
-import { FrameKind } from "../../transport/frame.ts";
+import { FrameKind } from "../peer/frame.ts";
 
 /** Most records in one frame; further ones go into the next frame. */
 export const leaseRecordsMax = 4_096;

@@ -2,13 +2,14 @@
 // their expiry. A client may count its TTL from the moment when it receives an answer, which is
 // later than any time that the leader knows. docs/decisions/0009 explains why two margins of half
 // an election timeout keep a lease from expiring too early.
-import { CommandKind } from "../../apply/command.ts";
-import { type DutyHead, encodeExpiry } from "../../apply/leaseDuties.ts";
-import type { Outcome } from "../../apply/outcome.ts";
+
 import type { LeaseId, LogIndex, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
-import { Deadlines } from "../../lease/deadlines.ts";
-import type { GrantedLease, LeaseSink, Lessor } from "../../lease/lessor.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import { type DutyHead, encodeExpiry } from "../../state/apply/leaseDuties.ts";
+import type { Outcome } from "../../state/apply/outcome.ts";
+import { Deadlines } from "../../state/lease/deadlines.ts";
+import type { GrantedLease, LeaseSink, Lessor } from "../../state/lease/lessor.ts";
 import type { MemberTiming } from "../events.ts";
 import { LeaseCheckpoints } from "./leaseCheckpoints.ts";
 import { graceMsOf, type Propose, retryTicks } from "./leaseDuty.ts";

@@ -1,8 +1,9 @@
 // The current values of raft and the state machine that the leases need.
-import type { Applier } from "../../apply/applier.ts";
+
 import type { LogIndex, MemberId, Revision, Term } from "../../base/brand.ts";
-import type { Lessor } from "../../lease/lessor.ts";
 import type { RaftNode } from "../../raft/node.ts";
+import type { Applier } from "../../state/apply/applier.ts";
+import type { Lessor } from "../../state/lease/lessor.ts";
 
 export class LeaseView {
   readonly #raft: RaftNode;

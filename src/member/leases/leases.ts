@@ -14,7 +14,7 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import { SortSteps } from "../../base/sortSteps.ts";
-import { checkpointPeriodSec } from "../../lease/checkpoint.ts";
+import { checkpointPeriodSec } from "../../state/lease/checkpoint.ts";
 import { requestTicksMax } from "../events.ts";
 import type { MemberConfig, MemberPorts } from "../memberParts.ts";
 import type { ReadCompletion } from "../service.ts";

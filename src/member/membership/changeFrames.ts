@@ -8,7 +8,7 @@
 //
 //   op 1, asks:     | change u8 | attributes of the member concerned (memberRecord.ts) |
 //   op 2, refuses:  | number of the refusal u8 |
-import { decodeAttributes, encodeAttributes } from "../../apply/memberRecord.ts";
+
 import { asBuffer } from "../../base/bytes.ts";
 import {
   type EtcdError,
@@ -23,7 +23,8 @@ import {
   errTooManyLearners,
   errUnhealthy,
 } from "../../base/errors.ts";
-import { FrameKind } from "../../transport/frame.ts";
+import { decodeAttributes, encodeAttributes } from "../../state/apply/memberRecord.ts";
+import { FrameKind } from "../peer/frame.ts";
 import { attributesOf, type ChangeRequest } from "./changeRequest.ts";
 
 /** Identifies a request of a member: its start, and the number of the request. */

@@ -1,5 +1,5 @@
 // Requests to change the membership, and the reasons to refuse them, in etcd's order and words.
-import { fitsRecord, type MemberAttributes } from "../../apply/memberRecord.ts";
+
 import type { MemberId } from "../../base/brand.ts";
 import {
   type EtcdError,
@@ -13,6 +13,7 @@ import {
   errTooManyLearners,
   errUnhealthy,
 } from "../../base/errors.ts";
+import { fitsRecord, type MemberAttributes } from "../../state/apply/memberRecord.ts";
 import type { MemberInfo } from "./memberInfo.ts";
 
 export type ChangeRequest =

@@ -1,8 +1,7 @@
 // Changes of membership in progress. A member sends its callers' requests to the leader one after
 // the other, with increasing numbers. The log entry contains the number, so a change is made once
 // even if the request is repeated. The leader checks and proposes one change at a time.
-import type { BatchOrigin } from "../../apply/command.ts";
-import { encodeContext } from "../../apply/memberRecord.ts";
+
 import { type MemberId, noMember } from "../../base/brand.ts";
 import {
   type EtcdError,
@@ -14,6 +13,8 @@ import {
 } from "../../base/errors.ts";
 import type { MembershipChange } from "../../raft/membership.ts";
 import type { RaftNode } from "../../raft/node.ts";
+import type { BatchOrigin } from "../../state/apply/command.ts";
+import { encodeContext } from "../../state/apply/memberRecord.ts";
 import type { MemberTiming } from "../events.ts";
 import type { ChangeCompletion } from "../service.ts";
 import { type ChangeNumber, decodeChangeFrame, encodeAsk, encodeRefusal } from "./changeFrames.ts";
@@ -25,7 +26,7 @@ import {
   changeRefusalOf,
   shapeRefusal,
 } from "./changeRequest.ts";
-import type { Roster } from "./roster.ts";
+import type { Roster } from "./memberList.ts";
 
 /** Most waiting requests of this member's callers; further ones are refused. */
 export const changesWaitingMax = 64;

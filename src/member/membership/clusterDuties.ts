@@ -1,18 +1,19 @@
 // Combines the parts that handle the cluster's members: the list, changes, transfers of leadership,
 // and what this member publishes.
-import type { Applier } from "../../apply/applier.ts";
-import type { MemberAttributes } from "../../apply/memberRecord.ts";
+
 import type { MemberId } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import type { Entry } from "../../raft/types.ts";
+import type { Applier } from "../../state/apply/applier.ts";
+import type { MemberAttributes } from "../../state/apply/memberRecord.ts";
 import type { MemberTiming } from "../events.ts";
 import { type ChangePolicy, defaultChangePolicy } from "./changeRequest.ts";
 import { Changes, type ChangesParts } from "./changes.ts";
 import { Introduction, type IntroductionParts } from "./introduction.ts";
 import { Transfers } from "./leaderTransfers.ts";
 import type { MemberInfo } from "./memberInfo.ts";
-import { type Births, Roster } from "./roster.ts";
+import { type Births, Roster } from "./memberList.ts";
 
 /** Attributes that a member publishes about itself. */
 export type MemberTold = Omit<MemberAttributes, "id" | "peerUrls">;

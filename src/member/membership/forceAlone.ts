@@ -7,7 +7,7 @@ import { encodeChange } from "../../raft/membership.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import { changesToStandAlone } from "../../raft/standAlone.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
-import { LogFault } from "../../storage/log/log.ts";
+import { LogFault } from "../../storage/wal/log.ts";
 import type { MemberPorts } from "../memberParts.ts";
 
 /**

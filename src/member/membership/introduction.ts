@@ -1,16 +1,17 @@
 // Entries that members propose on their own: the leader records the initial members of the cluster,
 // and every member publishes its name, its client URLs and the identity of its log.
-import { CommandKind } from "../../apply/command.ts";
+
+import { type MemberId, noMember } from "../../base/brand.ts";
+import type { RaftNode } from "../../raft/node.ts";
+import { CommandKind } from "../../state/apply/command.ts";
 import {
   encodeAttributes,
   encodeContext,
   type MemberAttributes,
-} from "../../apply/memberRecord.ts";
-import { type MemberId, noMember } from "../../base/brand.ts";
-import type { RaftNode } from "../../raft/node.ts";
+} from "../../state/apply/memberRecord.ts";
 import type { ProposalCompletion } from "../service.ts";
 import type { MemberInfo } from "./memberInfo.ts";
-import type { Roster } from "./roster.ts";
+import type { Roster } from "./memberList.ts";
 
 export interface IntroductionParts {
   readonly self: MemberId;

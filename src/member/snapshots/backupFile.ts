@@ -1,9 +1,10 @@
 // Writes pinned rows as a database file of etcd, in pieces. The rows are read twice, first for the
 // length of the file and then for its bytes, so that memory is needed only for the largest row.
-import { EtcdFile } from "../../apply/etcdFile.ts";
+
 import { assert } from "../../base/assert.ts";
-import { DbFileWriter, type FileShape, headPages } from "../../bolt/dbFile.ts";
-import { pageBytes } from "../../bolt/page.ts";
+import { EtcdFile } from "../../state/apply/etcdFile.ts";
+import { DbFileWriter, type FileShape, headPages } from "../../storage/bolt/dbFile.ts";
+import { pageBytes } from "../../storage/bolt/page.ts";
 import type { PinnedRows } from "../../storage/engine.ts";
 
 /** Size of one message of the file, as in etcd. */

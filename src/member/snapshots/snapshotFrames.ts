@@ -1,5 +1,5 @@
 // Frames that transfer a snapshot of the state from a leader to a peer; the bulk kind in
-// transport/frame.ts.
+// member/peer/frame.ts.
 // Integers are little endian. A u64 is a safe integer unless it is an id.
 //
 //   0         1          2                        6      7       8           16
@@ -18,7 +18,7 @@ import { LogIndex, MemberId, Term } from "../../base/brand.ts";
 import { crc32c, joinedCrc32c } from "../../base/crc.ts";
 import { membersMax } from "../../raft/membership.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
-import { FrameKind } from "../../transport/frame.ts";
+import { FrameKind } from "../peer/frame.ts";
 
 /** Most bytes of rows in one chunk. */
 export const chunkBytesMax = 256 << 10;

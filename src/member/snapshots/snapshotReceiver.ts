@@ -3,12 +3,13 @@
 //
 //   building ── the end came, all agrees ──► finishing ── durable ──► finished ── raft takes it ──► taken
 //      └────────────┴── damaged, disk failed, a newer offer, leader silent ──┴──► over
-import type { ArrivingState } from "../../apply/arrivingState.ts";
+
 import type { MemberId, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
+import type { ArrivingState } from "../../state/apply/arrivingState.ts";
 import type { TableRow } from "../../storage/engine.ts";
-import type { IncomingStore } from "../../storage/storeHome.ts";
+import type { IncomingStore } from "../../storage/storeBackend.ts";
 import {
   type ChunkFrame,
   type EndFrame,

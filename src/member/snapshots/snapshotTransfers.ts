@@ -1,16 +1,18 @@
 // Transfers snapshots of the state between members. A leader sends them to peers that need entries
 // which its log no longer has. A follower builds a new store from the snapshot, after which raft's
 // log then starts. See docs/decisions/0008.
-import { ArrivingState } from "../../apply/arrivingState.ts";
+
 import { Mistake } from "../../base/assert.ts";
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import type { SeldomLog } from "../../base/seldomLog.ts";
-import type { HashSeed } from "../../mvcc/keyHash.ts";
+import type { SeldomLog } from "../../base/rateLimitedLog.ts";
 import type { RaftNode } from "../../raft/node.ts";
-import type { IncomingStore, StoreHome } from "../../storage/storeHome.ts";
-import type { PeerLink } from "../../transport/link.ts";
+import { ArrivingState } from "../../state/apply/arrivingState.ts";
+import type { HashSeed } from "../../state/mvcc/keyHash.ts";
+import type { IncomingStore, StoreHome } from "../../storage/storeBackend.ts";
 import type { MemberConfig, MemberPorts } from "../memberParts.ts";
+import type { PeerLink } from "../peer/link.ts";
+import { SnapshotTally } from "./snapshotCounters.ts";
 import {
   decodeSnapshotFrame,
   encodeSnapshotFrame,
@@ -20,7 +22,6 @@ import {
 } from "./snapshotFrames.ts";
 import { SnapshotReceiver } from "./snapshotReceiver.ts";
 import { SnapshotSender } from "./snapshotSender.ts";
-import { SnapshotTally } from "./snapshotTally.ts";
 import { takeSnapshot } from "./stateSnapshot.ts";
 
 /** Most peers to which snapshots are sent at the same time. Others wait until raft asks again. */

@@ -1,7 +1,8 @@
 // The whole state of a member at one moment: pinned rows, and the metadata that raft needs.
-import { decodeSavedState, savedStateKey } from "../../mvcc/savedState.ts";
+
 import type { RaftNode } from "../../raft/node.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
+import { decodeSavedState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { type Engine, type PinnedRows, Table } from "../../storage/engine.ts";
 
 /**

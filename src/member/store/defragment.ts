@@ -5,7 +5,7 @@ import { errDefragmentFailed, errStopped, errTooManyRequests } from "../../base/
 import type { Histogram } from "../../base/histogram.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import type { EngineBatch } from "../../storage/engine.ts";
-import type { IncomingStore, StoreHome } from "../../storage/storeHome.ts";
+import type { IncomingStore, StoreHome } from "../../storage/storeBackend.ts";
 import type { DefragmentCompletion } from "../service.ts";
 import { StoreCopy } from "./storeCopy.ts";
 

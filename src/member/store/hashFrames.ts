@@ -8,7 +8,7 @@
 // Direction 1 is a question, in which the last two fields are 0; 2 is an answer. `known` is 0 if the
 // member does not have the revision, or has compacted it.
 import { asBuffer } from "../../base/bytes.ts";
-import { FrameKind } from "../../transport/frame.ts";
+import { FrameKind } from "../peer/frame.ts";
 
 export interface HashQuestion {
   readonly kind: "ask";

@@ -7,7 +7,7 @@
 import { LogIndex } from "../../base/brand.ts";
 import type { PeerStatus, RaftNode } from "../../raft/node.ts";
 import type { Entry } from "../../raft/types.ts";
-import type { RaftLog } from "../../storage/log/log.ts";
+import type { RaftLog } from "../../storage/wal/log.ts";
 
 export interface CompactionBounds {
   /** Entries beyond the margin that accumulate before they are removed: etcd's --snapshot-count. */

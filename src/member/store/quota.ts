@@ -5,7 +5,7 @@
 import type { MemberId } from "../../base/brand.ts";
 import { type EtcdError, errNoSpace } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import { SeldomLog } from "../../base/seldomLog.ts";
+import { SeldomLog } from "../../base/rateLimitedLog.ts";
 import { Growth, lookMs } from "./growth.ts";
 
 export interface QuotaSettings {

@@ -8,9 +8,9 @@
 // A key that is not read yet will be read with its new value.
 import { compareBytes, copyBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
-import { decodeSavedState, freshState, savedStateKey } from "../../mvcc/savedState.ts";
+import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { type Engine, type EngineBatch, Table, type TableRow } from "../../storage/engine.ts";
-import type { IncomingStore } from "../../storage/storeHome.ts";
+import type { IncomingStore } from "../../storage/storeBackend.ts";
 
 /**
  * Limits of one batch for the new store, and thus of the rows read per turn. The first limit

@@ -4,7 +4,7 @@ import type { Revision } from "../../base/brand.ts";
 import { EtcdError, errTooManyRequests } from "../../base/errors.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { HashKind, HashRun } from "../../mvcc/hash.ts";
+import type { HashKind, HashRun } from "../../state/mvcc/hash.ts";
 import type { HashCompletion } from "../service.ts";
 
 /** Rows or keys per step; this takes well below a millisecond. */

@@ -2,9 +2,9 @@
 // go into a second frame, so that no heartbeat waits behind megabytes.
 import type { MemberId } from "../../base/brand.ts";
 import type { Message } from "../../raft/message.ts";
-import { FrameWriter } from "../../transport/frame.ts";
-import type { PeerLink } from "../../transport/link.ts";
-import type { MemberObserver } from "../insides.ts";
+import type { MemberObserver } from "../internals.ts";
+import { FrameWriter } from "../peer/frame.ts";
+import type { PeerLink } from "../peer/link.ts";
 
 type Writers = Map<MemberId, FrameWriter>;
 

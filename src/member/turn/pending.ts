@@ -1,8 +1,7 @@
 // Proposals that wait for their outcome, in one batch per turn. A batch keeps its bytes until it is
 // applied, so that it can be proposed again after a change of leader. The applier ignores repeated
 // batches.
-import { BatchBuilder, batchOrigin, type CommandKind, restampBatch } from "../../apply/command.ts";
-import type { Outcome } from "../../apply/outcome.ts";
+
 import type { MemberId } from "../../base/brand.ts";
 import {
   type EtcdError,
@@ -10,7 +9,14 @@ import {
   errTimeoutLeaderFail,
   errTooManyRequests,
 } from "../../base/errors.ts";
-import type { MemberObserver } from "../insides.ts";
+import {
+  BatchBuilder,
+  batchOrigin,
+  type CommandKind,
+  restampBatch,
+} from "../../state/apply/command.ts";
+import type { Outcome } from "../../state/apply/outcome.ts";
+import type { MemberObserver } from "../internals.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
 

@@ -6,7 +6,7 @@ import type { Message } from "../../raft/message.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { Entry } from "../../raft/types.ts";
-import type { RaftLog } from "../../storage/log/log.ts";
+import type { RaftLog } from "../../storage/wal/log.ts";
 import type { Outbox } from "./outbox.ts";
 
 /**

@@ -1,9 +1,10 @@
 // Logs slow requests as etcd does, with the request, its duration and the size of the answer.
 // Values are never logged, and the number of lines per second is limited.
-import type { RequestTally } from "../../apply/requestTally.ts";
-import { requestTextOf, responseTextOf, type SlowCommand } from "../../apply/slowCommand.ts";
+
 import { PacedLog } from "../../base/pacedLog.ts";
 import type { Clock, Log } from "../../base/ports.ts";
+import type { RequestTally } from "../../state/apply/requestCounters.ts";
+import { requestTextOf, responseTextOf, type SlowCommand } from "../../state/apply/slowCommand.ts";
 import type { ReadTimes, RequestFacts } from "../service.ts";
 
 /** etcd's default of --warning-apply-duration. */

@@ -7,7 +7,7 @@ import path from "node:path";
 import { LogIndex, Term } from "../../base/brand.ts";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { EngineFault } from "../engineFault.ts";
-import { incomingFate, type StoreMoment } from "../storeHome.ts";
+import { incomingFate, type StoreMoment } from "../storeBackend.ts";
 import { syncDirectory } from "../syncDirectory.ts";
 import { checkLmdbFile } from "./lmdbCheck.ts";
 

@@ -1,7 +1,7 @@
 // The running cluster: now, or at a moment of the last minutes.
 import { useState } from "preact/hooks";
-import type { KeyChange } from "../../inspect/protocol.ts";
-import type { Id } from "../../inspect/scene.ts";
+import type { KeyChange } from "../../server/inspect/protocol.ts";
+import type { Id } from "../../server/inspect/scene.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";

@@ -1,7 +1,7 @@
 // Harms the member that is chosen in the ring, and mends the harm.
 import { useState } from "preact/hooks";
-import type { Order } from "../../inspect/protocol.ts";
-import type { Id, Scene, SceneMember } from "../../inspect/scene.ts";
+import type { Order } from "../../server/inspect/protocol.ts";
+import type { Id, Scene, SceneMember } from "../../server/inspect/scene.ts";
 import { Confirm, Select } from "../kit/inputs.tsx";
 import { Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";

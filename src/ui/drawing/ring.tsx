@@ -1,5 +1,5 @@
 // The members in a ring, with the links between them.
-import type { Id, Scene } from "../../inspect/scene.ts";
+import type { Id, Scene } from "../../server/inspect/scene.ts";
 import { along, type Seat, seatRadius, seatsOf, type Track, tracksOf } from "./geometry.ts";
 import { cutsText, isCut, standingOf } from "./story.ts";
 import { cutShare, families, Traffic, type TrafficProps } from "./traffic.tsx";

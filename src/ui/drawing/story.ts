@@ -1,5 +1,5 @@
 // What scenes mean: who leads, and what has happened from one to the next.
-import type { Link, Scene, SceneMember } from "../../inspect/scene.ts";
+import type { Link, Scene, SceneMember } from "../../server/inspect/scene.ts";
 
 export interface Happening {
   /** Position of the scene that first shows it. */

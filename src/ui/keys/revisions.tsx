@@ -1,7 +1,7 @@
 // The revisions of a key, the difference between two of them, and the way back to one.
 import { useRef, useState } from "preact/hooks";
 import { emptyBytes } from "../../base/bytes.ts";
-import type { KeyRevision } from "../../inspect/protocol.ts";
+import type { KeyRevision } from "../../server/inspect/protocol.ts";
 import { Select } from "../kit/inputs.tsx";
 import { Card, Problem, Scroller } from "../kit/parts.tsx";
 import { useLoaded } from "../kit/tasks.ts";

@@ -1,6 +1,6 @@
 // Hooks for work that takes time: reads that follow their inputs, and acts that a person starts.
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { pause } from "../../client/retry.ts";
+import { pause } from "../../client/connection/retry.ts";
 
 export const refreshMs = 1_000;
 

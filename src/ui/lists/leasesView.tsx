@@ -1,6 +1,6 @@
 // Leases with their keys and the time that the leader still gives them.
 import { useState } from "preact/hooks";
-import type { LeaseEntry } from "../../inspect/protocol.ts";
+import type { LeaseEntry } from "../../server/inspect/protocol.ts";
 import { Confirm } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem, Table } from "../kit/parts.tsx";
 import { refreshMs, useAction, useLoaded } from "../kit/tasks.ts";

@@ -1,7 +1,7 @@
 // Locks and elections: who holds each, and who waits. Both are queues of keys, the oldest first.
 import { useState } from "preact/hooks";
+import { pause } from "../../client/connection/retry.ts";
 import type { RangeResult } from "../../client/results.ts";
-import { pause } from "../../client/retry.ts";
 import { Card, Empty, Problem } from "../kit/parts.tsx";
 import { hrefOf } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";

@@ -1,7 +1,7 @@
 // Users, roles, and what a user may do with a key.
 import { useState } from "preact/hooks";
-import { contains } from "../../inspect/intervals.ts";
-import type { Grant, UserList } from "../../inspect/protocol.ts";
+import { contains } from "../../server/inspect/intervals.ts";
+import type { Grant, UserList } from "../../server/inspect/protocol.ts";
 import { Field } from "../kit/inputs.tsx";
 import { Card, Empty, Problem, Table } from "../kit/parts.tsx";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";

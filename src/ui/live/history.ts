@@ -1,7 +1,7 @@
 // The last minutes of the cluster, as scenes. The page keeps them, so the members need not.
 import { signal } from "@preact/signals";
-import { type KeyChange, type Pulse, pulseMs, type Work } from "../../inspect/protocol.ts";
-import type { Scene } from "../../inspect/scene.ts";
+import { type KeyChange, type Pulse, pulseMs, type Work } from "../../server/inspect/protocol.ts";
+import type { Scene } from "../../server/inspect/scene.ts";
 
 const scenesMax = 300_000 / pulseMs;
 const changesMax = 12;

@@ -1,13 +1,13 @@
-// Makes the calls of inspect/protocol.ts.
+// Makes the calls of server/inspect/protocol.ts.
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
-import type { Channel } from "../../client/channel.ts";
+import type { Channel } from "../../client/connection/channel.ts";
 import {
   type AnswerOf,
   type CallName,
   inspectPath,
   type RequestOf,
   type Slice,
-} from "../../inspect/protocol.ts";
+} from "../../server/inspect/protocol.ts";
 
 export async function inspect<Name extends CallName>(
   channel: Channel,

@@ -6,10 +6,10 @@ import type {
   Credentials,
   StreamOptions,
   StreamReader,
-} from "../../client/channel.ts";
-import { memberOrigin } from "../../inspect/memberOrigin.ts";
-import type { Pulse, RosterEntry } from "../../inspect/protocol.ts";
-import type { Id } from "../../inspect/scene.ts";
+} from "../../client/connection/channel.ts";
+import { memberOrigin } from "../../server/inspect/memberOrigin.ts";
+import type { Pulse, RosterEntry } from "../../server/inspect/protocol.ts";
+import type { Id } from "../../server/inspect/scene.ts";
 import { type LinkEvents, MemberLink } from "./memberLink.ts";
 
 export class Links implements Channel {

@@ -1,12 +1,12 @@
 // The page's connection to one member. It keeps that member's stream of pulses open, through all of
 // the member's deaths.
 import { utf8Text } from "../../base/bytes.ts";
-import { dialWith, type WebSocketClass } from "../../client/browserSocket.ts";
-import type { Channel, Credentials } from "../../client/channel.ts";
-import { pause } from "../../client/retry.ts";
-import { SocketChannel } from "../../client/socketChannel.ts";
-import { asUser, type HeadedChannel } from "../../client/userChannel.ts";
-import { type Hello, inspectPath, type Pulse, pulseMs } from "../../inspect/protocol.ts";
+import { asUser, type HeadedChannel } from "../../client/connection/authChannel.ts";
+import { dialWith, type WebSocketClass } from "../../client/connection/browserSocket.ts";
+import type { Channel, Credentials } from "../../client/connection/channel.ts";
+import { pause } from "../../client/connection/retry.ts";
+import { SocketChannel } from "../../client/connection/socketChannel.ts";
+import { type Hello, inspectPath, type Pulse, pulseMs } from "../../server/inspect/protocol.ts";
 import { inspect } from "./inspect.ts";
 
 const silentAfterMs = 6 * pulseMs;

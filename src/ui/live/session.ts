@@ -1,9 +1,9 @@
 // One user's view of one cluster: the connections, and what they have told.
 import { signal } from "@preact/signals";
 import { errAuthFailed, errUserEmpty } from "../../base/errors.ts";
-import type { Credentials } from "../../client/channel.ts";
 import { Client } from "../../client/client.ts";
-import { pause } from "../../client/retry.ts";
+import type { Credentials } from "../../client/connection/channel.ts";
+import { pause } from "../../client/connection/retry.ts";
 import {
   type AnswerOf,
   type CallName,
@@ -14,8 +14,8 @@ import {
   pulseMs,
   type RequestOf,
   type RosterEntry,
-} from "../../inspect/protocol.ts";
-import type { Id, SceneMember } from "../../inspect/scene.ts";
+} from "../../server/inspect/protocol.ts";
+import type { Id, SceneMember } from "../../server/inspect/scene.ts";
 import { messageOf, refreshMs } from "../kit/tasks.ts";
 import { History } from "./history.ts";
 import { inspect } from "./inspect.ts";

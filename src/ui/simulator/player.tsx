@@ -1,6 +1,6 @@
 // Plays a recording with the drawing of the live cluster. A run that failed opens at its failure.
 import { useMemo, useState } from "preact/hooks";
-import type { Chapter, Recording, Step } from "../../inspect/scene.ts";
+import type { Chapter, Recording, Step } from "../../server/inspect/scene.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";

@@ -1,5 +1,5 @@
 // Runs the simulator in a worker of the browser. Its code is loaded only now, and no member computes.
-import type { Recording, RunName } from "../../inspect/scene.ts";
+import type { Recording, RunName } from "../../server/inspect/scene.ts";
 
 interface ScriptPolicy {
   createScriptURL(ignored: string): string;

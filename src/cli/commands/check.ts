@@ -1,0 +1,139 @@
+// check perf and datascale: is the cluster fast enough, and what memory do so many keys take?
+import type { Client } from "../../client/client.ts";
+import { ask } from "../callMethod.ts";
+import type { Cluster } from "../cluster.ts";
+import { type Call, verb } from "../command.ts";
+import { badFeature, ExitCode, Failure } from "../failure.ts";
+import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
+import { quoted } from "../goText.ts";
+import { ProgressLine } from "../output/progressLine.ts";
+import { errorLines, type LoadName, loadNamed, perfLines, perfLoads } from "../perfVerdict.ts";
+import { putAll } from "../putLoad.ts";
+
+const commonFlags = {
+  "auto-compact": { kind: "bool", help: "compact afterwards" },
+  "auto-defrag": { kind: "bool", help: "defragment afterwards" },
+  load: { kind: "text", fallback: "s", help: "s, m, l or xl" },
+} as const satisfies FlagTable;
+
+const perfFlags = {
+  ...commonFlags,
+  prefix: {
+    kind: "text",
+    fallback: "/etcdctl-check-perf/",
+    help: "of the keys, deleted afterwards",
+  },
+  seconds: { kind: "integer", fallback: "60", help: "how long" },
+} as const satisfies FlagTable;
+
+const scaleFlags = {
+  ...commonFlags,
+  prefix: {
+    kind: "text",
+    fallback: "/etcdctl-check-datascale/",
+    help: "of the keys, deleted afterwards",
+  },
+} as const satisfies FlagTable;
+
+/** Pairs and clients. */
+const scales: Readonly<Record<LoadName, { readonly total: number; readonly clients: number }>> = {
+  s: { total: 10_000, clients: 50 },
+  m: { total: 100_000, clients: 200 },
+  l: { total: 1_000_000, clients: 500 },
+  xl: { total: 3_000_000, clients: 1_000 },
+};
+
+const perfBytes = { key: 256, value: 1_024 };
+const scaleBytes = { key: 512, value: 512 };
+
+export const perf = verb(perfFlags, async ({ flags, world, ...call }) => {
+  const { rate, clients } = perfLoads[loadOf(flags.load)];
+  const { cluster, client } = await open(call, flags.prefix);
+  const progress = new ProgressLine(world, "check");
+  const total = rate * Math.max(1, flags.seconds);
+  const measured = await putAll(client, {
+    rate,
+    clients,
+    total,
+    keyOf: (place) => flags.prefix + `${place}`.padEnd(perfBytes.key, "-"),
+    value: new Uint8Array(perfBytes.value),
+    onPut: (done) => progress.say(`${done} of ${total} puts`),
+  }).finally(() => progress.end());
+  await cleanUp({ cluster, client, flags });
+  const lines = perfLines(measured, rate);
+  world.write(`${lines.join("\n")}\n`);
+  if (lines.at(-1) !== "PASS") throw new Failure("", ExitCode.error);
+});
+
+export const datascale = verb(scaleFlags, async ({ flags, world, ...call }) => {
+  const { total, clients } = scales[loadOf(flags.load)];
+  const { cluster, client } = await open(call, flags.prefix);
+  const before = await memoryOf(cluster, "before");
+  const size = scaleBytes.key + scaleBytes.value;
+  world.write(
+    `Start data scale check for work load [${total} key-value pairs, ${size} bytes per key-value, ${clients} concurrent clients].\n`,
+  );
+  const progress = new ProgressLine(world, "check");
+  const { errors } = await putAll(client, {
+    clients,
+    total,
+    keyOf: (place) => flags.prefix + `${place}`.padEnd(scaleBytes.key, "-"),
+    value: new Uint8Array(scaleBytes.value),
+    onPut: (done) => progress.say(`${done} of ${total} puts`),
+  }).finally(() => progress.end());
+  const after = await memoryOf(cluster, "after");
+  await cleanUp({ cluster, client, flags });
+  const failures = errorLines(errors);
+  const used = ((after - before) / 2 ** 20).toFixed(2);
+  const lines =
+    failures.length > 0 ? failures : [`PASS: Approximate system memory used : ${used} MB.`];
+  world.write(`${lines.join("\n")}\n`);
+  if (failures.length > 0) throw new Failure("", ExitCode.error);
+});
+
+function loadOf(text: string): LoadName {
+  const load = loadNamed(text);
+  if (load === undefined) throw badFeature(`unknown load option ${text}`);
+  return load;
+}
+
+interface Opened {
+  readonly cluster: Cluster;
+  readonly client: Client;
+}
+
+/** @throws {Failure} where the prefix has keys: they would be deleted. */
+async function open(call: Pick<Call, "cluster" | "client">, prefix: string): Promise<Opened> {
+  const client = await call.client();
+  const { count } = await client.getAll({ prefix }, { countOnly: true });
+  if (count === 0) return { cluster: await call.cluster(), client };
+  throw new Failure(
+    `prefix ${quoted(prefix)} has keys. Delete with etcdctl del --prefix ${prefix} first`,
+    ExitCode.invalidInput,
+  );
+}
+
+async function cleanUp({
+  cluster,
+  client,
+  flags,
+}: Opened & { readonly flags: FlagValues<typeof scaleFlags> }): Promise<void> {
+  const { header } = await client.delete({ prefix: flags.prefix });
+  if (flags["auto-compact"]) {
+    const revision = BigInt(header.revision);
+    await ask(cluster, "/etcdserverpb.KV/Compact", { revision, physical: true });
+  }
+  if (!flags["auto-defrag"]) return;
+  for (const endpoint of cluster.endpoints) {
+    const member = cluster.at(endpoint);
+    await ask(member, "/etcdserverpb.Maintenance/Defragment").finally(() => member.close());
+  }
+}
+
+/** Memory in bytes of the process that serves the first endpoint. */
+async function memoryOf(cluster: Cluster, when: string): Promise<number> {
+  const page = await cluster.page("/metrics");
+  const bytes = Number(/^process_resident_memory_bytes (\S+)$/m.exec(page ?? "")?.[1] ?? 0);
+  if (bytes > 0) return bytes;
+  throw new Failure(`could not read process_resident_memory_bytes ${when} the put operations`);
+}

@@ -1,0 +1,71 @@
+// The command elect: takes part in an election and leads until it is stopped, or prints the leader.
+import { EtcdError } from "../../base/errors.ts";
+import { isTransient, pause } from "../../client/connection/retry.ts";
+import { parsed } from "../../client/results.ts";
+import { decodeRangeResponse } from "../../protocol/proto/decodeResponses.ts";
+import { type Call, verb } from "../command.ts";
+import { badArguments, Failure } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
+import { firstOf, showHeld } from "../holding.ts";
+import { encode } from "../message.ts";
+import { rangeReport } from "../output/keyValues.ts";
+
+const electFlags = {
+  listen: { kind: "bool", short: "l", help: "tell who leads, without standing" },
+} as const satisfies FlagTable;
+
+/** Seconds until another candidate can lead if this command crashes. */
+const ttlSec = 60;
+const retryMs = 100;
+
+export const elect = verb(electFlags, async ({ flags, words, world, ...call }) => {
+  const [name, proposal] = words;
+  if (name === undefined || words.length > 2) {
+    throw badArguments("elect takes one election name argument and an optional proposal argument");
+  }
+  if (proposal === undefined) {
+    if (!flags.listen) throw badArguments("no proposal argument but -l not set");
+    await observe(name, { ...call, world });
+    return;
+  }
+  if (flags.listen) throw badArguments("proposal given but -l is set");
+  const client = await call.client();
+  const signal = world.interrupted();
+  await using leadership = await client.election(name).campaign(proposal, { ttl: ttlSec, signal });
+  await showHeld(call, leadership.key);
+  await firstOf(signal, leadership.lost);
+  if (!signal.aborted) throw new Failure("elect: session expired");
+});
+
+/** Prints each value of each leader once, even if the connection moves to another member. */
+async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "print" | "world">) {
+  const cluster = await call.cluster();
+  const signal = call.world.interrupted();
+  let toldRevision = 0;
+  while (!signal.aborted) {
+    const stream = await cluster.stream("/v3electionpb.Election/Observe");
+    const leave = (): void => stream.cancel();
+    signal.addEventListener("abort", leave, { once: true });
+    stream.send(encode("v3electionpb.LeaderRequest", { name }));
+    stream.halfClose();
+    try {
+      for (let bytes = await stream.next(); bytes !== undefined; bytes = await stream.next()) {
+        // The leader's pair is in the same field as the pairs of a range.
+        const response = parsed(decodeRangeResponse(bytes));
+        const revision = response.kvs[0]?.modRevision ?? 0;
+        if (revision <= toldRevision) continue;
+        toldRevision = revision;
+        await call.print({
+          ...rangeReport(response, call.globals()),
+          answer: { type: "etcdserverpb.RangeResponse", bytes },
+        });
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!(error instanceof EtcdError) || !isTransient(error)) throw error;
+    } finally {
+      signal.removeEventListener("abort", leave);
+    }
+    await pause(retryMs, signal);
+  }
+}

@@ -1,0 +1,212 @@
+// The commands endpoint health, status and hashkv, which call each member separately.
+import { EtcdError, errPermissionDenied } from "../../base/errors.ts";
+import { ask, headerOf, type Told } from "../callMethod.ts";
+import type { Cluster } from "../cluster.ts";
+import { verb } from "../command.ts";
+import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
+import { ExitCode, Failure } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
+import { durationText, hexId, sizeText } from "../goText.ts";
+import type { Message } from "../message.ts";
+import { fieldLine, headerLines } from "../output/fieldLines.ts";
+
+interface Health {
+  readonly endpoint: string;
+  /** A duration as formatted by Go. */
+  readonly took: string;
+  /** "" if the member is healthy. */
+  readonly error: string;
+}
+
+export const health = verb(clusterFlag, async ({ flags, world, ...call }) => {
+  const cluster = await call.cluster();
+  const found: Health[] = [];
+  // In the order of the answers.
+  await Promise.all(
+    (await endpointsOf(cluster, flags)).map(async (endpoint) => {
+      found.push(await healthOf(cluster, endpoint));
+    }),
+  );
+  for (const { endpoint, error } of found) {
+    if (error === "" || call.globals()["write-out"] !== "simple") continue;
+    world.complain(`${endpoint} is unhealthy: failed to commit proposal: ${error}`);
+  }
+  await call.print({
+    simple: () =>
+      found
+        .filter(({ error }) => error === "")
+        .map(
+          ({ endpoint, took }) =>
+            `${endpoint} is healthy: successfully committed proposal: took = ${took}`,
+        ),
+    table: () => ({
+      head: ["endpoint", "health", "took", "error"],
+      rows: found.map(({ endpoint, took, error }) => [endpoint, `${error === ""}`, took, error]),
+    }),
+    fields: () =>
+      found.flatMap(({ endpoint, took, error }) => [
+        fieldLine("Endpoint", endpoint),
+        fieldLine("Health", error === ""),
+        `"Took" : ${took}`,
+        `"Error" : ${error}`,
+        "",
+      ]),
+    json: () =>
+      found.map(({ endpoint, took, error }) => ({
+        endpoint,
+        health: error === "",
+        took,
+        error: error || undefined,
+      })),
+  });
+  if (found.some(({ error }) => error !== "")) throw new Failure("unhealthy cluster");
+});
+
+/**
+ * Makes a linearizable read, which needs a quorum. A refusal for missing permission also proves the
+ * quorum.
+ */
+async function healthOf(all: Cluster, endpoint: string): Promise<Health> {
+  const member = all.at(endpoint);
+  const startMs = performance.now();
+  const took = (): string => durationText(performance.now() - startMs);
+  try {
+    await ask(member, "/etcdserverpb.KV/Range", { key: "health" }).catch((error: unknown) => {
+      if (!(error instanceof EtcdError) || error.message !== errPermissionDenied.message) {
+        throw error;
+      }
+    });
+    const tookText = took();
+    const { message } = await ask(member, "/etcdserverpb.Maintenance/Alarm");
+    const alarms = message.parts("alarms").map((alarm) => `${alarmName(alarm)} `);
+    const error = alarms.length === 0 ? "" : `Active Alarm(s): ${alarms.join("")}`;
+    return { endpoint, took: tookText, error };
+  } catch (error) {
+    if (!(error instanceof EtcdError || error instanceof Failure)) throw error;
+    return { endpoint, took: took(), error: error.message };
+  } finally {
+    member.close();
+  }
+}
+
+const alarmName = (alarm: Message): string =>
+  ["NONE", "NOSPACE", "CORRUPT"][alarm.number("alarm")] ?? "UNKNOWN";
+
+interface Asked extends Told {
+  readonly endpoint: string;
+}
+
+export const status = verb(clusterFlag, async ({ flags, world, ...call }) => {
+  const cluster = await call.cluster();
+  const path = "/etcdserverpb.Maintenance/Status";
+  const { found, failure } = await askEach(await endpointsOf(cluster, flags), async (endpoint) => {
+    const member = cluster.at(endpoint);
+    return await ask(member, path).finally(() => member.close());
+  });
+  for (const { endpoint, error } of failure) {
+    world.complain(`Failed to get the status of endpoint ${endpoint} (${error.message})`);
+  }
+  const rows = found.map(({ endpoint, message }) => {
+    const { memberId } = headerOf(message);
+    return [
+      endpoint,
+      hexId(memberId),
+      message.text("version"),
+      sizeText(message.number("dbSize")),
+      String(message.id("leader") === memberId),
+      String(message.flag("isLearner")),
+      String(message.id("raftTerm")),
+      String(message.id("raftIndex")),
+      String(message.id("raftAppliedIndex")),
+      message.texts("errors").join(", "),
+    ];
+  });
+  await call.print({
+    simple: () => rows.map((row) => row.join(", ")),
+    table: () => ({ head: statusHead, rows }),
+    fields: () => found.flatMap(statusFields),
+    json: () => found.map(({ endpoint, message }) => ({ Endpoint: endpoint, Status: message })),
+  });
+  if (failure.length > 0) throw new Failure("", ExitCode.error);
+});
+
+const statusHead = [
+  "endpoint",
+  "ID",
+  "version",
+  "db size",
+  "is leader",
+  "is learner",
+  "raft term",
+  "raft index",
+  "raft applied index",
+  "errors",
+];
+
+const statusFields = ({ endpoint, message }: Asked): readonly string[] => [
+  ...headerLines(headerOf(message)),
+  fieldLine("Version", message.text("version")),
+  fieldLine("DBSize", message.id("dbSize")),
+  fieldLine("Leader", message.id("leader")),
+  fieldLine("IsLearner", message.flag("isLearner")),
+  fieldLine("RaftIndex", message.id("raftIndex")),
+  fieldLine("RaftTerm", message.id("raftTerm")),
+  fieldLine("RaftAppliedIndex", message.id("raftAppliedIndex")),
+  `"Errors" : [${message.texts("errors").join(" ")}]`,
+  fieldLine("Endpoint", endpoint),
+  "",
+];
+
+const hashFlags = {
+  ...clusterFlag,
+  rev: { kind: "integer", help: "last revision that counts; 0: all" },
+} as const satisfies FlagTable;
+
+export const hashKv = verb(hashFlags, async ({ flags, world, ...call }) => {
+  const cluster = await call.cluster();
+  const path = "/etcdserverpb.Maintenance/HashKV";
+  const { found, failure } = await askEach(await endpointsOf(cluster, flags), async (endpoint) => {
+    const member = cluster.at(endpoint);
+    return await ask(member, path, { revision: flags.rev }).finally(() => member.close());
+  });
+  for (const { endpoint, error } of failure) {
+    world.complain(`Failed to get the hash of endpoint ${endpoint} (${error.message})`);
+  }
+  const rows = found.map(({ endpoint, message }) => [endpoint, String(message.number("hash"))]);
+  await call.print({
+    simple: () => rows.map((row) => row.join(", ")),
+    table: () => ({ head: ["endpoint", "hash"], rows }),
+    fields: () =>
+      found.flatMap(({ endpoint, message }) => [
+        ...headerLines(headerOf(message)),
+        fieldLine("Endpoint", endpoint),
+        fieldLine("Hash", message.number("hash")),
+        "",
+      ]),
+    json: () => found.map(({ endpoint, message }) => ({ Endpoint: endpoint, HashKV: message })),
+  });
+  const last = failure.at(-1);
+  if (last !== undefined) throw last.error;
+});
+
+interface Answers {
+  readonly found: readonly Asked[];
+  readonly failure: readonly { readonly endpoint: string; readonly error: EtcdError }[];
+}
+
+/** Calls all members at the same time, and returns the results in the order of the endpoints. */
+async function askEach(
+  endpoints: readonly string[],
+  askOne: (endpoint: string) => Promise<Told>,
+): Promise<Answers> {
+  const answers = await Promise.allSettled(endpoints.map(askOne));
+  const found: Asked[] = [];
+  const failure: { endpoint: string; error: EtcdError }[] = [];
+  for (const [i, answer] of answers.entries()) {
+    const endpoint = endpoints[i] ?? "";
+    if (answer.status === "fulfilled") found.push({ endpoint, ...answer.value });
+    else if (answer.reason instanceof EtcdError) failure.push({ endpoint, error: answer.reason });
+    else throw answer.reason;
+  }
+  return { found, failure };
+}

@@ -1,0 +1,113 @@
+// The command hashkv: etcd's hash of the keys in a file, to compare it with other files and with the
+// answers of an etcd. It leaves out what a compaction removes, whether that has happened yet or not.
+import { crc32c } from "../../base/crc.ts";
+import { rowKeyText } from "../../protocol/proto/row.ts";
+import { type BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { verb } from "../command.ts";
+import { badArguments, Failure } from "../failure.ts";
+import { fieldLine } from "../output/fieldLines.ts";
+import { withBolt } from "./snapshot.ts";
+
+const flags = {
+  rev: { kind: "integer", help: "last revision that counts; 0: the newest" },
+} as const;
+const revisionBytes = 17;
+
+export const hashkv = verb(flags, async ({ words, flags: { rev }, print }) => {
+  const [path] = words;
+  if (path === undefined || words.length > 1) {
+    throw badArguments("hashkv requires exactly one argument");
+  }
+  const { hash, revision, compacted } = withBolt(path, (bolt) => hashOf(bolt, rev));
+  await print({
+    simple: () => [`${hash}, ${revision}, ${compacted}`],
+    table: () => ({
+      head: ["hash", "hash revision", "compact revision"],
+      rows: [[`${hash}`, `${revision}`, `${compacted}`]],
+    }),
+    fields: () => [
+      fieldLine("Hash", hash),
+      fieldLine("Hash revision", revision),
+      fieldLine("Compact revision", compacted),
+    ],
+    json: () => ({ hash, hashRevision: revision, compactRevision: compacted }),
+  });
+});
+
+interface KeysHash {
+  readonly hash: number;
+  readonly revision: number;
+  /** -1 if the store was never compacted. */
+  readonly compacted: number;
+}
+
+/**
+ * As in etcd, a row that a compaction has reached only counts while it is the present value of its
+ * key, unless no key has one.
+ *
+ * @throws {Failure} for a compacted or future revision.
+ */
+function hashOf(bolt: BoltFile, wanted: number): KeysHash {
+  const { compacted, isSwept } = compactionOf(bolt);
+  if (wanted > 0 && wanted < compacted) {
+    throw new Failure("mvcc: required revision has been compacted");
+  }
+  const upTo = wanted > 0 ? wanted : Number.POSITIVE_INFINITY;
+  const present = compacted > 0 ? valuesAt(bolt, upTo) : new Set<string>();
+  const swept = isSwept ? undefined : valuesAt(bolt, compacted);
+  const counts = (key: Buffer): boolean => {
+    const main = mainOf(key);
+    if (main > compacted) return true;
+    if (main === compacted && isTombstone(key)) return false;
+    const revision = key.toString("latin1");
+    if (swept?.has(revision) === false) return false;
+    return present.size === 0 || present.has(revision);
+  };
+  const name = Buffer.from("key");
+  let hash = crc32c(name);
+  let last = Math.max(1, compacted);
+  for (const { key, value } of keysOf(bolt)) {
+    last = Math.max(last, mainOf(key));
+    if (mainOf(key) > upTo || !counts(key)) continue;
+    hash = crc32c(value, 0, value.length, crc32c(key, 0, key.length, hash));
+  }
+  if (wanted > last) throw new Failure("mvcc: required revision is a future revision");
+  return { hash, revision: wanted > 0 ? wanted : last, compacted };
+}
+
+function compactionOf(bolt: BoltFile): { readonly compacted: number; readonly isSwept: boolean } {
+  let [scheduled, finished] = [-1, -1];
+  for (const { name, rows } of bolt.buckets()) {
+    if (name.toString("latin1") !== "meta") continue;
+    for (const { key, value } of rows) {
+      if (key.toString("latin1") === "scheduledCompactRev") scheduled = mainOf(value);
+      if (key.toString("latin1") === "finishedCompactRev") finished = mainOf(value);
+    }
+  }
+  return { compacted: Math.max(scheduled, finished), isSwept: finished >= scheduled };
+}
+
+/** The rows with the value that each key had at a revision. */
+function valuesAt(bolt: BoltFile, revision: number): ReadonlySet<string> {
+  const last = new Map<string, string>();
+  for (const { key, value } of keysOf(bolt)) {
+    if (mainOf(key) > revision) break;
+    if (value.length === 0) continue;
+    if (isTombstone(key)) last.delete(rowKeyText(value));
+    else last.set(rowKeyText(value), key.toString("latin1"));
+  }
+  return new Set(last.values());
+}
+
+function* keysOf(bolt: BoltFile): Generator<{ readonly key: Buffer; readonly value: Buffer }> {
+  for (const { name, rows } of bolt.buckets()) {
+    if (name.toString("latin1") === "key") yield* rows;
+  }
+}
+
+function mainOf(revision: Buffer): number {
+  if (revision.length < revisionBytes) throw new BoltFileError("a revision of another length");
+  return Number(revision.readBigUInt64BE(0));
+}
+
+const isTombstone = (key: Buffer): boolean => key.length > revisionBytes;

@@ -1,0 +1,254 @@
+// The commands put, get and del. A transaction parses its operations with the same flags.
+
+import { LeaseId } from "../../base/brand.ts";
+import { emptyBytes, utf8Bytes } from "../../base/bytes.ts";
+import { prefixEnd } from "../../client/requests.ts";
+import { parsed } from "../../client/results.ts";
+import {
+  decodeDeleteRangeResponse,
+  decodePutResponse,
+  decodeRangeResponse,
+} from "../../protocol/proto/decodeResponses.ts";
+import {
+  encodeDeleteRangeRequest,
+  encodePutRequest,
+  encodeRangeRequest,
+} from "../../protocol/proto/encodeRequests.ts";
+import {
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  SortOrder,
+  SortTarget,
+} from "../../protocol/proto/kv.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import type { Cluster } from "../cluster.ts";
+import { verb } from "../command.ts";
+import { badArguments, badFeature } from "../failure.ts";
+import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
+import { quoted } from "../goText.ts";
+import { leaseIdOf } from "../leaseId.ts";
+import { deletedReport, type PairStyle, putReport, rangeReport } from "../output/keyValues.ts";
+
+export const getFlags = {
+  consistency: { kind: "text", fallback: "l", help: "l: linearizable, s: serializable" },
+  "count-only": { kind: "bool", help: "only count the keys; for --write-out=fields" },
+  "from-key": { kind: "bool", help: "all keys from this one on" },
+  "keys-only": { kind: "bool", help: "leave out the values" },
+  limit: { kind: "integer", help: "most keys to get" },
+  "max-create-rev": { kind: "integer", help: "only keys created up to this revision" },
+  "max-mod-rev": { kind: "integer", help: "only keys changed up to this revision" },
+  "min-create-rev": { kind: "integer", help: "only keys created from this revision on" },
+  "min-mod-rev": { kind: "integer", help: "only keys changed from this revision on" },
+  order: { kind: "text", help: "ASCEND or DESCEND" },
+  prefix: { kind: "bool", help: "all keys that begin so" },
+  "print-value-only": { kind: "bool", help: "leave out the keys, in the simple form" },
+  rev: { kind: "integer", help: "as it was at this revision" },
+  "sort-by": { kind: "text", help: "CREATE, KEY, MODIFY, VALUE or VERSION" },
+} as const satisfies FlagTable;
+
+export const putFlags = {
+  "ignore-lease": { kind: "bool", help: "the key keeps its lease" },
+  "ignore-value": { kind: "bool", help: "the key keeps its value" },
+  lease: { kind: "text", fallback: "0", help: "id of the lease that the key goes with" },
+  "prev-kv": { kind: "bool", help: "also print what the key held before" },
+} as const satisfies FlagTable;
+
+export const delFlags = {
+  "from-key": { kind: "bool", help: "all keys from this one on" },
+  prefix: { kind: "bool", help: "all keys that begin so" },
+  "prev-kv": { kind: "bool", help: "also print what the keys held" },
+  range: { kind: "bool", help: "yes, delete a range" },
+} as const satisfies FlagTable;
+
+const getVerbFlags = {
+  ...getFlags,
+  stream: { kind: "bool", help: "get a long range in parts, where the server can do that" },
+} as const satisfies FlagTable;
+
+export const get = verb(getVerbFlags, async ({ flags, words, ...call }) => {
+  const request = getRequest(flags, words);
+  const { hex, "write-out": format } = call.globals();
+  if (flags["count-only"] && format !== "fields") {
+    throw badArguments("--count-only is only for `--write-out=fields`");
+  }
+  const cluster = await call.cluster();
+  const message = encodeRangeRequest(new Writer(), request);
+  const bytes = await readRange(cluster, message, flags.stream);
+  const valueOnly = flags["print-value-only"];
+  if (valueOnly && format !== "simple") {
+    throw badArguments("print-value-only is only for `--write-out=simple`");
+  }
+  const style: PairStyle = { hex, valueOnly };
+  await call.print({
+    ...rangeReport(parsed(decodeRangeResponse(bytes)), style),
+    answer: { type: "etcdserverpb.RangeResponse", bytes },
+  });
+});
+
+async function readRange(
+  cluster: Cluster,
+  message: Uint8Array,
+  isStream: boolean,
+): Promise<Uint8Array> {
+  if (isStream) {
+    const { rangeInParts } = await import("../rangeStream.ts");
+    const bytes = await rangeInParts(cluster, message);
+    if (bytes !== undefined) return bytes;
+  }
+  return await cluster.call("/etcdserverpb.KV/Range", message);
+}
+
+export const put = verb(putFlags, async ({ flags, words, world, ...call }) => {
+  const request = await putRequest(flags, words, world.input);
+  const cluster = await call.cluster();
+  const message = encodePutRequest(new Writer(), request);
+  const bytes = await cluster.call("/etcdserverpb.KV/Put", message);
+  await call.print({
+    ...putReport(parsed(decodePutResponse(bytes)), call.globals()),
+    answer: { type: "etcdserverpb.PutResponse", bytes },
+  });
+});
+
+export const del = verb(delFlags, async ({ flags, words, world, ...call }) => {
+  const request = deleteRequest(flags, words);
+  const cluster = await call.cluster();
+  if (words.length === 2 && !flags.range && call.tool === "etcdctl") world.complain(rangeWarning);
+  const message = encodeDeleteRangeRequest(new Writer(), request);
+  const bytes = await cluster.call("/etcdserverpb.KV/DeleteRange", message);
+  await call.print({
+    ...deletedReport(parsed(decodeDeleteRangeResponse(bytes)), call.globals()),
+    answer: { type: "etcdserverpb.DeleteRangeResponse", bytes },
+  });
+});
+
+const rangeWarning =
+  "In etcd v3.6, the operation will be suspended for a few seconds to provide the user time to verify range.";
+
+const orders: Readonly<Record<string, number>> = {
+  "": SortOrder.none,
+  ASCEND: SortOrder.ascend,
+  DESCEND: SortOrder.descend,
+};
+
+const targets: Readonly<Record<string, number>> = {
+  "": SortTarget.key,
+  CREATE: SortTarget.create,
+  KEY: SortTarget.key,
+  MODIFY: SortTarget.mod,
+  VALUE: SortTarget.value,
+  VERSION: SortTarget.version,
+};
+
+/** @throws {Failure} with etcdctl's messages, like the two functions below. */
+export function getRequest(
+  flags: FlagValues<typeof getFlags>,
+  words: readonly string[],
+): RangeRequest {
+  if (words.length === 0) {
+    throw badArguments(
+      "get command needs one argument as key and an optional argument as range_end",
+    );
+  }
+  const range = rangeOf(flags, words);
+  if (flags["keys-only"] && flags["count-only"]) {
+    throw badArguments(
+      "`--keys-only` and `--count-only` cannot be set at the same time, choose one",
+    );
+  }
+  const { consistency, order, "sort-by": target } = flags;
+  if (consistency !== "l" && consistency !== "s") {
+    throw badFeature(`unknown consistency flag ${quoted(consistency)}`);
+  }
+  const sortOrder = orders[order.toUpperCase()];
+  if (sortOrder === undefined) throw badFeature(`bad sort order ${order}`);
+  const sortTarget = targets[target.toUpperCase()];
+  if (sortTarget === undefined) throw badFeature(`bad sort target ${target}`);
+  return {
+    ...range,
+    limit: flags.limit,
+    revision: Math.max(0, flags.rev),
+    // Keys are in this order anyway. If a member is told to sort, it first reads all of them.
+    sortOrder: sortTarget === SortTarget.key && sortOrder === SortOrder.ascend ? 0 : sortOrder,
+    sortTarget,
+    serializable: consistency === "s",
+    keysOnly: flags["keys-only"],
+    countOnly: flags["count-only"],
+    minModRevision: flags["min-mod-rev"],
+    maxModRevision: flags["max-mod-rev"],
+    minCreateRevision: flags["min-create-rev"],
+    maxCreateRevision: flags["max-create-rev"],
+  };
+}
+
+/** @param input contains the value if the arguments do not. */
+export async function putRequest(
+  flags: FlagValues<typeof putFlags>,
+  [key, typed]: readonly string[],
+  input: AsyncIterable<Uint8Array>,
+): Promise<PutRequest> {
+  const needs = "put command needs 1 argument and input from stdin or 2 arguments";
+  if (key === undefined) throw badArguments(needs);
+  const ignoreValue = flags["ignore-value"];
+  if (ignoreValue && typed !== undefined) {
+    throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
+  }
+  let value: Uint8Array = typed === undefined ? emptyBytes : utf8Bytes(typed);
+  if (typed === undefined && !ignoreValue) {
+    value = await wholeInput(input);
+    if (value.length === 0) throw badArguments(needs);
+  }
+  return {
+    key: utf8Bytes(key),
+    value,
+    lease: LeaseId(leaseIdOf(flags.lease, "bad lease ID")),
+    prevKv: flags["prev-kv"],
+    ignoreValue,
+    ignoreLease: flags["ignore-lease"],
+  };
+}
+
+export function deleteRequest(
+  flags: FlagValues<typeof delFlags>,
+  words: readonly string[],
+): DeleteRangeRequest {
+  if (words.length === 0 || words.length > 2) {
+    throw badArguments(
+      "del command needs one argument as key and an optional argument as range_end",
+    );
+  }
+  return { ...rangeOf(flags, words), prevKv: flags["prev-kv"] };
+}
+
+interface KeyRange {
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+}
+
+const zeroByte = Uint8Array.of(0);
+
+function rangeOf(
+  flags: { readonly prefix: boolean; readonly "from-key": boolean },
+  [key = "", end]: readonly string[],
+): KeyRange {
+  const isFromKey = flags["from-key"];
+  if (flags.prefix && isFromKey) {
+    throw badArguments("`--prefix` and `--from-key` cannot be set at the same time, choose one");
+  }
+  if (!flags.prefix && !isFromKey) {
+    return { key: utf8Bytes(key), rangeEnd: end === undefined ? emptyBytes : utf8Bytes(end) };
+  }
+  if (end !== undefined) {
+    throw badArguments(
+      "too many arguments, only accept one argument when `--prefix` or `--from-key` is set",
+    );
+  }
+  if (key === "") return { key: zeroByte, rangeEnd: zeroByte };
+  return { key: utf8Bytes(key), rangeEnd: isFromKey ? zeroByte : prefixEnd(utf8Bytes(key)) };
+}
+
+async function wholeInput(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  for await (const part of input) parts.push(part);
+  return Buffer.concat(parts);
+}

@@ -1,0 +1,185 @@
+// The commands lease grant, revoke, timetolive, list and keep-alive.
+import { LeaseId } from "../../base/brand.ts";
+import { emptyBytes, utf8Text } from "../../base/bytes.ts";
+import { EtcdError } from "../../base/errors.ts";
+import { parsed } from "../../client/results.ts";
+import type { LeaseTtlResponse } from "../../protocol/proto/lease.ts";
+import {
+  decodeLeaseLeasesResponse,
+  decodeLeaseTimeToLiveResponse,
+  decodeLeaseTtlResponse,
+  encodeLeaseGrantRequest,
+  encodeLeaseIdRequest,
+  encodeLeaseTimeToLiveRequest,
+} from "../../protocol/proto/leaseCodec.ts";
+import { Reader } from "../../protocol/proto/reader.ts";
+import type { ResponseHeader } from "../../protocol/proto/responses.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { verb } from "../command.ts";
+import { badArguments, ExitCode, Failure } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
+import { NotANumber, parseInt64 } from "../goText.ts";
+import { type Renewal, renew, renewals } from "../lease.ts";
+import { leaseIdOf, leaseIdText } from "../leaseId.ts";
+import { fieldLine, headerLines } from "../output/fieldLines.ts";
+import type { Answer, Report } from "../output/report.ts";
+
+export const grant = verb({}, async ({ words, ...call }) => {
+  const [text] = words;
+  if (text === undefined || words.length > 1) {
+    throw badArguments("lease grant command needs TTL argument");
+  }
+  const request = { ttlSec: ttlOf(text), id: LeaseId(0n) };
+  const cluster = await call.cluster();
+  const bytes = await cluster
+    .call("/etcdserverpb.Lease/LeaseGrant", encodeLeaseGrantRequest(new Writer(), request))
+    .catch(failedTo("grant"));
+  const response = parsed(decodeLeaseTtlResponse(bytes));
+  const { header, id, ttlSec } = response;
+  await call.print({
+    ...ttlReport(response),
+    simple: () => [`lease ${leaseIdText(id)} granted with TTL(${ttlSec}s)`],
+    json: () => ({ ...headerJson(header), ID: id, TTL: ttlSec, Error: "" }),
+    answer: headerOf(bytes),
+  });
+});
+
+export const revoke = verb({}, async ({ words, ...call }) => {
+  const id = onlyLease(words, "lease revoke command needs 1 argument");
+  const cluster = await call.cluster();
+  const bytes = await cluster
+    .call("/etcdserverpb.Lease/LeaseRevoke", encodeLeaseIdRequest(new Writer(), { id }))
+    .catch(failedTo("revoke"));
+  await call.print({
+    simple: () => [`lease ${leaseIdText(id)} revoked`],
+    fields: () => headerLines(parsed(decodeLeaseTtlResponse(bytes)).header),
+    answer: { type: "etcdserverpb.LeaseRevokeResponse", bytes },
+  });
+});
+
+const timeToLiveFlags = {
+  keys: { kind: "bool", help: "also list the keys that go with it" },
+} as const satisfies FlagTable;
+
+export const timeToLive = verb(timeToLiveFlags, async ({ flags, words, ...call }) => {
+  const id = onlyLease(words, "lease timetolive command needs lease ID as argument");
+  const cluster = await call.cluster();
+  const message = encodeLeaseTimeToLiveRequest(new Writer(), { id, keys: flags.keys });
+  const bytes = await cluster
+    .call("/etcdserverpb.Lease/LeaseTimeToLive", message)
+    .catch(badConnection);
+  const { header, ttlSec, grantedTtlSec, keys } = parsed(decodeLeaseTimeToLiveResponse(bytes));
+  await call.print({
+    simple: () => {
+      if (ttlSec === -1 && grantedTtlSec === 0) return [`lease ${leaseIdText(id)} already expired`];
+      const attached = flags.keys ? `, attached keys([${keys.map(utf8Text).join(" ")}])` : "";
+      return [
+        `lease ${leaseIdText(id)} granted with TTL(${grantedTtlSec}s), remaining(${ttlSec}s)${attached}`,
+      ];
+    },
+    fields: () => [
+      ...headerLines(header),
+      fieldLine("ID", id),
+      fieldLine("TTL", ttlSec),
+      fieldLine("GrantedTTL", grantedTtlSec),
+      ...keys.map((key) => fieldLine("Key", key)),
+    ],
+    json: () => ({
+      ...headerJson(header),
+      id,
+      ttl: ttlSec,
+      "granted-ttl": grantedTtlSec,
+      keys: keys.length === 0 ? null : keys,
+    }),
+    answer: headerOf(bytes),
+  });
+});
+
+export const list = verb({}, async (call) => {
+  const cluster = await call.cluster();
+  const bytes = await cluster
+    .call("/etcdserverpb.Lease/LeaseLeases", emptyBytes)
+    .catch(badConnection);
+  const { header, leases } = parsed(decodeLeaseLeasesResponse(bytes));
+  await call.print({
+    simple: () => [`found ${leases.length} leases`, ...leases.map(leaseIdText)],
+    fields: () => [...headerLines(header), ...leases.map((id) => fieldLine("ID", id))],
+    json: () => ({ ...headerJson(header), leases: leases.map((id) => ({ id })) }),
+    answer: headerOf(bytes),
+  });
+});
+
+const keepAliveFlags = {
+  once: { kind: "bool", help: "renew it a single time" },
+} as const satisfies FlagTable;
+
+export const keepAlive = verb(keepAliveFlags, async ({ flags, words, ...call }) => {
+  const id = onlyLease(words, "lease keep-alive command needs lease ID as argument");
+  const cluster = await call.cluster();
+  const show = ({ bytes, response }: Renewal): Promise<void> => {
+    const { header, ttlSec } = response;
+    return call.print({
+      ...ttlReport(response),
+      simple: () => [`lease ${leaseIdText(id)} keepalived with TTL(${ttlSec})`],
+      json: () => ({ ...headerJson(header), ID: id, TTL: ttlSec }),
+      answer: headerOf(bytes),
+    });
+  };
+  if (flags.once) {
+    const renewal = await renew(cluster, id).catch(badConnection);
+    if (renewal.response.ttlSec > 0) return await show(renewal);
+    throw new Failure("etcdserver: requested lease not found", ExitCode.badConnection);
+  }
+  for await (const renewal of renewals(cluster, id)) await show(renewal);
+  if (call.globals()["write-out"] === "simple") {
+    await call.print({ simple: () => [`lease ${leaseIdText(id)} expired or revoked.`] });
+  }
+});
+
+function ttlOf(text: string): number {
+  try {
+    return Number(parseInt64(text, 10));
+  } catch (error) {
+    if (error instanceof NotANumber) throw badArguments(`bad TTL (${error.message})`);
+    throw error;
+  }
+}
+
+function onlyLease([id, ...more]: readonly string[], needs: string): LeaseId {
+  if (id === undefined || more.length > 0) throw badArguments(needs);
+  return LeaseId(leaseIdOf(id));
+}
+
+const failedTo =
+  (what: string) =>
+  (error: unknown): never => {
+    if (!(error instanceof EtcdError)) throw error;
+    throw new Failure(`failed to ${what} lease (${error.message})`, ExitCode.error, {
+      cause: error,
+    });
+  };
+
+/** As in etcdctl, these commands return the exit code for a bad connection after any error. */
+function badConnection(error: unknown): never {
+  if (!(error instanceof EtcdError)) throw error;
+  throw new Failure(error.message, ExitCode.badConnection, { cause: error });
+}
+
+const ttlReport = ({ header, id, ttlSec }: LeaseTtlResponse): Report => ({
+  fields: () => [...headerLines(header), fieldLine("ID", id), fieldLine("TTL", ttlSec)],
+});
+
+/** etcd's client has the fields of the header next to the others. */
+const headerJson = ({ clusterId, memberId, revision, raftTerm }: ResponseHeader) => ({
+  cluster_id: clusterId || undefined,
+  member_id: memberId || undefined,
+  revision: revision || undefined,
+  raft_term: raftTerm || undefined,
+});
+
+/** etcdctl's protobuf format contains only the header of these answers. */
+function headerOf(answer: Uint8Array): Answer {
+  const reader = new Reader(answer);
+  reader.tag();
+  return { type: "etcdserverpb.ResponseHeader", bytes: reader.bytes() };
+}

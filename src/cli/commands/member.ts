@@ -1,0 +1,163 @@
+// The commands member add, remove, update, promote and list.
+
+import { ask, headerOf } from "../callMethod.ts";
+import { type Verb, verb } from "../command.ts";
+import { badArguments } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
+import { hexId, NotANumber, parseHexId, quoted } from "../goText.ts";
+import type { Message } from "../message.ts";
+import { fieldLine, headerLines } from "../output/fieldLines.ts";
+import type { Json } from "../output/json.ts";
+import type { Line, Report } from "../output/report.ts";
+
+const urlFlags = {
+  "peer-urls": { kind: "text", help: "where the others reach it, with commas between" },
+} as const satisfies FlagTable;
+
+const addFlags = {
+  ...urlFlags,
+  learner: { kind: "bool", help: "it does not vote until it is promoted" },
+} as const satisfies FlagTable;
+
+export const add = verb(addFlags, async ({ flags, words, ...call }) => {
+  const [name, ...more] = words;
+  if (name === undefined) throw badArguments("member name not provided");
+  if (more.length > 0) {
+    const urls = words.filter((word) => /^http/i.test(word));
+    const hint = urls.map((url) => `, did you mean --peer-urls=${url}`).join("");
+    throw badArguments(`too many arguments${hint}`);
+  }
+  const peerURLs = peerUrlsOf(flags["peer-urls"]);
+  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Cluster/MemberAdd", {
+    peerURLs,
+    isLearner: flags.learner,
+  });
+  const id = message.part("member")?.id("ID") ?? 0n;
+  const initial = message
+    .parts("members")
+    .flatMap((member) =>
+      member
+        .texts("peerURLs")
+        .map((url) => `${member.id("ID") === id ? name : member.text("name")}=${url}`),
+    );
+  await call.print({
+    answer,
+    simple: () => [
+      `Member ${padded(id)} added to cluster ${padded(headerOf(message).clusterId)}`,
+      "",
+      `ETCD_NAME=${quoted(name)}`,
+      `ETCD_INITIAL_CLUSTER=${quoted(initial.join())}`,
+      `ETCD_INITIAL_ADVERTISE_PEER_URLS=${quoted(flags["peer-urls"])}`,
+      'ETCD_INITIAL_CLUSTER_STATE="existing"',
+    ],
+  });
+});
+
+export const update = verb(urlFlags, async ({ flags, words, ...call }) => {
+  const ID = memberIdOf(words);
+  const peerURLs = peerUrlsOf(flags["peer-urls"]);
+  const cluster = await call.cluster();
+  const told = await ask(cluster, "/etcdserverpb.Cluster/MemberUpdate", { ID, peerURLs });
+  await call.print({
+    answer: told.answer,
+    simple: () => changed(ID, "updated in", told.message),
+  });
+});
+
+export const remove = changeOf("MemberRemove", "removed from");
+export const promote = changeOf("MemberPromote", "promoted in");
+
+function changeOf(method: "MemberRemove" | "MemberPromote", verbText: string): Verb {
+  return verb({}, async ({ words, ...call }) => {
+    const ID = memberIdOf(words);
+    const told = await ask(await call.cluster(), `/etcdserverpb.Cluster/${method}`, { ID });
+    await call.print({
+      answer: told.answer,
+      simple: () => changed(ID, verbText, told.message),
+    });
+  });
+}
+
+const listFlags = {
+  consistency: { kind: "text", fallback: "l", help: "l: linearizable, s: as one member knows it" },
+} as const satisfies FlagTable;
+
+export const list = verb(listFlags, async ({ flags, ...call }) => {
+  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Cluster/MemberList", {
+    linearizable: flags.consistency !== "s",
+  });
+  await call.print({
+    answer,
+    ...membersReport(message),
+    ...(call.globals().hex && { json: () => withHexIds(message) }),
+  });
+});
+
+function membersReport(message: Message): Report {
+  const rows = message
+    .parts("members")
+    .map((member) => [
+      hexId(member.id("ID")),
+      member.text("name") === "" ? "unstarted" : "started",
+      member.text("name"),
+      member.texts("peerURLs").join(),
+      member.texts("clientURLs").join(),
+      String(member.flag("isLearner")),
+    ]);
+  return {
+    simple: () => rows.map((row) => row.join(", ")),
+    table: () => ({
+      head: ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"],
+      rows,
+    }),
+    fields: () => [
+      ...headerLines(headerOf(message)),
+      ...message
+        .parts("members")
+        .flatMap((member) => [
+          fieldLine("ID", member.id("ID")),
+          fieldLine("Name", member.text("name")),
+          ...member.texts("peerURLs").map((url) => fieldLine("PeerURL", url)),
+          ...member.texts("clientURLs").map((url) => fieldLine("ClientURL", url)),
+          fieldLine("IsLearner", member.flag("isLearner")),
+          "",
+        ]),
+    ],
+  };
+}
+
+/** The names of the fields are etcdctl's, including one with a different spelling. */
+function withHexIds(message: Message): Json {
+  const { clusterId, memberId, raftTerm } = headerOf(message);
+  return {
+    header: { cluster_id: hexId(clusterId), member_id: hexId(memberId), raft_term: raftTerm },
+    members: message.parts("members").map((member) => ({
+      ID: hexId(member.id("ID")),
+      name: member.text("name") || undefined,
+      peerURLs: member.texts("peerURLs"),
+      clientURLS: member.texts("clientURLs"),
+      isLearner: member.flag("isLearner") || undefined,
+    })),
+  };
+}
+
+const changed = (id: bigint, verbText: string, message: Message): readonly Line[] => [
+  `Member ${padded(id)} ${verbText} cluster ${padded(headerOf(message).clusterId)}`,
+];
+
+const padded = (id: bigint): string => hexId(id).padStart(16);
+
+function memberIdOf([text, ...more]: readonly string[]): bigint {
+  if (text === undefined || more.length > 0) throw badArguments("member ID is not provided");
+  try {
+    return parseHexId(text);
+  } catch (error) {
+    if (!(error instanceof NotANumber)) throw error;
+    throw badArguments(`bad member ID arg (${error.message}), expecting ID in Hex`);
+  }
+}
+
+function peerUrlsOf(text: string): readonly string[] {
+  if (text === "") throw badArguments("member peer urls not provided");
+  return text.split(",");
+}

@@ -1,0 +1,92 @@
+// The command revert: puts keys back as they were at an earlier revision.
+
+import { rangeOf } from "../../client/requests.ts";
+import type { RevertChange } from "../../client/revert.ts";
+import { ask } from "../callMethod.ts";
+import { verb } from "../command.ts";
+import { badArguments, ExitCode, Failure } from "../failure.ts";
+import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
+import { hexId, quoted } from "../goText.ts";
+import { ProgressLine } from "../output/progressLine.ts";
+
+const revertFlags = {
+  "dry-run": { kind: "bool", help: "write nothing, and only print what would change" },
+  prefix: { kind: "text", help: 'keys that begin so; "" for all keys' },
+  "to-revision": { kind: "integer", help: "revision to go back to, which must not be compacted" },
+} as const satisfies FlagTable;
+
+/** Longer values are cut in the output. */
+const shownBytesMax = 60;
+
+export const revert = verb(revertFlags, async ({ flags, line, words, world, ...call }) => {
+  const missing = ["prefix", "to-revision"].filter((name) => !line.said.has(name));
+  if (missing.length > 0) {
+    throw new UsageError(`required flag(s) ${missing.map(quoted).join(", ")} not set`);
+  }
+  if (words.length > 0) throw badArguments("revert takes no arguments, only flags");
+  const revision = flags["to-revision"];
+  if (revision < 1) throw badArguments("--to-revision must be 1 or more");
+  const dryRun = flags["dry-run"];
+  // Refuses other formats before anything is written.
+  await call.print({ simple: () => [] });
+  const range = { prefix: flags.prefix };
+  // The typed client would wait for a cluster that does not answer. This call ends with the reason.
+  const { key, rangeEnd } = rangeOf(range);
+  const fields = { key, range_end: rangeEnd, revision, count_only: true };
+  await ask(await call.cluster(), "/etcdserverpb.KV/Range", fields);
+
+  const client = await call.client();
+  const signal = world.interrupted();
+  const progress = new ProgressLine(world, "revert");
+  const counts = { put: 0, delete: 0, kept: 0 };
+  const lines: string[] = [];
+  const onChange = (change: RevertChange): void => {
+    counts[change.kind]++;
+    lines.push(lineFor(change));
+    progress.say(`${lines.length} keys`);
+  };
+  let failure: unknown;
+  try {
+    await client.revert(range, { revision, dryRun, onChange, signal });
+    // Scripts see by the exit code that the range is not as it was.
+    if (counts.kept > 0) failure = new Failure("");
+  } catch (error) {
+    const { interrupted } = ExitCode;
+    failure = signal.aborted ? new Failure("interrupted", interrupted, { cause: error }) : error;
+  }
+  progress.end();
+  // Printed at the end, since the process exits when the reader of its output does, as `head`.
+  if (failure === undefined || lines.length > 0) {
+    world.write(`${[...lines, sumOf(counts, dryRun)].join("\n")}\n`);
+  }
+  if (failure !== undefined) throw failure;
+});
+
+function lineFor(change: RevertChange): string {
+  const key = quoted(change.key);
+  if (change.kind === "delete") return `delete ${key}`;
+  if (change.kind === "put") {
+    const { lostLease, pair } = change;
+    const without =
+      lostLease === undefined ? "" : ` without lease ${hexId(lostLease)}, which is gone`;
+    return `put ${key} ${shown(pair.value)}${without}`;
+  }
+  const { pair } = change;
+  return `keep ${key} ${pair === undefined ? "deleted" : shown(pair.value)}, written meanwhile`;
+}
+
+function shown(value: Uint8Array): string {
+  if (value.length <= shownBytesMax) return quoted(value);
+  let end = shownBytesMax;
+  // Cut between two characters of UTF-8.
+  while (end > shownBytesMax - 4 && ((value[end] ?? 0) & 0xc0) === 0x80) end--;
+  return `${quoted(value.subarray(0, end))}… (${value.length} bytes)`;
+}
+
+function sumOf(
+  { put, delete: deleted, kept }: Readonly<Record<RevertChange["kind"], number>>,
+  dryRun: boolean,
+): string {
+  const sum = `${put} put back, ${deleted} deleted, ${kept} kept`;
+  return dryRun ? `${sum} (dry run: nothing was written)` : sum;
+}

@@ -1,0 +1,128 @@
+// The commands role add, delete, get, list, grant-permission and revoke-permission.
+import { emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { prefixEnd } from "../../client/requests.ts";
+import { ask, headerOf } from "../callMethod.ts";
+import { verb } from "../command.ts";
+import { badArguments } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
+import { quoted } from "../goText.ts";
+import { headerLines } from "../output/fieldLines.ts";
+import { roleReport } from "../output/roleReport.ts";
+
+const rangeFlags = {
+  "from-key": { kind: "bool", help: "all keys from this one on" },
+  prefix: { kind: "bool", help: "all keys that begin so" },
+} as const satisfies FlagTable;
+
+const permissionTypes: Readonly<Record<string, number>> = { READ: 0, WRITE: 1, READWRITE: 2 };
+
+export const add = verb({}, async ({ words, ...call }) => {
+  const name = oneOf(words, "role add command requires role name as its argument");
+  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleAdd", { name });
+  await call.print({
+    answer: told.answer,
+    simple: () => [`Role ${name} created`],
+    fields: () => headerLines(headerOf(told.message)),
+  });
+});
+
+export const remove = verb({}, async ({ words, ...call }) => {
+  const role = oneOf(words, "role delete command requires role name as its argument");
+  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleDelete", { role });
+  await call.print({
+    answer: told.answer,
+    simple: () => [`Role ${role} deleted`],
+    fields: () => headerLines(headerOf(told.message)),
+  });
+});
+
+export const get = verb({}, async ({ words, ...call }) => {
+  const role = oneOf(words, "role get command requires role name as its argument");
+  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleGet", { role });
+  await call.print(roleReport(role, told));
+});
+
+export const list = verb({}, async ({ words, ...call }) => {
+  if (words.length > 0) throw badArguments("role list command requires no arguments");
+  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleList");
+  const roles = message.texts("roles");
+  await call.print({
+    answer,
+    simple: () => roles,
+    fields: () => [
+      ...headerLines(headerOf(message)),
+      ['"Roles" :', ...roles.map((role) => quoted(role))].join(" "),
+    ],
+  });
+});
+
+export const grantPermission = verb(rangeFlags, async ({ flags, words, ...call }) => {
+  const [name, type = "", ...keys] = words;
+  if (name === undefined || keys.length === 0) {
+    throw badArguments(
+      "role grant command requires role name, permission type, and key [endkey] as its argument",
+    );
+  }
+  const permType = permissionTypes[type.toUpperCase()];
+  if (permType === undefined) throw badArguments(`invalid permission type: ${type}`);
+  const { key, rangeEnd } = rangeOf(keys, flags);
+  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleGrantPermission", {
+    name,
+    perm: { permType, key, range_end: rangeEnd },
+  });
+  await call.print({
+    answer: told.answer,
+    simple: () => [`Role ${name} updated`],
+    fields: () => headerLines(headerOf(told.message)),
+  });
+});
+
+export const revokePermission = verb(rangeFlags, async ({ flags, words, ...call }) => {
+  const [role, ...keys] = words;
+  if (role === undefined || keys.length === 0) {
+    throw badArguments(
+      "role revoke-permission command requires role name and key [endkey] as its argument",
+    );
+  }
+  const { key, rangeEnd } = rangeOf(keys, flags);
+  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleRevokePermission", {
+    role,
+    key,
+    range_end: rangeEnd,
+  });
+  const end = utf8Text(rangeEnd);
+  const range = end === "\0" ? `[${keys[0]}, <open ended>` : `[${keys[0]}, ${end})`;
+  await call.print({
+    answer: told.answer,
+    simple: () => [
+      `Permission of ${end === "" ? `key ${keys[0]}` : `range ${range}`} is revoked from role ${role}`,
+    ],
+    fields: () => headerLines(headerOf(told.message)),
+  });
+});
+
+const zeroByte = Uint8Array.of(0);
+
+function rangeOf(
+  [key = "", end]: readonly string[],
+  { prefix, "from-key": isFromKey }: { readonly prefix: boolean; readonly "from-key": boolean },
+): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+  if (prefix && isFromKey && (end === undefined || key === "")) {
+    throw badArguments("--from-key and --prefix flags are mutually exclusive");
+  }
+  // An empty key means the first possible one.
+  if (key === "") return { key: zeroByte, rangeEnd: prefix || isFromKey ? zeroByte : emptyBytes };
+  const bytes = utf8Bytes(key);
+  if (end === undefined) {
+    if (prefix) return { key: bytes, rangeEnd: prefixEnd(bytes) };
+    return { key: bytes, rangeEnd: isFromKey ? zeroByte : emptyBytes };
+  }
+  if (prefix) throw badArguments("unexpected endkey argument with --prefix flag");
+  if (isFromKey) throw badArguments("unexpected endkey argument with --from-key flag");
+  return { key: bytes, rangeEnd: utf8Bytes(end) };
+}
+
+function oneOf([name, ...more]: readonly string[], needs: string): string {
+  if (name === undefined || more.length > 0) throw badArguments(needs);
+  return name;
+}

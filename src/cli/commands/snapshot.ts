@@ -1,0 +1,167 @@
+// The commands snapshot save and status, which write and read files with a member's state.
+import { createHash } from "node:crypto";
+import { type FileHandle, open, rename } from "node:fs/promises";
+import { emptyBytes, equalBytes } from "../../base/bytes.ts";
+import { crc32c } from "../../base/crc.ts";
+import { EtcdError } from "../../base/errors.ts";
+import { SnapshotFile } from "../../cluster/restore/snapshotFile.ts";
+import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { verb } from "../command.ts";
+import type { CallStream } from "../connection.ts";
+import { badArguments, ExitCode, Failure } from "../failure.ts";
+import { sizeText } from "../goText.ts";
+import { Message } from "../message.ts";
+import { fieldLine } from "../output/fieldLines.ts";
+import { ProgressLine } from "../output/progressLine.ts";
+
+/** Size of the hash after the database. */
+const sumBytes = 32;
+
+export const save = verb({}, async ({ line, words, world, ...call }) => {
+  const [path] = words;
+  if (path === undefined || words.length > 1) {
+    throw badArguments("snapshot save expects one argument");
+  }
+  const cluster = await call.cluster();
+  if (cluster.endpoints.length !== 1) {
+    const named = cluster.endpoints.join(" ");
+    throw interrupted(`snapshot must be requested to one selected node, not multiple [${named}]`);
+  }
+  const part = `${path}.part`;
+  const file = await open(part, "w", 0o600).catch((error: unknown) => {
+    throw interrupted(`could not open ${part} (${systemText(error)})`);
+  });
+  try {
+    const timeoutMs = line.said.has("command-timeout") ? call.globals()["command-timeout"] : 0;
+    const stream = await cluster.stream("/etcdserverpb.Maintenance/Snapshot");
+    const timer = timeoutMs > 0 ? setTimeout(() => stream.expire(), timeoutMs) : undefined;
+    const progress = new ProgressLine(world, "snapshot");
+    await receive(stream, file, progress).finally(() => {
+      clearTimeout(timer);
+      progress.end();
+    });
+    await file.sync();
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    throw interrupted(error.message);
+  } finally {
+    await file.close();
+  }
+  await rename(part, path).catch((error: unknown) => {
+    throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);
+  });
+  world.write(`Snapshot saved at ${path}\n`);
+});
+
+async function receive(
+  stream: CallStream,
+  file: FileHandle,
+  progress: ProgressLine,
+): Promise<void> {
+  stream.send(emptyBytes);
+  stream.halfClose();
+  const hash = createHash("sha256");
+  // The hash may be split over two messages.
+  let last = emptyBytes;
+  let bytes = 0;
+  for (let part = await stream.next(); part !== undefined; part = await stream.next()) {
+    const message = Message.decode("etcdserverpb.SnapshotResponse", part);
+    const blob = message.bytes("blob");
+    await file.writeFile(blob);
+    const held = Buffer.concat([last, blob]);
+    hash.update(held.subarray(0, Math.max(0, held.length - sumBytes)));
+    last = held.subarray(-sumBytes);
+    bytes += blob.length;
+    progress.tell(bytes, bytes + message.number("remaining_bytes"));
+  }
+  if (!equalBytes(hash.digest(), last)) {
+    throw interrupted(`sha256 checksum not found [bytes: ${bytes}]`);
+  }
+}
+
+const interrupted = (message: string): Failure => new Failure(message, ExitCode.interrupted);
+
+/** Formats an error of the system as Go does: "open /a/b: no such file or directory". */
+export function systemText(error: unknown): string {
+  const [, why = "", call = "", path = ""] =
+    /^\w+: ([^,]+), (\w+)(?: '([^']*)')?/.exec(error instanceof Error ? error.message : "") ?? [];
+  return why === "" ? String(error) : `${call} ${path}: ${why}`;
+}
+
+export const status = verb({}, async ({ tool, words, world, ...call }) => {
+  if (tool === "etcdctl") {
+    world.complain("Deprecated: Use `etcdutl snapshot status` instead.\n");
+  }
+  const [path] = words;
+  if (path === undefined || words.length > 1) {
+    throw badArguments("snapshot status requires exactly one argument");
+  }
+  const { hash, revision, rows, bytes } = statusOf(path);
+  await call.print({
+    simple: () => [[hash.toString(16), revision, rows, sizeText(bytes)].join(", ")],
+    table: () => ({
+      head: ["hash", "revision", "total keys", "total size"],
+      rows: [[hash.toString(16), `${revision}`, `${rows}`, sizeText(bytes)]],
+    }),
+    fields: () => [
+      fieldLine("Hash", hash),
+      fieldLine("Revision", revision),
+      fieldLine("Keys", rows),
+      fieldLine("Size", bytes),
+    ],
+    json: () => ({ hash, revision, totalKey: rows, totalSize: bytes }),
+  });
+});
+
+interface FileStatus {
+  /** CRC of the names of all buckets, with their keys and values. */
+  readonly hash: number;
+  readonly revision: number;
+  /** Number of rows in all buckets. */
+  readonly rows: number;
+  readonly bytes: number;
+}
+
+/** @throws {Failure} */
+function statusOf(path: string): FileStatus {
+  return withBolt(path, (bolt) => {
+    let hash = 0;
+    let revision = 0;
+    let rows = 0;
+    const add = (bytes: Uint8Array): void => {
+      hash = crc32c(bytes, 0, bytes.length, hash);
+    };
+    for (const bucket of bolt.buckets()) {
+      add(bucket.name);
+      const isKeys = bucket.name.toString("latin1") === "key";
+      for (const { key, value } of bucket.rows) {
+        add(key);
+        add(value);
+        if (isKeys) revision = Number(key.readBigUInt64BE(0));
+        rows++;
+      }
+    }
+    return { hash, revision, rows, bytes: bolt.bytes };
+  });
+}
+
+/**
+ * Reads a file with a member's state.
+ * @throws {Failure} if it cannot be read.
+ */
+export function withBolt<T>(path: string, read: (bolt: BoltFile) => T): T {
+  let file: SnapshotFile;
+  try {
+    file = new SnapshotFile(path);
+  } catch (error) {
+    throw new Failure(systemText(error).replace(/^open/, "stat"), undefined, { cause: error });
+  }
+  try {
+    return read(new BoltFile(file));
+  } catch (error) {
+    if (!(error instanceof BoltFileError)) throw error;
+    throw new Failure(`${path}: ${error.message}`, undefined, { cause: error });
+  } finally {
+    file.close();
+  }
+}

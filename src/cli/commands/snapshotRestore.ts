@@ -1,0 +1,143 @@
+// snapshot restore: the data directory of a member of a new cluster, from a file.
+import { existsSync, readdirSync } from "node:fs";
+import { type ClusterSeed, type MemberSeed, seedMembers } from "../../cluster/identity.ts";
+import { restoreSnapshot } from "../../cluster/restore/restore.ts";
+import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
+import { BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { EngineFault } from "../../storage/engineFault.ts";
+import { type Call, verb } from "../command.ts";
+import { badArguments, Failure } from "../failure.ts";
+import { type FlagTable, type FlagValues, UsageError } from "../flags/clientSyntax.ts";
+import { quoted } from "../goText.ts";
+import { ProgressLine } from "../output/progressLine.ts";
+import { ConfigError } from "../serve/configError.ts";
+import { initialMembers } from "../serve/initialMembers.ts";
+import { parseServerUrl } from "../serve/urls.ts";
+import { systemText } from "./snapshot.ts";
+
+/** More than any cluster writes between a snapshot and its loss. */
+const bumpDefault = 1_000_000_000;
+
+const flags = {
+  "data-dir": { kind: "text", help: "folder for the member's data; missing or empty" },
+  "wal-dir": { kind: "text", help: "folder for its log; default: in the data directory" },
+  name: { kind: "text", fallback: "default", help: "name of the member" },
+  "initial-cluster": {
+    kind: "list",
+    fallback: "default=http://localhost:2380",
+    help: "all members of the new cluster, as NAME=URL,NAME=URL",
+  },
+  "initial-cluster-token": {
+    kind: "text",
+    fallback: "etcd-cluster",
+    help: "text that distinguishes clusters with the same URLs",
+  },
+  "initial-advertise-peer-urls": {
+    kind: "list",
+    fallback: "http://localhost:2380",
+    help: "URLs at which the other members reach this one",
+  },
+  "skip-hash-check": {
+    kind: "bool",
+    help: "accept a file without its checksum, such as a copy from a data directory",
+  },
+  "bump-revision": {
+    kind: "integer",
+    help: `raise the revision by this much, so that caches of clients notice (quorlet: ${bumpDefault} if not set)`,
+  },
+  "mark-compacted": {
+    kind: "bool",
+    help: "count everything before the raised revision as compacted; goes with --bump-revision",
+  },
+  "initial-memory-map-size": { kind: "integer", help: "accepted, without effect" },
+} as const satisfies FlagTable;
+
+type Flags = FlagValues<typeof flags>;
+
+export const restore = verb(flags, async ({ tool, words, world, flags: wanted, line }) => {
+  if (tool === "etcdctl") {
+    world.complain("Deprecated: Use `etcdutl snapshot restore` instead.\n");
+  }
+  const dataDir = wanted["data-dir"] || (tool === "etcdctl" ? `${wanted.name}.etcd` : "");
+  if (dataDir === "") throw new UsageError('required flag(s) "data-dir" not set');
+  const [file] = words;
+  if (file === undefined || words.length > 1) {
+    throw badArguments("snapshot restore requires exactly one argument");
+  }
+  const bumpRevision = bumpOf({ tool, flags: wanted, line });
+  const walDir = wanted["wal-dir"] || undefined;
+  const progress = new ProgressLine(world, "restore");
+  try {
+    const cluster = clusterOf(wanted);
+    if (!isFree(dataDir)) {
+      throw new Failure(`data-dir ${quoted(dataDir)} not empty or could not be read`);
+    }
+    if (walDir !== undefined && existsSync(walDir)) {
+      throw new Failure(`wal-dir ${quoted(walDir)} exists`);
+    }
+    const revision = await restoreSnapshot({
+      ...cluster,
+      file,
+      dataDir,
+      walDir,
+      bumpRevision,
+      skipHashCheck: wanted["skip-hash-check"],
+      onProgress: (bytes, total) => progress.tell(bytes, total),
+    });
+    progress.end();
+    world.complain(`restored ${file} to ${dataDir}, at revision ${revision}`);
+  } catch (error) {
+    progress.end();
+    throw failureOf(error);
+  }
+});
+
+/** etcd keeps the revision unless told otherwise. */
+function bumpOf({ tool, flags: said, line }: Pick<Call<typeof flags>, "tool" | "flags" | "line">) {
+  const isOurs = tool === "quorlet";
+  const bump = isOurs && !line.said.has("bump-revision") ? bumpDefault : said["bump-revision"];
+  const isMarked = isOurs && !line.said.has("mark-compacted") ? bump > 0 : said["mark-compacted"];
+  if (bump < 0) throw new UsageError("--bump-revision must not be negative");
+  if (bump > 0 !== isMarked) {
+    throw badArguments("--mark-compacted required if --revision-bump > 0");
+  }
+  return bump;
+}
+
+/** @throws {ConfigError} */
+function clusterOf(said: Flags): { readonly seed: ClusterSeed; readonly self: MemberSeed } {
+  const { name } = said;
+  const advertised = said["initial-advertise-peer-urls"].map((url) =>
+    parseServerUrl("initial-advertise-peer-urls", url),
+  );
+  const members = initialMembers(said["initial-cluster"], { name, advertised });
+  const seed = seedMembers(
+    members.map((member) => ({
+      name: member.name,
+      peerUrls: member.peerUrls.map(({ text }) => text),
+    })),
+    said["initial-cluster-token"],
+  );
+  const self = seed.members.find((member) => member.name === name);
+  if (self === undefined) throw new ConfigError(`no member is called ${name}`);
+  return { seed, self };
+}
+
+function isFree(directory: string): boolean {
+  try {
+    return !existsSync(directory) || readdirSync(directory).every((name) => name.startsWith("."));
+  } catch {
+    return false;
+  }
+}
+
+function failureOf(error: unknown): unknown {
+  if (error instanceof Failure || !(error instanceof Error)) return error;
+  const isOwn = [BoltFileError, ConfigError, DataDirError, EngineFault, SnapshotFileError].some(
+    (kind) => error instanceof kind,
+  );
+  if (isOwn) return new Failure(error.message, undefined, { cause: error });
+  if ("syscall" in error) return new Failure(systemText(error), undefined, { cause: error });
+  return error;
+}

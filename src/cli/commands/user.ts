@@ -1,0 +1,153 @@
+// The commands user add, delete, get, list, passwd, grant-role and revoke-role.
+import { ask, headerOf } from "../callMethod.ts";
+import { type Verb, verb } from "../command.ts";
+import type { World } from "../environment.ts";
+import { badArguments } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
+import { headerLines } from "../output/fieldLines.ts";
+import { roleReport } from "../output/roleReport.ts";
+
+const passwordFlags = {
+  interactive: { kind: "bool", fallback: "true", help: "ask for the password, twice" },
+} as const satisfies FlagTable;
+
+const addFlags = {
+  ...passwordFlags,
+  "new-user-password": { kind: "text", help: "the password, for scripts" },
+  "no-password": { kind: "bool", help: "this user logs in by a certificate alone" },
+} as const satisfies FlagTable;
+
+export const add = verb(addFlags, async ({ flags, words, world, ...call }) => {
+  const typed = oneOf(words, "user add command requires user name as its argument");
+  const given = flags["new-user-password"];
+  const noPassword = flags["no-password"];
+  const at = noPassword || given !== "" ? -1 : typed.indexOf(":");
+  const name = at === -1 ? typed : typed.slice(0, at);
+  if (at === 0) throw badArguments("empty user name is not allowed");
+  let password = at === -1 ? given : typed.slice(at + 1);
+  if (!noPassword && at === -1 && given === "") {
+    password = await readPassword(name, flags.interactive, world);
+  }
+  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Auth/UserAdd", {
+    name,
+    password,
+    options: { no_password: noPassword },
+  });
+  await call.print({
+    answer,
+    simple: () => [`User ${name} created`],
+    fields: () => headerLines(headerOf(message)),
+  });
+});
+
+export const passwd = verb(passwordFlags, async ({ flags, words, world, ...call }) => {
+  const name = oneOf(words, "user passwd command requires user name as its argument");
+  const password = await readPassword(name, flags.interactive, world);
+  const { message, answer } = await ask(
+    await call.cluster(),
+    "/etcdserverpb.Auth/UserChangePassword",
+    { name, password },
+  );
+  await call.print({
+    answer,
+    simple: () => ["Password updated"],
+    fields: () => headerLines(headerOf(message)),
+  });
+});
+
+async function readPassword(name: string, isAsked: boolean, world: World): Promise<string> {
+  if (!isAsked) return /^\S*/.exec((await world.readLine())?.trimStart() ?? "")?.[0] ?? "";
+  const askFor = async (prompt: string): Promise<string> => {
+    const typed = await world.askSecret(prompt);
+    if (typed === undefined) throw badArguments("failed to ask password: EOF");
+    return typed;
+  };
+  const password = await askFor(`Password of ${name}: `);
+  if (password === "") throw badArguments("empty password");
+  const again = await askFor(`Type password of ${name} again for confirmation: `);
+  if (again !== password) throw badArguments("given passwords are different");
+  return password;
+}
+
+export const remove = verb({}, async ({ words, ...call }) => {
+  const name = oneOf(words, "user delete command requires user name as its argument");
+  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Auth/UserDelete", {
+    name,
+  });
+  await call.print({
+    answer,
+    simple: () => [`User ${name} deleted`],
+    fields: () => headerLines(headerOf(message)),
+  });
+});
+
+const getFlags = {
+  detail: { kind: "bool", help: "also show what each role allows" },
+} as const satisfies FlagTable;
+
+export const get = verb(getFlags, async ({ flags, words, world, ...call }) => {
+  const name = oneOf(words, "user get command requires user name as its argument");
+  const cluster = await call.cluster();
+  const { message, answer } = await ask(cluster, "/etcdserverpb.Auth/UserGet", { name });
+  const roles = message.texts("roles");
+  if (!flags.detail) {
+    await call.print({
+      answer,
+      simple: () => [`User: ${name}`, ["Roles:", ...roles].join(" ")],
+    });
+    return;
+  }
+  world.write(`User: ${name}\n`);
+  for (const role of roles) {
+    world.write("\n");
+    await call.print(roleReport(role, await ask(cluster, "/etcdserverpb.Auth/RoleGet", { role })));
+  }
+});
+
+export const list = verb({}, async ({ words, ...call }) => {
+  if (words.length > 0) throw badArguments("user list command requires no arguments");
+  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Auth/UserList");
+  const users = message.texts("users");
+  await call.print({ answer, simple: () => users });
+});
+
+export const grantRole = roleVerb({
+  method: "UserGrantRole",
+  needs: "user grant command requires user name and role name as its argument",
+  fieldsOf: (user, role) => ({ user, role }),
+  textOf: (user, role) => `Role ${role} is granted to user ${user}`,
+});
+
+export const revokeRole = roleVerb({
+  method: "UserRevokeRole",
+  needs: "user revoke-role requires user name and role name as its argument",
+  fieldsOf: (name, role) => ({ name, role }),
+  textOf: (user, role) => `Role ${role} is revoked from user ${user}`,
+});
+
+interface RoleChange {
+  readonly method: string;
+  readonly needs: string;
+  fieldsOf(user: string, role: string): Readonly<Record<string, string>>;
+  textOf(user: string, role: string): string;
+}
+
+function roleVerb({ method, needs, fieldsOf, textOf }: RoleChange): Verb {
+  return verb({}, async ({ words, ...call }) => {
+    const [user, role, ...more] = words;
+    if (user === undefined || role === undefined || more.length > 0) throw badArguments(needs);
+    const cluster = await call.cluster();
+    const path = `/etcdserverpb.Auth/${method}`;
+    const { message, answer } = await ask(cluster, path, fieldsOf(user, role));
+    await call.print({
+      answer,
+      simple: () => [textOf(user, role)],
+      fields: () => headerLines(headerOf(message)),
+    });
+  });
+}
+
+function oneOf([name, ...more]: readonly string[], needs: string): string {
+  if (name === undefined || more.length > 0) throw badArguments(needs);
+  return name;
+}

@@ -1,0 +1,274 @@
+// The command watch: prints changes from any revision on, and optionally runs a program for each.
+import { emptyBytes, utf8Bytes } from "../../base/bytes.ts";
+import { EtcdError, errCompacted, errNoLeader, StatusCode } from "../../base/errors.ts";
+import { pause } from "../../client/connection/retry.ts";
+import { prefixEnd } from "../../client/requests.ts";
+import { parsed } from "../../client/results.ts";
+import {
+  EventType,
+  type WatchCreateRequest,
+  type WatchResponse,
+} from "../../protocol/proto/watch.ts";
+import { decodeWatchResponse, encodeWatchRequest } from "../../protocol/proto/watchCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import type { Cluster } from "../cluster.ts";
+import { type Call, verb } from "../command.ts";
+import type { CallStream } from "../connection.ts";
+import { badArguments, ExitCode, Failure } from "../failure.ts";
+import {
+  type FlagTable,
+  type FlagValues,
+  parseLine,
+  UsageError,
+  valuesOf,
+} from "../flags/clientSyntax.ts";
+import { quoted } from "../goText.ts";
+import { Message } from "../message.ts";
+import { headerLines } from "../output/fieldLines.ts";
+import { pairFields, pairLines } from "../output/keyValues.ts";
+import { wordsOf } from "../words.ts";
+
+const watchFlags = {
+  interactive: { kind: "bool", short: "i", help: "read lines: watch …, progress" },
+  prefix: { kind: "bool", help: "all keys that begin so" },
+  "prev-kv": { kind: "bool", help: "also print what the key held before" },
+  "progress-notify": { kind: "bool", help: "tell from time to time how far it is" },
+  rev: { kind: "integer", help: "first revision to tell" },
+} as const satisfies FlagTable;
+
+type WatchFlags = FlagValues<typeof watchFlags>;
+type Told = Pick<Call, "globals" | "print" | "world">;
+
+const retryMs = 100;
+
+export const watch = verb(watchFlags, async ({ flags, line, world, ...call }) => {
+  const { ETCDCTL_WATCH_KEY: key = "", ETCDCTL_WATCH_RANGE_END: end = "" } = world.environment;
+  if (key === "" && end !== "") {
+    throw badArguments(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quoted(end)}`);
+  }
+  const named = key === "" ? [] : [key, ...(end === "" ? [] : [end])];
+  if (flags.interactive) return await converse(named, { ...call, world });
+  const wanted = wantedOf(line, { flags, named });
+  await new Watch(await call.cluster(), wanted, { ...call, world }).run();
+  throw new Failure("watch is canceled by the server", ExitCode.interrupted);
+});
+
+/** The settings of one watch. */
+interface Wanted {
+  readonly create: WatchCreateRequest;
+  /** Program to run for each event; empty for none. */
+  readonly program: readonly string[];
+}
+
+interface WatchLine {
+  readonly words: readonly string[];
+  readonly behindDashes: readonly string[] | undefined;
+}
+
+/**
+ * @param named key and end of the range from the environment.
+ * @throws {Failure}
+ */
+function wantedOf(
+  { words, behindDashes }: WatchLine,
+  { flags, named }: { readonly flags: WatchFlags; readonly named: readonly string[] },
+): Wanted {
+  if (behindDashes?.length === 0) {
+    throw badArguments("bad number of arguments (found separator --, but no commands)");
+  }
+  const program = behindDashes ?? [];
+  const typed = words.slice(0, words.length - program.length);
+  if (typed.length > 0 && named.length > 0) {
+    throw badArguments("bad number of arguments (found conflicting environment key)");
+  }
+  const [key, end, ...more] = named.length > 0 ? named : typed;
+  if (key === undefined || more.length > 0) throw badArguments("bad number of arguments");
+  if (end !== undefined && flags.prefix) {
+    throw badArguments("`range_end` and `--prefix` are mutually exclusive");
+  }
+  return { create: createOf(key, end, flags), program };
+}
+
+function createOf(key: string, end: string | undefined, flags: WatchFlags): WatchCreateRequest {
+  const first = key === "" && flags.prefix ? "\0" : key;
+  const rangeEnd = flags.prefix ? prefixEnd(utf8Bytes(key)) : utf8Bytes(end ?? "");
+  return {
+    key: utf8Bytes(first),
+    rangeEnd: rangeEnd.length === 0 ? emptyBytes : rangeEnd,
+    startRevision: Math.max(0, flags.rev),
+    progressNotify: flags["progress-notify"],
+    filters: [],
+    prevKv: flags["prev-kv"],
+    watchId: 0,
+    fragment: false,
+  };
+}
+
+class Watch {
+  readonly #cluster: Cluster;
+  readonly #wanted: Wanted;
+  readonly #told: Told;
+  /** Once a member has taken the watch. */
+  #stream: CallStream | undefined;
+  #isProgressWanted = false;
+  #nextRevision: number;
+
+  constructor(cluster: Cluster, wanted: Wanted, told: Told) {
+    this.#cluster = cluster;
+    this.#wanted = wanted;
+    this.#told = told;
+    this.#nextRevision = wanted.create.startRevision;
+  }
+
+  /** Continues on another member after a lost connection. Ends if a member refuses the watch. */
+  async run(): Promise<void> {
+    for (;;) {
+      try {
+        await this.#listen();
+        return;
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        if (error.code !== StatusCode.unavailable || error.message === errNoLeader.message) {
+          this.#told.world.complain(`watch was canceled (${error.message})`);
+          return;
+        }
+        await pause(retryMs, undefined);
+      }
+    }
+  }
+
+  /** Requests the current revision of the watch. */
+  askProgress(): void {
+    if (this.#stream === undefined) this.#isProgressWanted = true;
+    else this.#stream.send(encodeWatchRequest(new Writer(), { kind: "progress" }));
+  }
+
+  async #listen(): Promise<void> {
+    const stream = await this.#cluster.stream("/etcdserverpb.Watch/Watch", {
+      requiresLeader: true,
+    });
+    this.#stream = undefined;
+    const create = { ...this.#wanted.create, startRevision: this.#nextRevision };
+    stream.send(encodeWatchRequest(new Writer(), { kind: "create", create }));
+    for (;;) {
+      const bytes = await stream.next();
+      if (bytes === undefined) throw new EtcdError(StatusCode.unavailable, "the stream was ended");
+      const response = parsed(decodeWatchResponse(bytes));
+      const { created, canceled, header, events } = response;
+      if (created && !canceled) {
+        // Record the revision, so that changes during a lost connection are printed as well.
+        if (this.#nextRevision === 0) this.#nextRevision = header.revision + 1;
+        this.#stream = stream;
+        if (this.#isProgressWanted) this.askProgress();
+        this.#isProgressWanted = false;
+        continue;
+      }
+      if (canceled) this.#told.world.complain(`watch was canceled (${reasonOf(response)})`);
+      await this.#tell(response, bytes);
+      if (canceled) {
+        stream.cancel();
+        return;
+      }
+      this.#nextRevision = (events.at(-1)?.kv?.modRevision ?? header.revision) + 1;
+    }
+  }
+
+  async #tell(response: WatchResponse, bytes: Uint8Array): Promise<void> {
+    const { world, print, globals } = this.#told;
+    const { header, events, canceled, compactRevision } = response;
+    if (events.length === 0 && !canceled) world.write(`progress notify: ${header.revision}\n`);
+    const style = globals();
+    await print({
+      simple: () =>
+        events.flatMap(({ type, kv, prevKv }) => [
+          nameOf(type),
+          ...(prevKv ? pairLines(prevKv, style) : []),
+          ...(kv ? pairLines(kv, style) : []),
+        ]),
+      fields: () => [
+        ...headerLines(header),
+        ...events.flatMap(({ type, kv, prevKv }) => [
+          `"Type" : ${nameOf(type)}`,
+          ...(prevKv ? pairFields(prevKv, "Prev") : []),
+          ...(kv ? pairFields(kv) : []),
+        ]),
+      ],
+      json: () => {
+        const message = Message.decode("etcdserverpb.WatchResponse", bytes);
+        return {
+          Header: message.part("header"),
+          Events: message.parts("events"),
+          CompactRevision: compactRevision,
+          Canceled: canceled,
+          Created: false,
+        };
+      },
+      answer: { type: "etcdserverpb.WatchResponse", bytes },
+    });
+    const { program } = this.#wanted;
+    if (program.length === 0) return;
+    for (const { type, kv } of events) {
+      const failure = await world
+        .execute(program, {
+          ETCD_WATCH_REVISION: `${header.revision}`,
+          ETCD_WATCH_EVENT_TYPE: quoted(nameOf(type)),
+          ETCD_WATCH_KEY: quoted(kv?.key ?? emptyBytes),
+          ETCD_WATCH_VALUE: quoted(kv?.value ?? emptyBytes),
+        })
+        .catch((error: unknown) => error);
+      if (!(failure instanceof Failure)) continue;
+      const shown = program.map(quoted).join(" ");
+      world.complain(`command [${shown}] error (${failure.message})`);
+      throw new Failure("", ExitCode.error);
+    }
+  }
+}
+
+const nameOf = (type: number): string => (type === EventType.delete ? "DELETE" : "PUT");
+
+function reasonOf({ compactRevision, cancelReason }: WatchResponse): string {
+  if (compactRevision > 0) return errCompacted.message;
+  return cancelReason || "etcdserver: mvcc: required revision is a future revision";
+}
+
+/** Reads lines from the user. Each starts a watch, or requests the progress of all watches. */
+async function converse(
+  named: readonly string[],
+  call: Told & Pick<Call, "cluster">,
+): Promise<void> {
+  const { world } = call;
+  const cluster = await call.cluster();
+  const watches: Watch[] = [];
+  for (;;) {
+    const line = (await world.readLine())?.replace(/\n$/, "");
+    if (line === undefined) {
+      throw new Failure("error reading watch request line: EOF", ExitCode.invalidInput);
+    }
+    const [first, ...args] = wordsOf(line);
+    if (first === undefined) {
+      world.complain(`Invalid command: ${line} (watch and progress supported)`);
+    } else if (first === "progress") {
+      for (const watch of watches) watch.askProgress();
+    } else if (first !== "watch") {
+      world.complain(`Invalid command ${line} (only support watch)`);
+    } else if (args.length === 0 && named.length === 0) {
+      world.complain(`Invalid command ${line} (command type or key is not provided)`);
+    } else {
+      const wanted = typedWatch(args, named);
+      const watch = new Watch(cluster, wanted, call);
+      watches.push(watch);
+      void watch.run();
+    }
+  }
+}
+
+/** @throws {Failure} */
+function typedWatch(args: readonly string[], named: readonly string[]): Wanted {
+  try {
+    const line = parseLine(args, watchFlags);
+    return wantedOf(line, { flags: valuesOf(watchFlags, line.said), named });
+  } catch (error) {
+    if (error instanceof UsageError) throw badArguments(error.message);
+    throw error;
+  }
+}

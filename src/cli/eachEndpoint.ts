@@ -1,0 +1,18 @@
+// For commands that call members one by one: the given endpoints, or all members of the cluster.
+import { ask } from "./callMethod.ts";
+import type { Cluster } from "./cluster.ts";
+import type { FlagTable } from "./flags/clientSyntax.ts";
+
+export const clusterFlag = {
+  cluster: { kind: "bool", help: "all members of the cluster, not only the endpoints" },
+} as const satisfies FlagTable;
+
+export async function endpointsOf(
+  cluster: Cluster,
+  { cluster: isAll }: { readonly cluster: boolean },
+): Promise<readonly string[]> {
+  if (!isAll) return cluster.endpoints;
+  const path = "/etcdserverpb.Cluster/MemberList";
+  const { message } = await ask(cluster, path, { linearizable: true });
+  return message.parts("members").flatMap((member) => member.texts("clientURLs"));
+}

@@ -1,0 +1,86 @@
+// Converts the endpoints from the command line to URLs.
+import { utf8Text } from "../base/bytes.ts";
+import type { TlsOptions } from "../client/connection/tlsOptions.ts";
+import { badArguments, Failure } from "./failure.ts";
+
+export interface TlsFlags {
+  readonly cacert: string;
+  readonly cert: string;
+  readonly key: string;
+  readonly "insecure-skip-tls-verify": boolean;
+  readonly "insecure-transport": boolean;
+}
+
+/**
+ * @returns undefined if no flag requires TLS.
+ * @throws {Failure} if a file cannot be read.
+ */
+export async function tlsOf(flags: TlsFlags): Promise<TlsOptions | undefined> {
+  const { cacert, cert, key } = flags;
+  if ((cert === "") !== (key === "")) {
+    throw badArguments(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
+  }
+  if (cacert === "" && cert === "" && flags["insecure-transport"]) return undefined;
+  const { readFile } = await import("node:fs/promises");
+  const textOf = async (path: string): Promise<string> => {
+    try {
+      return utf8Text(await readFile(path));
+    } catch (error) {
+      const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
+      const why = isMissing ? "no such file or directory" : `${error}`;
+      throw new Failure(`open ${path}: ${why}`, 128, { cause: error });
+    }
+  };
+  return {
+    ...(cacert !== "" && { ca: await textOf(cacert) }),
+    ...(cert !== "" && { cert: await textOf(cert), key: await textOf(key) }),
+    ...(flags["insecure-skip-tls-verify"] && { rejectUnauthorized: false }),
+  };
+}
+
+/**
+ * Uses the system's certificate authorities if no file is given, since Node's list differs from
+ * them.
+ */
+export async function withIssuers(
+  tls: TlsOptions,
+  environment: Readonly<Record<string, string | undefined>>,
+): Promise<TlsOptions> {
+  if (tls.ca !== undefined || tls.rejectUnauthorized === false) return tls;
+  const { issuersOfSystem } = await import("../server/tls/issuers.ts");
+  const issuers = issuersOfSystem(environment).map(String);
+  return issuers.length === 0 ? tls : { ...tls, ca: issuers };
+}
+
+export interface Place {
+  /** As the user wrote it. */
+  readonly endpoint: string;
+  readonly origin: string;
+  readonly isSecure: boolean;
+  /** A unix socket to dial. The origin then only names the server. */
+  readonly socketPath?: string;
+}
+
+/**
+ * @param hasTls whether an endpoint with `unix:` or without a scheme uses TLS.
+ * @returns undefined if the address is invalid.
+ */
+export function placeOf(endpoint: string, hasTls: boolean): Place | undefined {
+  const [, socketScheme, path] = /^(unixs?):(?:\/\/)?(.*)$/s.exec(endpoint) ?? [];
+  if (path !== undefined) return socketPlace(endpoint, path, hasTls || socketScheme === "unixs");
+  const [, scheme = hasTls ? "https" : "http", rest = ""] =
+    /^(?:(https?):\/\/)?(.*)$/is.exec(endpoint) ?? [];
+  const isSecure = scheme.toLowerCase() === "https";
+  const url = `${isSecure ? "https" : "http"}://${rest}`;
+  if (rest === "" || rest.includes("://") || !URL.canParse(url)) return undefined;
+  return { endpoint, origin: new URL(url).origin, isSecure };
+}
+
+/** As in etcd, the certificate must be for the name of the socket's file, without a `:port`. */
+function socketPlace(endpoint: string, socketPath: string, isSecure: boolean): Place | undefined {
+  if (socketPath === "") return undefined;
+  if (!isSecure) return { endpoint, origin: "http://localhost", isSecure, socketPath };
+  const name = socketPath.slice(socketPath.lastIndexOf("/") + 1).replace(/:\d*$/, "");
+  const isHost = /^([\w.-]+|\[[\da-f:]+\])$/i.test(name) && URL.canParse(`https://${name}`);
+  return { endpoint, origin: `https://${isHost ? name : "socket.invalid"}`, isSecure, socketPath };
+}

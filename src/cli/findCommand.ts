@@ -1,0 +1,84 @@
+// Finds the command in a line. Its words may be shortened if they remain unambiguous, and flags may
+// precede them.
+
+import type { VerbRow, VerbTable } from "./command.ts";
+import { globalFlags } from "./globals.ts";
+
+export interface FoundVerb {
+  readonly kind: "verb";
+  /** For example "lease grant". */
+  readonly name: string;
+  readonly row: VerbRow;
+  /** The arguments without the words of the command. */
+  readonly args: readonly string[];
+}
+
+/** The line contains no command: it asks for help or has an error. */
+export interface NoVerb {
+  readonly kind: "none";
+  /** The words that match the start of a command, such as "lease"; otherwise "". */
+  readonly group: string;
+  /** The word at the position of the command, if it is unknown. */
+  readonly unknown: string | undefined;
+}
+
+export function findVerb(table: VerbTable, args: readonly string[]): FoundVerb | NoVerb {
+  let group = "";
+  let left = args;
+  for (;;) {
+    const at = firstWord(left);
+    const word = left[at];
+    if (word === undefined) return { kind: "none", group, unknown: undefined };
+    const name = match(table, group, word);
+    if (name === undefined) return { kind: "none", group, unknown: word };
+    left = left.toSpliced(at, 1);
+    const row = table[name];
+    if (row !== undefined) return { kind: "verb", name, row, args: left };
+    group = name;
+  }
+}
+
+/**
+ * @returns the position of the first word that is not a flag; the length of the line if there is
+ * none.
+ */
+function firstWord(args: readonly string[]): number {
+  for (let i = 0; i < args.length; i++) {
+    const arg = args[i] ?? "";
+    if (arg === "--") return args.length;
+    if (!arg.startsWith("-") || arg === "-") return i;
+    if (takesNext(arg)) i++;
+  }
+  return args.length;
+}
+
+function takesNext(arg: string): boolean {
+  if (arg.includes("=")) return false;
+  const row = Object.entries(globalFlags).find(
+    ([name, flag]) => arg === `--${name}` || ("short" in flag && arg === `-${flag.short}`),
+  );
+  return row !== undefined && row[1].kind !== "bool";
+}
+
+/** @returns the name of the command, or the common first words of several. */
+function match(table: VerbTable, group: string, word: string): string | undefined {
+  const found = new Set<string>();
+  for (const [name, words] of nextWords(table, group)) {
+    if (words.includes(word)) return name;
+    if (words.some((known) => known.startsWith(word))) found.add(name);
+  }
+  const [only, ...others] = found;
+  return others.length === 0 ? only : undefined;
+}
+
+/** The words that may follow, with their aliases. */
+export function nextWords(table: VerbTable, group: string): ReadonlyMap<string, readonly string[]> {
+  const prefix = group === "" ? "" : `${group} `;
+  const next = new Map<string, readonly string[]>();
+  for (const [name, { aliases = [] }] of Object.entries(table)) {
+    if (!name.startsWith(prefix)) continue;
+    const [word = "", ...more] = name.slice(prefix.length).split(" ");
+    next.set(`${prefix}${word}`, more.length === 0 ? [word, ...aliases] : [word]);
+  }
+  return next;
+}

@@ -1,0 +1,176 @@
+// Parses flags by etcdctl's rules: they may appear anywhere, and `--` ends them.
+import { parseDuration } from "../../base/duration.ts";
+import { ExitCode, Failure } from "../failure.ts";
+import { NotANumber, parseInt64, quoted } from "../goText.ts";
+
+/** `list` contains values separated by commas. */
+export type FlagKind = "bool" | "text" | "integer" | "duration" | "list";
+
+export interface Flag {
+  readonly kind: FlagKind;
+  readonly help: string;
+  /** A single letter. */
+  readonly short?: string;
+  /** As the user would write it. Default: false, 0 or empty. */
+  readonly fallback?: string;
+}
+
+export type FlagTable = Readonly<Record<string, Flag>>;
+
+interface Values {
+  readonly bool: boolean;
+  readonly text: string;
+  /** Limited to the safe integers. */
+  readonly integer: number;
+  /** Milliseconds. */
+  readonly duration: number;
+  readonly list: readonly string[];
+}
+
+export type FlagValues<Table extends FlagTable> = {
+  readonly [Name in keyof Table]: Values[Table[Name]["kind"]];
+};
+
+/** An invalid command line. The usage is printed with the error. */
+export class UsageError extends Failure {}
+
+export interface ParsedLine {
+  /** Values by flag name, as written. */
+  readonly said: ReadonlyMap<string, string>;
+  readonly words: readonly string[];
+  /** The arguments after `--`, which `words` also contains. */
+  readonly behindDashes: readonly string[] | undefined;
+}
+
+/** @throws {UsageError} with etcdctl's messages. */
+export function parseLine(args: readonly string[], table: FlagTable): ParsedLine {
+  const said = new Map<string, string>();
+  const words: string[] = [];
+  const left = [...args];
+  for (let arg = left.shift(); arg !== undefined; arg = left.shift()) {
+    if (arg === "--") return { said, words: [...words, ...left], behindDashes: left };
+    if (arg.startsWith("--")) readLong(arg, left, { said, table });
+    else if (arg.startsWith("-") && arg !== "-") readShorts(arg, left, { said, table });
+    else words.push(arg);
+  }
+  return { said, words, behindDashes: undefined };
+}
+
+interface Reading {
+  readonly said: Map<string, string>;
+  readonly table: FlagTable;
+}
+
+function readLong(arg: string, left: string[], { said, table }: Reading): void {
+  const [, name = "", value] = /^--([^=]*)(?:=(.*))?$/s.exec(arg) ?? [];
+  if (name === "" || name.startsWith("-")) throw usage(`bad flag syntax: ${arg}`);
+  const flag = flagOf(table, name);
+  if (flag === undefined) throw usage(`unknown flag: --${name}`);
+  const text = value ?? (flag.kind === "bool" ? "true" : left.shift());
+  if (text === undefined) throw usage(`flag needs an argument: --${name}`);
+  say(said, { name, flag, text });
+}
+
+/**
+ * Accepts `-i`, `-w json`, `-wjson`, `-w=json`, or several letters of which the last may have a
+ * value.
+ */
+function readShorts(arg: string, left: string[], { said, table }: Reading): void {
+  for (let letters = arg.slice(1); letters !== ""; ) {
+    const letter = letters.charAt(0);
+    const [name, flag] = Object.entries(table).find(([, { short }]) => short === letter) ?? [];
+    if (name === undefined || flag === undefined) {
+      throw usage(`unknown shorthand flag: ${`'${letter}'`} in -${letters}`);
+    }
+    const rest = letters.slice(1);
+    if (rest.startsWith("=")) {
+      say(said, { name, flag, text: rest.slice(1) });
+      return;
+    }
+    if (flag.kind === "bool") say(said, { name, flag, text: "true" });
+    else {
+      const text = rest === "" ? left.shift() : rest;
+      if (text === undefined) throw usage(`flag needs an argument: '${letter}' in -${letters}`);
+      say(said, { name, flag, text });
+      return;
+    }
+    letters = rest;
+  }
+}
+
+interface SaidFlag {
+  readonly name: string;
+  readonly flag: Flag;
+  readonly text: string;
+}
+
+function say(said: Map<string, string>, { name, flag, text }: SaidFlag): void {
+  const why = mistakeIn(flag, text);
+  if (why !== undefined) {
+    const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
+    throw usage(`invalid argument ${quoted(text)} for "${shown}" flag: ${why}`);
+  }
+  const before = flag.kind === "list" ? said.get(name) : undefined;
+  said.set(name, before === undefined ? text : `${before},${text}`);
+}
+
+const usage = (message: string): UsageError => new UsageError(message, ExitCode.error);
+
+export const flagOf = (table: FlagTable, name: string): Flag | undefined =>
+  Object.hasOwn(table, name) ? table[name] : undefined;
+
+const switches: ReadonlyMap<string, boolean> = new Map([
+  ...["1", "t", "T", "true", "TRUE", "True"].map((text) => [text, true] as const),
+  ...["0", "f", "F", "false", "FALSE", "False"].map((text) => [text, false] as const),
+]);
+
+/** @returns Go's error message if the value is invalid. */
+export function mistakeIn({ kind }: Flag, text: string): string | undefined {
+  if (kind === "bool" && !switches.has(text)) {
+    return `strconv.ParseBool: parsing ${quoted(text)}: invalid syntax`;
+  }
+  if (kind === "duration" && (parseDuration(text) === undefined || /^\s|\s$/.test(text))) {
+    return /^[+-]?[\d.]+$/.test(text)
+      ? `time: missing unit in duration ${quoted(text)}`
+      : `time: invalid duration ${quoted(text)}`;
+  }
+  if (kind !== "integer") return undefined;
+  try {
+    parseInt64(text, 0);
+    return undefined;
+  } catch (error) {
+    if (error instanceof NotANumber) return error.message;
+    throw error;
+  }
+}
+
+/** @param said valid values. */
+export function valuesOf<Table extends FlagTable>(
+  table: Table,
+  said: ReadonlyMap<string, string>,
+): FlagValues<Table> {
+  const rows = Object.entries(table).map(([name, flag]) => [
+    name,
+    typedValue(flag, said.get(name)),
+  ]);
+  // The table determines the types of the values.
+  return Object.fromEntries(rows) as FlagValues<Table>;
+}
+
+function typedValue({ kind, fallback = "" }: Flag, said: string | undefined): Values[FlagKind] {
+  const text = said ?? fallback;
+  switch (kind) {
+    case "bool":
+      return switches.get(text) ?? false;
+    case "integer": {
+      const value = text === "" ? 0 : Number(parseInt64(text, 0));
+      return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, value));
+    }
+    case "duration":
+      return parseDuration(text) ?? 0;
+    case "list":
+      return text === "" ? [] : text.split(",");
+    case "text":
+      return text;
+  }
+}

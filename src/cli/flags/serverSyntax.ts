@@ -1,0 +1,64 @@
+// Parses a command line by the rules of Go's package flag.
+import { ConfigError } from "../serve/configError.ts";
+import { type EtcdFlag, flagNamed, nearestFlag } from "../serve/etcdFlags.ts";
+import { parseBool } from "./values.ts";
+
+/**
+ * Accepts `--name=value` and `--name value` with one or two dashes. A bool needs no value.
+ *
+ * @param named finds the flags that are allowed here.
+ * @returns the values by flag name.
+ * @throws {ConfigError} with etcd's messages and exit codes.
+ */
+export function parseLine(
+  args: readonly string[],
+  named: (name: string) => Pick<EtcdFlag, "name" | "kind"> | undefined = flagNamed,
+): ReadonlyMap<string, string> {
+  const said = new Map<string, string>();
+  for (let i = 0; i < args.length; i++) {
+    const arg = args[i] ?? "";
+    // Two dashes end the flags. No arguments may follow them.
+    if (arg === "--" && i === args.length - 1) break;
+    const [, name, value] = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(arg) ?? [];
+    if (name === undefined) throw notAFlag(arg, args[i - 1]);
+    const flag = named(name);
+    if (flag === undefined) throw unknown(name);
+    let text = value ?? "true";
+    if (value === undefined && flag.kind !== "bool") {
+      i++;
+      text = argumentOf(name, args[i]);
+    }
+    // If a flag is repeated, its last value that is not empty is used.
+    if (text !== "" || !said.has(flag.name)) said.set(flag.name, text);
+  }
+  return said;
+}
+
+/**
+ * Refuses a value that looks like a flag: the real value was forgotten, or a variable in a script
+ * is empty.
+ */
+function argumentOf(name: string, next: string | undefined): string {
+  const [, other] = /^--?([^-=][^=]*)/.exec(next ?? "") ?? [];
+  if (next === undefined) throw usageError(`flag needs an argument: --${name}`);
+  if (other !== undefined && flagNamed(other) !== undefined) {
+    throw usageError(`flag needs an argument: --${name}, which is followed by ${next}`);
+  }
+  return next;
+}
+
+function notAFlag(arg: string, before: string | undefined): ConfigError {
+  if (/^--./.test(arg)) return usageError(`bad flag syntax: ${arg}`);
+  const isValue = parseBool(arg) !== undefined && before?.startsWith("-") === true;
+  const hint = isValue ? `; write ${before}=${arg}` : "";
+  return new ConfigError(`'${arg}' is not a valid flag${hint}`);
+}
+
+const unknown = (name: string): ConfigError => {
+  const near = nearestFlag(name);
+  const hint = near === undefined ? "" : `; did you mean --${near}?`;
+  return usageError(`flag provided but not defined: --${name}${hint}`);
+};
+
+export const usageError = (message: string): ConfigError =>
+  new ConfigError(message, { exitCode: 2 });

@@ -1,0 +1,100 @@
+// Reports about the results of reads and writes.
+import { errMalformed } from "../../base/errors.ts";
+import type { KeyValue } from "../../protocol/proto/kv.ts";
+import type {
+  DeleteRangeResponse,
+  PutResponse,
+  RangeResponse,
+  ResponseOp,
+  TxnResponse,
+} from "../../protocol/proto/responses.ts";
+import { fieldLine, headerLines } from "./fieldLines.ts";
+import type { Line, Report } from "./report.ts";
+
+export interface PairStyle {
+  readonly hex: boolean;
+  readonly valueOnly?: boolean;
+}
+
+export function rangeReport(response: RangeResponse, style: PairStyle): Report {
+  return {
+    simple: () => response.kvs.flatMap((pair) => pairLines(pair, style)),
+    fields: () => [
+      ...headerLines(response.header),
+      ...response.kvs.flatMap((pair) => pairFields(pair)),
+      fieldLine("More", response.more),
+      fieldLine("Count", response.count),
+    ],
+  };
+}
+
+export function putReport({ header, prevKv }: PutResponse, style: PairStyle): Report {
+  return {
+    simple: () => ["OK", ...(prevKv ? pairLines(prevKv, style) : [])],
+    fields: () => [...headerLines(header), ...(prevKv ? pairFields(prevKv, "Prev") : [])],
+  };
+}
+
+export function deletedReport(response: DeleteRangeResponse, style: PairStyle): Report {
+  const { header, deleted, prevKvs } = response;
+  return {
+    simple: () => [`${deleted}`, ...prevKvs.flatMap((pair) => pairLines(pair, style))],
+    fields: () => [
+      ...headerLines(header),
+      fieldLine("Deleted", deleted),
+      ...prevKvs.flatMap((pair) => pairFields(pair, "Prev")),
+    ],
+  };
+}
+
+export function txnReport(response: TxnResponse, style: PairStyle): Report {
+  const { header, succeeded, responses } = response;
+  const reports = responses.map((op) => opReport(op, style));
+  return {
+    simple: () => [
+      succeeded ? "SUCCESS" : "FAILURE",
+      ...reports.flatMap(({ simple }) => ["", ...(simple?.() ?? [])]),
+    ],
+    fields: () => [
+      ...headerLines(header),
+      fieldLine("Succeeded", succeeded),
+      ...reports.flatMap(({ fields }) => fields?.() ?? []),
+    ],
+  };
+}
+
+function opReport(op: ResponseOp, style: PairStyle): Report {
+  switch (op.kind) {
+    case "range":
+      return rangeReport(op.response, style);
+    case "put":
+      return putReport(op.response, style);
+    case "deleteRange":
+      return deletedReport(op.response, style);
+    case "txn":
+      return txnReport(op.response, style);
+    case "none":
+      throw errMalformed("an operation without a result");
+  }
+}
+
+export function pairLines(
+  { key, value }: KeyValue,
+  { hex, valueOnly }: PairStyle,
+): readonly Line[] {
+  const shown = hex ? [hexText(key), hexText(value)] : [key, value];
+  return valueOnly === true ? shown.slice(1) : shown;
+}
+
+/** Format: \x66\x6f\x6f */
+const hexText = (bytes: Uint8Array): string =>
+  Buffer.from(bytes).toString("hex").replaceAll(/../g, "\\x$&");
+
+export const pairFields = (pair: KeyValue, prefix = ""): readonly string[] => [
+  fieldLine(`${prefix}Key`, pair.key),
+  fieldLine(`${prefix}CreateRevision`, pair.createRevision),
+  fieldLine(`${prefix}ModRevision`, pair.modRevision),
+  fieldLine(`${prefix}Version`, pair.version),
+  fieldLine(`${prefix}Value`, pair.value),
+  fieldLine(`${prefix}Lease`, pair.lease),
+];

@@ -1,0 +1,25 @@
+// Loads the printer for the selected output format, and no other.
+import { badFeature } from "../failure.ts";
+import type { Format, Report } from "./report.ts";
+import { printSimple } from "./simple.ts";
+
+/** @returns undefined if the report does not support the format. */
+export type Printer = (report: Report) => string | Uint8Array | undefined;
+
+export async function printerFor(format: Format): Promise<Printer> {
+  switch (format) {
+    case "simple":
+      return printSimple;
+    case "json":
+      return (await import("./jsonPrinter.ts")).printJson;
+    case "fields":
+      return (await import("./fields.ts")).printFields;
+    case "table":
+      return (await import("./table.ts")).printTable;
+    case "protobuf":
+      return ({ answer }) => answer?.bytes;
+  }
+}
+
+export const unsupported = (format: Format): Error =>
+  badFeature(`${format} not supported as output format`);

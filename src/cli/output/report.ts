@@ -1,0 +1,33 @@
+// The result of a command, for all output formats. As in etcdctl, a missing format is refused.
+import type { Json } from "./json.ts";
+
+/** A string or unchanged bytes. Several parts form one line. */
+export type Line = string | Uint8Array | readonly (string | Uint8Array)[];
+
+export interface Table {
+  readonly head: readonly string[];
+  readonly rows: readonly (readonly string[])[];
+}
+
+export interface Report {
+  readonly simple?: () => readonly Line[];
+  /** Lines from `fieldLine`. */
+  readonly fields?: () => readonly string[];
+  readonly table?: () => Table;
+  /**
+   * The member's answer. The format protobuf prints it unchanged; json uses it if `json` is
+   * missing.
+   */
+  readonly answer?: Answer;
+  /** Set where etcd's client creates a structure of its own. */
+  readonly json?: () => Json;
+}
+
+export interface Answer {
+  /** Full name of the message. */
+  readonly type: string;
+  readonly bytes: Uint8Array;
+}
+
+export const formats = ["fields", "json", "protobuf", "simple", "table"] as const;
+export type Format = (typeof formats)[number];

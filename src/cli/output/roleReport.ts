@@ -1,0 +1,47 @@
+// The permissions of a role, as printed by `role get` and `user get --detail`.
+import { equalBytes, utf8Text } from "../../base/bytes.ts";
+import { prefixEnd } from "../../client/requests.ts";
+import { headerOf, type Told } from "../callMethod.ts";
+import type { Message } from "../message.ts";
+import { fieldLine, headerLines } from "./fieldLines.ts";
+import type { Report } from "./report.ts";
+
+const permissionNames = ["READ", "WRITE", "READWRITE"];
+const zeroByte = Uint8Array.of(0);
+
+export function roleReport(role: string, { message, answer }: Told): Report {
+  const permissions = message.parts("perm");
+  const allowing = (word: string): readonly string[] =>
+    permissions
+      .filter((one) => permissionNames[one.number("permType")]?.includes(word))
+      .map((one) => `\t${rangeText(one)}`);
+  return {
+    answer,
+    simple: () => [
+      `Role ${role}`,
+      "KV Read:",
+      ...allowing("READ"),
+      "KV Write:",
+      ...allowing("WRITE"),
+    ],
+    fields: () => [
+      ...headerLines(headerOf(message)),
+      ...permissions.flatMap((one) => [
+        `"PermType" :  ${permissionNames[one.number("permType")]}`,
+        fieldLine("Key", one.bytes("key")),
+        fieldLine("RangeEnd", one.bytes("range_end")),
+      ]),
+    ],
+  };
+}
+
+/** As in etcdctl, an open range has no closing bracket. */
+function rangeText(permission: Message): string {
+  const key = permission.bytes("key");
+  const end = permission.bytes("range_end");
+  if (end.length === 0) return utf8Text(key);
+  const range = equalBytes(end, zeroByte)
+    ? `[${utf8Text(key)}, <open ended>`
+    : `[${utf8Text(key)}, ${utf8Text(end)})`;
+  return equalBytes(prefixEnd(key), end) ? `${range} (prefix ${utf8Text(key)})` : range;
+}

@@ -1,0 +1,34 @@
+// The format "table", drawn as by etcdctl 3.5.
+import type { Report } from "./report.ts";
+
+/** Width in a terminal if every character takes one column. */
+const widthOf = (text: string): number => Array.from(text).length;
+
+export function printTable({ table }: Report): string | undefined {
+  if (table === undefined) return undefined;
+  const { head, rows } = table();
+  const titles = head.map((title) => title.toUpperCase());
+  const widths = titles.map((title, i) =>
+    Math.max(widthOf(title), ...rows.map((row) => widthOf(row[i] ?? ""))),
+  );
+  const rule = (left: string, cross: string, right: string): string =>
+    left + widths.map((width) => "─".repeat(width + 2)).join(cross) + right;
+  const lineOf = (cells: readonly string[]): string =>
+    `│${cells.map((cell) => ` ${cell} `).join("│")}│`;
+  const lines = [
+    rule("┌", "┬", "┐"),
+    lineOf(titles.map((title, i) => centred(title, widths[i] ?? 0))),
+    ...(rows.length > 0 ? [rule("├", "┼", "┤")] : []),
+    ...rows.map((row) =>
+      lineOf(widths.map((width, i) => " ".repeat(width - widthOf(row[i] ?? "")) + (row[i] ?? ""))),
+    ),
+    rule("└", "┴", "┘"),
+  ];
+  return `${lines.join("\n")}\n`;
+}
+
+function centred(text: string, width: number): string {
+  const spare = width - widthOf(text);
+  const before = Math.floor(spare / 2);
+  return " ".repeat(before) + text + " ".repeat(spare - before);
+}

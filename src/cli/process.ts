@@ -1,0 +1,69 @@
+// Runs the command in its own process, with real streams, signals and an exit code.
+import type { ClientLine } from "./clientLine.ts";
+import type { World } from "./environment.ts";
+import type { LineReader } from "./lineReader.ts";
+import { StandardOutput } from "./output/standardOutput.ts";
+import { run } from "./run.ts";
+
+export async function runInProcess(line: ClientLine): Promise<void> {
+  const stdout = new StandardOutput();
+  const code = await run(line, worldOfProcess(stdout));
+  stdout.flush(() => process.exit(code));
+}
+
+/** Streams are opened when they are first used, since each takes a millisecond. */
+function worldOfProcess(stdout: StandardOutput): World {
+  let interruption: AbortController | undefined;
+  let lines: LineReader | undefined;
+  const reader = async (): Promise<LineReader> => {
+    const { LineReader } = await import("./lineReader.ts");
+    lines ??= new LineReader(process.stdin);
+    return lines;
+  };
+  return {
+    environment: process.env,
+    input: { [Symbol.asyncIterator]: () => process.stdin[Symbol.asyncIterator]() },
+    get isTerminal() {
+      return stdout.isTerminal;
+    },
+    write: (output) => stdout.write(output),
+    complain: (text) => void process.stderr.write(`${text}\n`),
+    readLine: async () => await (await reader()).next(),
+    askSecret: async (prompt) => {
+      const input = await reader();
+      const ask = (): void => stdout.write(prompt);
+      const { stdin } = process;
+      if (!stdin.isTTY) ask();
+      const typed = stdin.isTTY
+        ? await input.secret(stdin, ask)
+        : (await input.next())?.replace(/\r?\n$/, "");
+      stdout.write("\n");
+      return typed;
+    },
+    onKey: (listener) => {
+      const { stdin } = process;
+      const tell = (typed: Buffer): void => {
+        for (const key of typed.toString("utf8")) listener(key);
+      };
+      if (stdin.isTTY) stdin.setRawMode(true);
+      stdin.on("data", tell);
+      return () => {
+        stdin.off("data", tell);
+        if (stdin.isTTY) stdin.setRawMode(false);
+        stdin.pause();
+      };
+    },
+    execute: async (command, variables) => {
+      const { execute } = await import("./execute.ts");
+      await execute(command, { environment: { ...process.env, ...variables } });
+    },
+    interrupted: () => {
+      if (interruption === undefined) {
+        const abort = new AbortController();
+        interruption = abort;
+        for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => abort.abort());
+      }
+      return interruption.signal;
+    },
+  };
+}

@@ -1,0 +1,105 @@
+// Runs a command line: finds the command, parses its flags, runs it and returns the exit code.
+import { EtcdError } from "../base/errors.ts";
+import type { ClientLine } from "./clientLine.ts";
+import { Cluster } from "./cluster.ts";
+import { settingsOf } from "./clusterSettings.ts";
+import type { Call } from "./command.ts";
+import type { World } from "./environment.ts";
+import { badFeature, ExitCode, Failure } from "./failure.ts";
+import { findVerb } from "./findCommand.ts";
+import { type FlagTable, type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
+import { type Globals, globalFlags, globalsOf } from "./globals.ts";
+import { type Printer, printerFor, unsupported } from "./output/printer.ts";
+import { type Format, formats } from "./output/report.ts";
+import { verbsOf } from "./toolCommands.ts";
+
+export const helpFlag = {
+  help: { kind: "bool", short: "h", help: "this text" },
+} as const satisfies FlagTable;
+
+/** @returns the exit code. */
+export async function run({ tool, args }: ClientLine, world: World): Promise<number> {
+  if (args[0] === "__complete") {
+    const { completions } = await import("./complete.ts");
+    for (const word of await completions(tool, args.slice(1))) world.write(`${word}\n`);
+    return ExitCode.success;
+  }
+  const found = findVerb(verbsOf(tool), args);
+  if (found.kind === "none") {
+    const { helpFor } = await import("./help.ts");
+    return helpFor(found, { tool, args, world });
+  }
+  const { flags, run: runVerb } = await found.row.load();
+  const open: Open[] = [];
+  try {
+    const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags });
+    if (line.said.get("help") === "true") {
+      const { verbHelp } = await import("./help.ts");
+      world.write(verbHelp(found, { tool, flags }));
+    } else await runVerb(callOf(line, { tool, world, open }));
+    return ExitCode.success;
+  } catch (error) {
+    if (error instanceof UsageError) {
+      const { tellMistake } = await import("./help.ts");
+      tellMistake(error, { found, tool, flags, world });
+    } else if (error instanceof Failure || error instanceof EtcdError) {
+      if (error.message !== "") world.complain(`Error: ${error.message}`);
+    } else throw error;
+    return error instanceof Failure ? error.exitCode : ExitCode.error;
+  } finally {
+    for (const one of open) one.close();
+  }
+}
+
+interface Open {
+  close(): void;
+}
+
+interface Circumstances {
+  readonly tool: ClientLine["tool"];
+  readonly world: World;
+  /** Clusters that are closed at the end. */
+  readonly open: Open[];
+}
+
+function callOf(line: ParsedLine, { tool, world, open }: Circumstances): Omit<Call, "flags"> {
+  let typed: Globals | undefined;
+  let cluster: Promise<Cluster> | undefined;
+  let printer: Promise<Printer> | undefined;
+  const settings = (): Globals => {
+    typed ??= globalsOf(line.said, world.environment, { isStrict: tool !== "quorlet" });
+    return typed;
+  };
+  const format = (): Format => {
+    const wanted = settings()["write-out"];
+    const found = formats.find((name) => name === wanted);
+    if (found === undefined) throw badFeature("unsupported output format");
+    return found;
+  };
+  return {
+    tool,
+    line,
+    words: line.words,
+    world,
+    globals: settings,
+    cluster: async () => {
+      format();
+      cluster ??= settingsOf(settings(), { tool, world }).then((found) => new Cluster(found));
+      open.push(await cluster);
+      return await cluster;
+    },
+    client: async (globals = settings()) => {
+      format();
+      const { typedClient } = await import("./typedClient.ts");
+      const client = typedClient(await settingsOf(globals, { tool, world }));
+      open.push(client);
+      return client;
+    },
+    print: async (report) => {
+      printer ??= printerFor(format());
+      const output = (await printer)(report);
+      if (output === undefined) throw unsupported(format());
+      world.write(output);
+    },
+  };
+}

@@ -1,0 +1,149 @@
+// etcd's flags for clients: addresses, TLS, origins and host names.
+import { canReusePort } from "../../base/system.ts";
+import { type UiMode, uiModes } from "../../base/uiMode.ts";
+import type { Address } from "../../server/host/address.ts";
+import type { ClientDoor } from "../../server/host/control.ts";
+import { ConfigError } from "./configError.ts";
+import type { Settings } from "./settings.ts";
+import { ownValidity, tlsLimits } from "./tlsLimits.ts";
+import { parseServerUrl, type ServerUrl } from "./urls.ts";
+
+export interface ClientListeners {
+  readonly listen: Address;
+  readonly door: ClientDoor;
+  /** As the user wrote them. */
+  readonly urls: readonly string[];
+}
+
+/** Flags that restrict clients' certificates. */
+const clientRules = [
+  "client-cert-auth",
+  "trusted-ca-file",
+  "client-crl-file",
+  "client-cert-allowed-hostname",
+];
+
+type Listening = NonNullable<ClientDoor["more"]>[number] & { readonly text: string };
+
+/** @throws {ConfigError} if flags contradict each other. */
+export function clientListeners(settings: Settings): ClientListeners {
+  const httpUrls = settings.list("listen-client-http-urls");
+  const grpcUrls = settings.list("listen-client-urls");
+  const serves = httpUrls.length > 0 ? "grpc" : "all";
+  const listening = [
+    ...grpcUrls.map((text) => listeningAt("listen-client-urls", text, serves)),
+    ...httpUrls.map((text) => listeningAt("listen-client-http-urls", text, "http")),
+    ...settings
+      .list("listen-metrics-urls")
+      .map((text) => listeningAt("listen-metrics-urls", text, "metrics")),
+  ];
+  const tls = tlsOf(settings, listening);
+  const main = listening.find(({ at, serves: what }) => !("path" in at) && what !== "metrics");
+  if (main === undefined || "path" in main.at) {
+    throw new ConfigError("--listen-client-urls names no URL with host and port");
+  }
+  return {
+    listen: main.at,
+    urls: grpcUrls,
+    door: {
+      ...(tls && { tls }),
+      main: { secure: main.secure, serves: main.serves },
+      more: listening
+        .filter((one) => one !== main)
+        .map(({ at, secure, serves: what }) => ({ at, secure, serves: what })),
+      ...(settings.isChanged("cors") && { cors: settings.list("cors") }),
+      ...(settings.isChanged("host-whitelist") && {
+        hostWhitelist: settings.list("host-whitelist"),
+      }),
+      ...(settings.isChanged("enable-grpc-gateway") && { json: false }),
+      ...(settings.bool("socket-reuse-port") && { reusePort: judgeReuse(settings) }),
+      ...(settings.isChanged("ui") && { ui: uiModeOf(settings) }),
+      ...streamsOf(settings),
+      ...keepAliveOf(settings),
+    },
+  };
+}
+
+function uiModeOf(settings: Settings): UiMode {
+  const mode = uiModes.find((name) => name === settings.text("ui"));
+  if (mode === undefined) throw settings.refusal("ui", `one of ${uiModes.join(", ")}`);
+  return mode;
+}
+
+function judgeReuse(settings: Settings): boolean {
+  if (!canReusePort) settings.warnings.push("--socket-reuse-port needs Node 22.12 or later");
+  return canReusePort;
+}
+
+function streamsOf(settings: Settings): Pick<ClientDoor, "streamsMax"> {
+  const flag = "max-concurrent-streams";
+  if (!settings.isChanged(flag)) return {};
+  return { streamsMax: settings.integer(flag, { min: 1, max: 2 ** 32 - 1 }) };
+}
+
+/** As in etcd, a value of 0 for either flag disables both. */
+function keepAliveOf(settings: Settings): Pick<ClientDoor, "keepAlive"> {
+  const flags = ["grpc-keepalive-interval", "grpc-keepalive-timeout"] as const;
+  if (!flags.some((flag) => settings.isChanged(flag))) return {};
+  const [afterMs, answerMsMax] = flags.map((flag) => settings.durationMs(flag));
+  if (!afterMs || !answerMsMax || Math.min(afterMs, answerMsMax) <= 0) {
+    return { keepAlive: { afterMs: Number.POSITIVE_INFINITY, answerMsMax: 0 } };
+  }
+  return { keepAlive: { afterMs, answerMsMax } };
+}
+
+function listeningAt(flag: string, text: string, serves: Listening["serves"]): Listening {
+  const [, scheme, path] = /^(unixs?):\/\/(.+)$/.exec(text) ?? [];
+  if (path !== undefined) return { text, at: { path }, secure: scheme === "unixs", serves };
+  const url: ServerUrl = parseServerUrl(flag, text);
+  return { text, at: url.address, secure: url.isTls, serves };
+}
+
+/**
+ * The settings for certificates apply to addresses with TLS. For other addresses they cause a
+ * warning, as in etcd.
+ */
+function tlsOf(settings: Settings, listening: readonly Listening[]): ClientDoor["tls"] {
+  const limits = tlsLimits(settings);
+  warnOfPlain(settings, listening);
+  const secure = listening.find((one) => one.secure);
+  if (secure === undefined) return undefined;
+  const certFile = settings.text("cert-file");
+  const keyFile = settings.text("key-file");
+  if ((certFile === "") !== (keyFile === "")) {
+    throw new ConfigError("--cert-file and --key-file belong together");
+  }
+  if (certFile === "") {
+    if (settings.bool("auto-tls")) return { auto: true, ...ownValidity(settings), ...limits };
+    throw new ConfigError(
+      `TLS key/cert (--cert-file, --key-file) must be provided for client url ${secure.text} with HTTPS scheme`,
+    );
+  }
+  const trustedCaFile = settings.text("trusted-ca-file");
+  const crlFile = settings.text("client-crl-file");
+  const allowedHostname = settings.text("client-cert-allowed-hostname");
+  return {
+    certFile,
+    keyFile,
+    clientCertAuth: settings.bool("client-cert-auth"),
+    ...(trustedCaFile !== "" && { trustedCaFile }),
+    ...(crlFile !== "" && { crlFile }),
+    ...(allowedHostname !== "" && { allowedHostname }),
+    ...limits,
+  };
+}
+
+function warnOfPlain(settings: Settings, listening: readonly Listening[]): void {
+  const hasCertificate = ["cert-file", "key-file", "auto-tls"].some((it) => settings.isChanged(it));
+  const rule = clientRules.find((flag) => settings.isChanged(flag));
+  const passedOver = [
+    ...(hasCertificate ? ["it is served without the certificate"] : []),
+    ...(rule === undefined ? [] : [`--${rule} has no effect there`]),
+  ];
+  if (passedOver.length === 0) return;
+  for (const { text } of listening.filter(({ secure }) => !secure)) {
+    settings.warnings.push(
+      `the scheme of client URL ${text} is HTTP: ${passedOver.join(", and ")}`,
+    );
+  }
+}

@@ -1,0 +1,151 @@
+// etcd's configuration file: YAML whose keys are the names of the flags, some of them in groups.
+import { type Document, parseDocument, YAMLError } from "yaml";
+import { decodeText } from "../../base/text.ts";
+import { parseInteger } from "../flags/values.ts";
+import { ConfigError } from "./configError.ts";
+import { type EtcdFlag, flagNamed, nearestFlag } from "./etcdFlags.ts";
+
+/** The settings in a file. */
+export interface FileSettings {
+  /** In the order of the file. */
+  readonly said: readonly FileSetting[];
+  readonly warnings: readonly string[];
+}
+
+export interface FileSetting {
+  readonly flag: string;
+  /** The key as written in the file, after its group and a dot. */
+  readonly key: string;
+  /** Empty if the key has no value; the setting is then ignored. */
+  readonly text: string;
+}
+
+/** Keys that etcd groups, with their flags. */
+const groups: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  "client-transport-security": {
+    "cert-file": "cert-file",
+    "key-file": "key-file",
+    "client-cert-auth": "client-cert-auth",
+    "trusted-ca-file": "trusted-ca-file",
+    "auto-tls": "auto-tls",
+    "client-cert-file": "client-cert-file",
+    "client-key-file": "client-key-file",
+    "allowed-hostname": "client-cert-allowed-hostname",
+  },
+  "peer-transport-security": {
+    "cert-file": "peer-cert-file",
+    "key-file": "peer-key-file",
+    "client-cert-auth": "peer-client-cert-auth",
+    "trusted-ca-file": "peer-trusted-ca-file",
+    "auto-tls": "peer-auto-tls",
+    "client-cert-file": "peer-client-cert-file",
+    "client-key-file": "peer-client-key-file",
+    "allowed-cn": "peer-cert-allowed-cn",
+    "allowed-hostname": "peer-cert-allowed-hostname",
+    "skip-client-san-verification": "peer-skip-client-san-verification",
+  },
+  "socket-options": {
+    "reuse-port": "socket-reuse-port",
+    "reuse-address": "socket-reuse-address",
+  },
+  "discovery-config": {
+    token: "discovery-token",
+    endpoints: "discovery-endpoints",
+  },
+};
+
+/** Keys that differ from the names of their flags. */
+const otherKeys: Readonly<Record<string, string>> = {
+  "experimental-snapshot-catch-up-entries": "snapshot-catchup-entries",
+};
+
+/** @throws {ConfigError} with the name of the file. */
+export function readConfigFile(path: string, readFile: (path: string) => Uint8Array): FileSettings {
+  const said: FileSetting[] = [];
+  const warnings: string[] = [];
+  const say = (key: string, flag: EtcdFlag | undefined, value: unknown): void => {
+    if (flag !== undefined) {
+      said.push({ flag: flag.name, key, text: textOf({ path, key, flag, value }) });
+    } else warnings.push(`${path}: ${key} is not a setting and is ignored${hintFor(key)}`);
+  };
+  const document = parseYaml(path, readFile);
+  for (const error of document.errors) {
+    warnings.push(`${path}: line ${lineOf(error)}: ${slips[error.code]}`);
+  }
+  const root: unknown = document.toJS();
+  if (isNothing(root)) {
+    warnings.push(`${path} is empty, so every setting has its default`);
+    return { said, warnings };
+  }
+  if (!isRecord(root)) throw new ConfigError(`${path}: it must be a map of settings`);
+  for (const [written, value] of Object.entries(root)) {
+    const key = written.toLowerCase();
+    const group = groups[key];
+    if (group === undefined) say(written, flagNamed(otherKeys[key] ?? key), value);
+    else if (isRecord(value)) {
+      for (const [inner, innerValue] of Object.entries(value)) {
+        say(`${key}.${inner}`, flagNamed(group[inner.toLowerCase()] ?? ""), innerValue);
+      }
+    } else if (!isNothing(value)) throw new ConfigError(`${path}: ${key} must be a map`);
+  }
+  return { said, warnings };
+}
+
+/** Errors that etcd's parser ignores, with their warnings. */
+const slips: Partial<Record<YAMLError["code"], string>> = {
+  DUPLICATE_KEY: "a key is repeated; its last value is used",
+  MULTIPLE_DOCS: "a new document starts here; it is ignored",
+};
+
+/** Reads all values as strings, so that a member named 007 or 1.10 keeps its name. */
+function parseYaml(path: string, readFile: (path: string) => Uint8Array): Document {
+  try {
+    const text = plainText(decodeText(readFile(path)));
+    const document = parseDocument(text, { schema: "failsafe", merge: true });
+    const error = document.errors.find(({ code }) => slips[code] === undefined);
+    if (error !== undefined) throw error;
+    return document;
+  } catch (error) {
+    if (error instanceof YAMLError) {
+      const [why] = error.message.split(/ at line \d/);
+      throw new ConfigError(`${path}: line ${lineOf(error)}: ${why}`);
+    }
+    throw new ConfigError(`${path}: ${error instanceof Error ? error.message : error}`);
+  }
+}
+
+/**
+ * Accepts lines that end with \r alone; otherwise the file would be one line, perhaps a comment.
+ * Also accepts U+00A0 as indentation, which web pages use.
+ */
+const plainText = (text: string): string =>
+  text.replaceAll(/\r\n?/g, "\n").replaceAll("\u00a0", " ");
+
+const lineOf = ({ linePos }: YAMLError): number => linePos?.[0].line ?? 1;
+
+interface Entry {
+  readonly path: string;
+  readonly key: string;
+  readonly flag: EtcdFlag;
+  readonly value: unknown;
+}
+
+function textOf({ path, key, flag, value }: Entry): string {
+  if (isNothing(value)) return "";
+  if (Array.isArray(value)) return value.map(String).join(",");
+  if (typeof value !== "string") throw new ConfigError(`${path}: ${key} must be one value`);
+  // A duration without a unit is in nanoseconds, as in Go.
+  const nanoseconds = flag.kind === "duration" ? parseInteger(value) : undefined;
+  return nanoseconds === undefined ? value : `${nanoseconds}ns`;
+}
+
+function hintFor(key: string): string {
+  const near = nearestFlag(key.toLowerCase());
+  return near === undefined ? "" : `; did you mean ${near}?`;
+}
+
+const isNothing = (value: unknown): boolean =>
+  value === null || (typeof value === "string" && /^(~|null|)$/i.test(value));
+
+const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null && !Array.isArray(value);

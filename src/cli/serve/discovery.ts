@@ -1,0 +1,70 @@
+// Settings for finding the other members of a new cluster without --initial-cluster: through DNS,
+// or a registry in another cluster.
+import type { RegistryAddress } from "../../cluster/registry.ts";
+import { ConfigError } from "./configError.ts";
+import type { Settings } from "./settings.ts";
+
+export interface DiscoverySrv {
+  readonly domain: string;
+  /** Suffix of the service name; "" for none. */
+  readonly serviceName: string;
+}
+
+export interface Discovery {
+  readonly srv?: DiscoverySrv;
+  readonly registry?: RegistryAddress;
+}
+
+/** @throws {ConfigError} with etcd's messages. */
+export function discoveryOf(settings: Settings): Discovery {
+  const registry = registryOf(settings);
+  const domain = settings.text("discovery-srv");
+  const ways = [settings.isChanged("initial-cluster"), registry !== undefined, domain !== ""];
+  if (ways.filter(Boolean).length > 1) {
+    throw new ConfigError(
+      'multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery-endpoints" or "discovery-srv"',
+    );
+  }
+  if (registry !== undefined) return { registry };
+  if (domain === "") return {};
+  return { srv: { domain, serviceName: settings.text("discovery-srv-name") } };
+}
+
+function registryOf(settings: Settings): RegistryAddress | undefined {
+  const token = settings.text("discovery-token");
+  const given = settings.text("discovery-endpoints");
+  if (token === "" && given === "") return undefined;
+  if (token === "" || given === "") {
+    throw new ConfigError("both --discovery-token and --discovery-endpoints must be set");
+  }
+  const endpoints = given.split(",").map((text) => text.trim());
+  if (endpoints.includes("")) {
+    throw new ConfigError("--discovery-endpoints must not contain empty endpoints");
+  }
+  return { token, endpoints, tls: tlsOf(settings), credentials: credentialsOf(settings) };
+}
+
+function tlsOf(settings: Settings): RegistryAddress["tls"] {
+  const file = (flag: string): string | undefined => settings.text(flag) || undefined;
+  const caFile = file("discovery-cacert");
+  const certFile = file("discovery-cert");
+  const keyFile = file("discovery-key");
+  if ((certFile === undefined) !== (keyFile === undefined)) {
+    throw new ConfigError("--discovery-cert and --discovery-key belong together");
+  }
+  const isVerified = !settings.bool("discovery-insecure-skip-tls-verify");
+  const isWanted = !settings.bool("discovery-insecure-transport") || !isVerified;
+  if (caFile === undefined && certFile === undefined && !isWanted) return undefined;
+  return { caFile, certFile, keyFile, isVerified };
+}
+
+/** The user flag may contain the password after a colon. */
+function credentialsOf(settings: Settings): RegistryAddress["credentials"] {
+  const said = settings.text("discovery-user");
+  if (said === "") return undefined;
+  const password = settings.text("discovery-password");
+  if (password !== "") return { user: said, password };
+  const colon = said.indexOf(":");
+  if (colon < 0) throw new ConfigError("--discovery-password is required with --discovery-user");
+  return { user: said.slice(0, colon), password: said.slice(colon + 1) };
+}

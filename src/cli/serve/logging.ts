@@ -1,0 +1,73 @@
+// etcd's flags for logging: the outputs, and when a log file is replaced.
+import type { LogOutputs, LogRotation, LogTarget } from "../../server/logging/outputs.ts";
+import { ConfigError } from "./configError.ts";
+import type { Settings } from "./settings.ts";
+
+/** systemd writes stderr to its journal. */
+const streams: Readonly<Record<string, "stdout" | "stderr">> = {
+  default: "stderr",
+  "systemd/journal": "stderr",
+  stderr: "stderr",
+  "/dev/stderr": "stderr",
+  stdout: "stdout",
+  "/dev/stdout": "stdout",
+};
+
+/** lumberjack's default for 0. */
+const maxsizeUsual = 100;
+
+export function logOutputs(settings: Settings): LogOutputs {
+  const names = settings.list("log-outputs");
+  if (names.length > 1 && names.includes("default")) {
+    throw new ConfigError('multi logoutput for "default" is not supported yet');
+  }
+  const rotation = settings.bool("enable-log-rotation") ? rotationOf(settings) : undefined;
+  const targets = names.map((name): LogTarget => {
+    const stream = Object.hasOwn(streams, name) ? streams[name] : undefined;
+    return stream === undefined ? { path: name, ...(rotation && { rotation }) } : { stream };
+  });
+  if (rotation !== undefined && targets.filter((target) => "path" in target).length !== 1) {
+    throw new ConfigError("--log-outputs requires a single file path with --enable-log-rotation");
+  }
+  return { targets, format: formatOf(settings) };
+}
+
+function formatOf(settings: Settings): LogOutputs["format"] {
+  const format = settings.text("log-format");
+  if (format === "json") return "json";
+  if (format === "console") return "text";
+  throw settings.refusal("log-format", "json or console");
+}
+
+function rotationOf(settings: Settings): LogRotation {
+  const flag = "log-rotation-config-json";
+  const said = parseRecord(settings.text(flag));
+  if (said === undefined) throw settings.refusal(flag, "a JSON object");
+  const number = (name: string): number => {
+    const value = said[name] ?? 0;
+    if (typeof value === "number" && Number.isInteger(value) && value >= 0) return value;
+    throw settings.refusal(flag, `JSON whose ${name} is a whole number`);
+  };
+  const isOn = (name: string): boolean => {
+    const value = said[name] ?? false;
+    if (typeof value === "boolean") return value;
+    throw settings.refusal(flag, `JSON whose ${name} is true or false`);
+  };
+  return {
+    maxsize: number("maxsize") || maxsizeUsual,
+    maxage: number("maxage"),
+    maxbackups: number("maxbackups"),
+    localtime: isOn("localtime"),
+    compress: isOn("compress"),
+  };
+}
+
+function parseRecord(text: string): Readonly<Record<string, unknown>> | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    const isRecord = typeof value === "object" && value !== null && !Array.isArray(value);
+    return isRecord ? (value as Readonly<Record<string, unknown>>) : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,73 @@
+// etcd's --peer-… flags for TLS between members.
+import type { MeshDoor } from "../../server/host/control.ts";
+import { ConfigError } from "./configError.ts";
+import type { Settings } from "./settings.ts";
+import { ownValidity, tlsLimits } from "./tlsLimits.ts";
+import type { ServerUrl } from "./urls.ts";
+
+/**
+ * @returns undefined if no flag is set.
+ * @throws {ConfigError} with etcd's messages.
+ */
+export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): MeshDoor["tls"] {
+  const limits = tlsLimits(settings);
+  const text = (flag: string): string | undefined => settings.text(flag) || undefined;
+  const pair = bothOrNone(text("peer-cert-file"), text("peer-key-file"));
+  const secure = listen.find(({ isTls }) => isTls);
+  // As in etcd, configured files have priority over created certificates.
+  if (pair.certFile === undefined && settings.bool("peer-auto-tls")) {
+    return { auto: true, ...ownValidity(settings), ...limits };
+  }
+  if (pair.certFile === undefined && secure !== undefined) {
+    const { host, port } = secure.address;
+    throw new ConfigError(
+      `cannot listen on TLS for ${host}:${port}: KeyFile and CertFile are not presented`,
+    );
+  }
+  const client = bothOrNone(text("peer-client-cert-file"), text("peer-client-key-file"));
+  const found = {
+    ...pair,
+    clientCertFile: client.certFile,
+    clientKeyFile: client.keyFile,
+    trustedCaFile: text("peer-trusted-ca-file"),
+    clientCertAuth: settings.bool("peer-client-cert-auth") || undefined,
+    crlFile: text("peer-crl-file"),
+    allowedCn: text("peer-cert-allowed-cn"),
+    allowedHostname: text("peer-cert-allowed-hostname"),
+  };
+  if (found.allowedCn !== undefined && found.allowedHostname !== undefined) {
+    throw new ConfigError(
+      `AllowedCN and AllowedHostname are mutually exclusive (cn=${found.allowedCn}, hostname=${found.allowedHostname})`,
+    );
+  }
+  warnOfPlain(settings, listen);
+  const said = Object.entries(found).filter(([, value]) => value !== undefined);
+  // A member that listens without TLS may still call others with TLS, for example if they are
+  // behind proxies.
+  const isNeeded = said.length > 0 || /\b(https|wss):/.test(settings.text("initial-cluster"));
+  if (!isNeeded) return undefined;
+  const fromAnywhere = settings.bool("peer-skip-client-san-verification");
+  return { ...Object.fromEntries(said), ...(fromAnywhere && { fromAnywhere }), ...limits };
+}
+
+/**
+ * Warns about certificates for an address without TLS, as etcd does. This is not an error, since
+ * they may be meant for outgoing calls.
+ */
+function warnOfPlain(settings: Settings, listen: readonly ServerUrl[]): void {
+  const flags = ["peer-cert-file", "peer-client-cert-auth"].filter((it) => settings.isChanged(it));
+  if (flags.length === 0) return;
+  const names = flags.map((flag) => `--${flag}`).join(", ");
+  for (const { text } of listen.filter(({ isTls }) => !isTls)) {
+    settings.warnings.push(`the scheme of peer URL ${text} is HTTP: it is served without ${names}`);
+  }
+}
+
+function bothOrNone(certFile: string | undefined, keyFile: string | undefined) {
+  if ((certFile === undefined) !== (keyFile === undefined)) {
+    throw new ConfigError(
+      `KeyFile and CertFile must both be present[key: ${keyFile ?? ""}, cert: ${certFile ?? ""}]`,
+    );
+  }
+  return { certFile, keyFile };
+}

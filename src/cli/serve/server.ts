@@ -1,0 +1,385 @@
+// The command that runs members: reads the settings, starts the cluster, prints its state and stops
+// everything in order.
+
+import { lookup, resolveSrv } from "node:dns/promises";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { EtcdError } from "../../base/errors.ts";
+import { etcdVersion } from "../../base/etcdVersion.ts";
+import { silentLog } from "../../base/ports.ts";
+import { tuneThreads } from "../../base/system.ts";
+import { Cluster } from "../../cluster/cluster.ts";
+import type { MemberNotice } from "../../cluster/clusterOptions.ts";
+import { isWhole } from "../../cluster/identity.ts";
+import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
+import { membersByRegistry } from "../../cluster/registry.ts";
+import { takeOverEtcd } from "../../cluster/restore/fromEtcd.ts";
+import { findServiceManager, type ServiceManager } from "../../cluster/serviceManager.ts";
+import { Departure } from "../../cluster/shutdownSignals.ts";
+import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
+import { discoverMembers } from "../../cluster/srvDiscovery.ts";
+import { StartError } from "../../cluster/startError.ts";
+import { RotatedFile } from "../../server/logging/logFile.ts";
+import { LogThread } from "../../server/logging/logThread.ts";
+import { PeerTls } from "../../server/tls/peerTls.ts";
+import { isInUse } from "../../storage/directory/dataDir.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import {
+  asksHelp,
+  asksVersion,
+  command,
+  type DevConfig,
+  type ServerCommand,
+  serverCommand,
+} from "./command.ts";
+import { ConfigError } from "./configError.ts";
+import { firstSteps, ownName } from "./firstSteps.ts";
+import { helpText } from "./help.ts";
+import { type ServeConfig, serveConfig } from "./serve.ts";
+import type { ServerUrl } from "./urls.ts";
+
+async function runDev(config: DevConfig): Promise<void> {
+  const { members, host, clientPorts, watchProgressMs, leaseReads, logLevel, dataDir } = config;
+  const { manager, departure } = asServer();
+  const starting = Cluster.start({
+    ...(config.isCountSaid && { members }),
+    host,
+    clientPorts,
+    requests: config.requests,
+    ...(config.autoCompaction && { autoCompaction: config.autoCompaction }),
+    watchProgressMs,
+    leaseReads,
+    warmUp: config.warmUp,
+    storeEngine: config.storeEngine,
+    logLevel,
+    logFormat: "text",
+    ui: config.ui,
+    onMember: report,
+    onWaiting: (awaited) => manager?.starting(awaited),
+    signal: departure.signal,
+    ...(dataDir === undefined ? {} : { dataDir }),
+    ...(config.walDir && { walDir: config.walDir }),
+    ...(config.cors && { cors: config.cors }),
+  });
+  departure.closes(async () => {
+    const cluster = await starting.catch(() => undefined);
+    await cluster?.close();
+  });
+  try {
+    const cluster = await starting;
+    greet(cluster, config);
+    manager?.ready(`serves clients at ${cluster.endpoints.join()}`);
+  } catch (error) {
+    if (!departure.signal.aborted) throw error;
+  }
+}
+
+async function runServe(command: ServerCommand): Promise<void> {
+  const config = serveConfig({ ...command, readFile: (path) => readFileSync(path), isInUse });
+  for (const warning of config.warnings) complain(warning);
+  const server = asServer();
+  const { name, dataDir, timing, watchProgressMs, logLevel } = config;
+  const token = config.discovery.registry?.token ?? config.token;
+  const { snapshotEntries, catchUpEntries, learnersMax, promoteLearners } = config;
+  const { forceNewCluster: forceAlone, leaseReads } = config;
+  const peerUrls = texts(config.advertisePeerUrls);
+  const members = await firstMembers(config, server);
+  if (members === undefined) return;
+  await takeOver(config, { members, token, manager: server.manager });
+  const { initialState, clients, metrics, advertiseClientUrls: clientUrls } = config;
+  await runSolo(server, {
+    ...(await plan({
+      name,
+      peerUrls,
+      members,
+      token,
+      dataDir,
+      initialState,
+      ...tlsForCalls(config),
+    })),
+    dataDir,
+    timing,
+    watchProgressMs,
+    leaseReads,
+    warmUp: config.warmUp,
+    logLevel,
+    logFormat: config.log.format,
+    ...logFeeds(config),
+    forceAlone,
+    snapshotEntries,
+    catchUpEntries,
+    metrics,
+    clientUrls,
+    requests: config.requests,
+    auth: config.auth,
+    accessLog: config.accessLog,
+    ...(config.autoCompaction && { autoCompaction: config.autoCompaction }),
+    quota: config.quota,
+    slowMs: config.slowMs,
+    dataChecks: config.dataChecks,
+    ...(config.walDir && { walDir: config.walDir }),
+    storeEngine: config.storeEngine,
+    changePolicy: { strict: config.strictReconfigCheck, learnersMax, promoteLearners },
+    listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
+    ...(config.peerTls === undefined ? {} : { peerTls: config.peerTls }),
+    listenClient: clients.listen,
+    door: clients.door,
+  });
+}
+
+/** Fills an unused data directory with the data of an etcd, if one is named. */
+async function takeOver(
+  { name, dataDir, walDir, storeEngine, fromEtcd: source }: ServeConfig,
+  { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
+): Promise<void> {
+  if (source === undefined || isInUse(dataDir)) return;
+  let toldMs = performance.now();
+  const onProgress = (done: number, total: number): void => {
+    if (performance.now() - toldMs < progressMs) return;
+    toldMs = performance.now();
+    const awaited = `reads ${source}: ${Math.floor((100 * done) / total)} %`;
+    say(awaited);
+    manager?.starting(awaited);
+  };
+  const place = { name, dataDir, walDir, storeEngine };
+  const revision = await takeOverEtcd({ ...place, source, members, token, onProgress, say });
+  say(`begins with ${source}, at revision ${revision}`);
+}
+
+/** @returns undefined if the process is stopped while it waits for the other members. */
+async function firstMembers(
+  { name, initialCluster, discovery, advertisePeerUrls }: ServeConfig,
+  { manager, departure: { signal } }: Server,
+): Promise<WantedMember["members"] | undefined> {
+  const self = { name, peerUrls: texts(advertisePeerUrls) };
+  if (discovery.srv !== undefined) {
+    return discoverMembers({ ...discovery.srv, self }, { resolveSrv, addresses });
+  }
+  if (discovery.registry === undefined) {
+    return initialCluster.map((member) => ({
+      name: member.name,
+      peerUrls: texts(member.peerUrls),
+    }));
+  }
+  const onWaiting = (awaited: string): void => {
+    say(awaited);
+    manager?.starting(awaited);
+  };
+  try {
+    return await membersByRegistry(discovery.registry, { self, signal, onWaiting });
+  } catch (error) {
+    if (signal.aborted) return undefined;
+    if (!(error instanceof EtcdError)) throw error;
+    throw new StartError(`failed to join discovery cluster (${error.message})`, { cause: error });
+  }
+}
+
+/** @throws {StartError} if a log file cannot be written. */
+function logFeeds({ log, logLevel }: ServeConfig): Pick<SoloOptions, "newLogFeed"> {
+  if (logLevel === "silent") return {};
+  for (const target of log.targets) {
+    if (!("path" in target)) continue;
+    try {
+      RotatedFile.check(target.path, target.rotation);
+    } catch (error) {
+      const why = error instanceof Error ? error.message : `${error}`;
+      throw new StartError(`the log cannot be written: ${why}`, { cause: error });
+    }
+  }
+  const thread = new LogThread();
+  process.on("exit", () => thread.flush());
+  return { newLogFeed: () => thread.feed(log) };
+}
+
+async function plan(wanted: WantedMember): Promise<PlannedMember> {
+  const planned = await planMember(wanted);
+  if (planned.warning !== undefined) complain(planned.warning);
+  return planned;
+}
+
+/** @throws {StartError} if the certificates cannot be used. */
+function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
+  if (peerTls === undefined) return {};
+  try {
+    return { tls: new PeerTls(peerTls, silentLog) };
+  } catch (error) {
+    const why = error instanceof Error ? error.message : `${error}`;
+    throw new StartError(`the certificates for peers cannot be used: ${why}`, { cause: error });
+  }
+}
+
+const texts = (urls: readonly ServerUrl[]): readonly string[] => urls.map(({ text }) => text);
+
+async function addresses(host: string): Promise<readonly string[]> {
+  return (await lookup(host, { all: true })).map(({ address }) => address);
+}
+
+/** The connection of a server process to its service manager and to the signals that stop it. */
+interface Server {
+  readonly manager: ServiceManager | undefined;
+  readonly departure: Departure;
+}
+
+/**
+ * @throws {StartError} if the working directory was removed, since Node cannot start threads there.
+ */
+function asServer(): Server {
+  try {
+    process.cwd();
+  } catch (error) {
+    const why = "the working directory is gone: change to another one, and start again";
+    throw new StartError(why, { cause: error });
+  }
+  const manager = findServiceManager(process.env, { complain });
+  return { manager, departure: new Departure(manager) };
+}
+
+/**
+ * Longest wait for a leader before the start is reported as complete, as in etcd 3.6. This may be
+ * the first of several members that are started one after the other.
+ */
+const leaderWaitMsMax = 5_000;
+
+/** Interval of reports while the data of an etcd are read. */
+const progressMs = 5_000;
+
+async function runSolo({ manager, departure }: Server, options: SoloOptions): Promise<void> {
+  const member = new SoloMember({
+    ...options,
+    onWaiting: (awaited) => manager?.starting(awaited),
+    onMember: (notice) => {
+      report(notice);
+      // Exit, so that a service manager notices the failure.
+      const { kind } = notice;
+      if (kind === "failed") void member.close().then(() => process.exit(1));
+      // Exit without an error, so that the member is not restarted.
+      if (kind === "removed") void member.close().then(() => process.exit(0));
+    },
+  });
+  departure.closes(() => member.close());
+  try {
+    await member.start();
+    welcome(member, options);
+    const timer = setTimeout(() => manager?.ready(awaited(options)), leaderWaitMsMax);
+    await member.leaderKnown().finally(() => clearTimeout(timer));
+    say(`ready ETCDCTL_ENDPOINTS=${member.clientUrls.join().replaceAll("http://", "")}`);
+    manager?.ready(`serves clients at ${member.clientUrls.join()}`);
+  } catch (error) {
+    if (!departure.signal.aborted && !member.failed) throw error;
+  }
+}
+
+/** Loads the benchmark only when it is used. */
+async function runBench(args: readonly string[]): Promise<void> {
+  const { runBenchCommand } = await import("../../../bench/cli.ts");
+  await runBenchCommand(args);
+}
+
+function welcome({ clientUrls }: SoloMember, options: SoloOptions): void {
+  const { self, dataDir } = options;
+  const { name, id, peerUrls } = self;
+  say(
+    table([
+      ["NAME", "ID", "PEER URL", "CLIENT URL"],
+      [name, id.toString(16), peerUrls.join(), clientUrls.join()],
+    ]),
+  );
+  say("");
+  say(`Data: ${dataDir}`);
+  if (options.door?.ui !== undefined) say(`Live page: ${clientUrls[0]}/ui/`);
+  say(awaited(options));
+  say("");
+}
+
+function awaited({ self, seed, forceAlone }: SoloOptions): string {
+  if (forceAlone === true) return "Continuing alone: all other members are removed.";
+  if (self.joined === true) return "Waits for a leader of the cluster that it was added to.";
+  if (!isWhole(seed)) return "Waits for a leader of its cluster.";
+  const voters = Math.max(1, seed.members.length);
+  return `Waits for a leader: ${Math.floor(voters / 2) + 1} of ${voters} members must run.`;
+}
+
+function greet(cluster: Cluster, { dataDir, ui }: DevConfig): void {
+  const rows = cluster.members.map(({ name, id, endpoint, role }) => [
+    name,
+    id.toString(16),
+    `http://${endpoint}`,
+    role,
+  ]);
+  say(table([["NAME", "ID", "CLIENT URL", "ROLE"], ...rows]));
+  say("");
+  say(dataDir === undefined ? "Data: in memory, gone with this process." : `Data: ${dataDir}`);
+  say("All members run in this process and share its fate: for production run one per host.");
+  const endpoints = cluster.endpoints.join();
+  if (ui !== "off") say(`Live page: http://${cluster.endpoints[0]}/ui/`);
+  say(`Try: ${ownName(process.env)} put greeting hello --endpoints ${endpoints}`);
+  say("");
+  say(`ready ETCDCTL_ENDPOINTS=${cluster.endpoints.join(",")}`);
+}
+
+function report({ name, kind, why }: MemberNotice): void {
+  if (kind === "serving") say(`member ${name} serves again`);
+  else if (kind === "removed") complain(`member ${name} is no member any more: ${why}`);
+  else complain(`member ${name} ${kind === "down" ? "is down" : "stays down"}: ${why}`);
+}
+
+function table(rows: readonly (readonly string[])[]): string {
+  const widths = (rows[0] ?? []).map((_, column) =>
+    Math.max(...rows.map((row) => row[column]?.length ?? 0)),
+  );
+  return rows
+    .map((row) =>
+      row
+        .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+        .join("  ")
+        .trimEnd(),
+    )
+    .join("\n");
+}
+
+function say(text: string): void {
+  process.stdout.write(`${text}\n`);
+}
+
+function complain(text: string): void {
+  process.stderr.write(`quorlet: ${text}\n`);
+}
+
+/** Scripts read the second line. */
+function printVersions(): void {
+  const { version }: { readonly version: string } = createRequire(import.meta.url)(
+    "quorlet/package.json",
+  );
+  console.log(`quorlet Version: ${version}\netcd Version: ${etcdVersion}`);
+}
+
+/** @param args arguments after the name of the command. */
+export async function runServer(args: readonly string[]): Promise<void> {
+  // Continue if the reader of the output has exited.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
+  tuneThreads();
+  try {
+    if (asksVersion(args)) printVersions();
+    else if (asksHelp(args)) process.stdout.write(helpText());
+    else await obey(args);
+  } catch (error) {
+    if (
+      error instanceof StartError ||
+      error instanceof ConfigError ||
+      error instanceof DataDirError
+    ) {
+      complain(error.message);
+      process.exit(error instanceof ConfigError ? error.exitCode : 1);
+    }
+    throw error;
+  }
+}
+
+async function obey(args: readonly string[]): Promise<void> {
+  const server = serverCommand(args, process.env);
+  if (server !== undefined) await runServe(server);
+  else if (args.length === 0) {
+    process.stderr.write(firstSteps(process.env));
+    process.exitCode = 1;
+  } else await command({ dev: runDev, bench: runBench }).parseAsync(args, { from: "user" });
+}

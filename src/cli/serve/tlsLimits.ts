@@ -1,0 +1,68 @@
+// TLS versions and cipher suites, which apply to clients and peers.
+import { opensslCiphers, type TlsLimits, type TlsVersion } from "../../server/tls/cipherSuites.ts";
+import { ConfigError } from "./configError.ts";
+import type { Settings } from "./settings.ts";
+
+const versions: ReadonlyMap<string, TlsVersion> = new Map([
+  ["TLS1.2", "TLSv1.2"],
+  ["TLS1.3", "TLSv1.3"],
+]);
+
+/**
+ * Checks the flags even if no address uses TLS, as in etcd.
+ * @throws {ConfigError} with etcd's messages.
+ */
+export function tlsLimits(settings: Settings): TlsLimits {
+  const minVersion = versionOf(settings, "tls-min-version");
+  const maxVersion = versionOf(settings, "tls-max-version");
+  const cipherSuites = settings.list("cipher-suites");
+  if (minVersion !== undefined && maxVersion !== undefined && minVersion > maxVersion) {
+    const [min, max] = [settings.text("tls-min-version"), settings.text("tls-max-version")];
+    throw new ConfigError(
+      `--tls-min-version and --tls-max-version: min version (${min}) is greater than max version (${max})`,
+    );
+  }
+  if (minVersion === "TLSv1.3" && cipherSuites.length > 0) {
+    throw new ConfigError(
+      "--cipher-suites: cipher suites cannot be configured when only TLS1.3 is enabled",
+    );
+  }
+  judgeCiphers(cipherSuites);
+  return {
+    ...(cipherSuites.length > 0 && { cipherSuites }),
+    // TLS 1.2 is the minimum anyway.
+    ...(minVersion === "TLSv1.3" && { minVersion }),
+    ...(maxVersion && { maxVersion }),
+  };
+}
+
+function judgeCiphers(names: readonly string[]): void {
+  try {
+    opensslCiphers(names);
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw new ConfigError(`--cipher-suites: ${error.message}`);
+  }
+}
+
+function versionOf(settings: Settings, flag: string): TlsVersion | undefined {
+  const text = settings.text(flag);
+  if (text === "") return undefined;
+  const version = versions.get(text);
+  if (version === undefined) {
+    throw new ConfigError(
+      `--${flag}: unexpected TLS version "${text}" (must be one of: TLS1.2, TLS1.3)`,
+    );
+  }
+  return version;
+}
+
+/** Most years that still give a valid date. */
+const validYearsMax = 1_000;
+
+/** Validity of certificates that a member creates. */
+export function ownValidity(settings: Settings): { readonly validYears?: number } {
+  const flag = "self-signed-cert-validity";
+  if (!settings.isChanged(flag)) return {};
+  return { validYears: settings.integer(flag, { min: 1, max: validYearsMax }) };
+}

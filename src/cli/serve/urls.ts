@@ -1,0 +1,37 @@
+// URLs in etcd's flags: only a scheme and host:port.
+import { type Address, parseAddress } from "../../server/host/address.ts";
+import { ConfigError } from "./configError.ts";
+
+const schemes = ["http", "https", "ws", "wss"] as const;
+export type Scheme = (typeof schemes)[number];
+
+export interface ServerUrl {
+  /** As the user wrote it, since ids are computed from this text. */
+  readonly text: string;
+  readonly scheme: Scheme;
+  readonly address: Address;
+  readonly isTls: boolean;
+}
+
+/** @throws {ConfigError} with the name of the flag. */
+export function parseServerUrl(flag: string, text: string): ServerUrl {
+  const [, scheme = "", rest = ""] = /^([a-z]+):\/\/([^/]*)\/?$/i.exec(text) ?? [];
+  const known = schemes.find((one) => one === scheme.toLowerCase());
+  if (known === undefined) {
+    throw new ConfigError(
+      scheme === ""
+        ? `--${flag}: "${text}" must be http://host:port`
+        : `--${flag}: URL scheme must be http, https, ws or wss: ${text}`,
+    );
+  }
+  const address = parseAddress(rest);
+  if (address === undefined) {
+    throw new ConfigError(`--${flag}: URL address does not have the form "host:port": ${text}`);
+  }
+  const isTls = known === "https" || known === "wss";
+  return { text, scheme: known, address, isTls };
+}
+
+/** Whether the address can only be used for listening, not for connecting. */
+export const isWildcardUrl = (text: string): boolean =>
+  /^\w+:\/\/(0\.0\.0\.0|\[[0:]+\]):/.test(text);

@@ -1,0 +1,22 @@
+// The commands of each tool, and the titles of their groups.
+import type { ClientLine } from "./clientLine.ts";
+import type { VerbTable } from "./command.ts";
+import { verbs } from "./commandTable.ts";
+import { offlineVerbs } from "./offlineCommands.ts";
+
+/** etcdctl 3.5 also has the commands for snapshot files. */
+export const verbsOf = (tool: ClientLine["tool"]): VerbTable =>
+  tool === "etcdutl" ? offlineVerbs : { ...offlineVerbs, ...verbs };
+
+export const groups: Readonly<Record<string, string>> = {
+  alarm: "Alarms, which keep writes out",
+  auth: "Users and passwords as a whole",
+  check: "Checks of a cluster, which put load on it",
+  downgrade: "Going back to the version before",
+  endpoint: "Members, each asked by itself",
+  lease: "Leases, which keys may go with",
+  member: "The members of the cluster",
+  role: "Roles, which allow users to read and write",
+  snapshot: "Backups",
+  user: "Users",
+};

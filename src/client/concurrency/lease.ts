@@ -1,0 +1,98 @@
+// A lease of this client. It is kept alive until it is revoked, released or lost.
+import { LeaseId } from "../../base/brand.ts";
+import type { CallOptions } from "../connection/channel.ts";
+
+export interface LeaseOptions {
+  /** Seconds until the lease expires without its holder. The cluster may raise a short one. */
+  readonly ttl: number;
+  /** The lease's id. Default: the cluster chooses one. */
+  readonly id?: bigint;
+  /** Cancels the request for the lease, not the lease itself. */
+  readonly signal?: AbortSignal;
+}
+
+export interface TimeToLive {
+  /** Seconds left; -1 if the lease does not exist. */
+  readonly ttl: number;
+  readonly grantedTtl: number;
+  readonly keys: readonly Uint8Array[];
+}
+
+/** Keeps leases alive. */
+export interface LeaseHost {
+  /** Stops keeping the lease alive, so that it expires. */
+  letGo(lease: Lease): void;
+  /** Succeeds even if the lease no longer exists. */
+  revoke(lease: Lease, options: CallOptions): Promise<void>;
+  timeToLive(id: LeaseId, options: { readonly keys: boolean } & CallOptions): Promise<TimeToLive>;
+}
+
+export class Lease implements AsyncDisposable {
+  readonly id: LeaseId;
+  /** The granted TTL in seconds. */
+  readonly ttl: number;
+  readonly #host: LeaseHost;
+  readonly #lost = new AbortController();
+  /**
+   * Time of this client at which the lease may have expired. It is counted from the sending of the
+   * answered request, so it is never too late.
+   * @internal
+   */
+  deadlineMs: number;
+  /** @internal */
+  nextKeepAliveMs: number;
+
+  /** @internal */
+  constructor(
+    host: LeaseHost,
+    { id, ttl, sentMs }: { readonly id: bigint; readonly ttl: number; readonly sentMs: number },
+  ) {
+    this.#host = host;
+    this.id = LeaseId(id);
+    this.ttl = ttl;
+    this.deadlineMs = sentMs + ttl * 1_000;
+    this.nextKeepAliveMs = sentMs + keepAliveEveryMs(ttl);
+  }
+
+  /**
+   * Aborted if the lease has expired, was revoked by another client, may have expired because no
+   * answer came in time, or is no longer kept alive because the client was closed. Not aborted by
+   * `revoke`.
+   */
+  get lost(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /** Revokes the lease. When this resolves, the lease and its keys no longer exist. */
+  revoke(options: CallOptions = {}): Promise<void> {
+    return this.#host.revoke(this, options);
+  }
+
+  /** Stops keeping the lease alive. It expires unless another client keeps it. */
+  letGo(): void {
+    this.#host.letGo(this);
+  }
+
+  timeToLive(options: { readonly keys?: boolean } & CallOptions = {}): Promise<TimeToLive> {
+    return this.#host.timeToLive(this.id, { ...options, keys: options.keys ?? false });
+  }
+
+  /** @internal */
+  onRenewed(ttl: number, sentMs: number): void {
+    this.deadlineMs = Math.max(this.deadlineMs, sentMs + ttl * 1_000);
+    this.nextKeepAliveMs = Math.max(this.nextKeepAliveMs, sentMs + keepAliveEveryMs(ttl));
+  }
+
+  /** @internal */
+  onLost(reason: Error): void {
+    this.#lost.abort(reason);
+  }
+
+  /** Revokes the lease unless it is lost. A lost one needs no call, which might not be answered. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (!this.lost.aborted) await this.revoke();
+  }
+}
+
+/** Three keep-alives per TTL, so that two may be lost. */
+const keepAliveEveryMs = (ttl: number): number => (ttl * 1_000) / 3;

@@ -1,0 +1,274 @@
+// Keeps all leases of a client alive, with one stream and one timer. Keep-alives that are due at
+// the same time are sent together.
+import type { LeaseId } from "../../base/brand.ts";
+import { emptyBytes } from "../../base/bytes.ts";
+import { EtcdError, errLeaseNotFound, errMalformed, StatusCode } from "../../base/errors.ts";
+import {
+  decodeLeaseLeasesResponse,
+  decodeLeaseTimeToLiveResponse,
+  decodeLeaseTtlResponse,
+  encodeLeaseGrantRequest,
+  encodeLeaseIdRequest,
+  encodeLeaseTimeToLiveRequest,
+} from "../../protocol/proto/leaseCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { clientClosed } from "../callError.ts";
+import type { CallOptions, Channel, ClientStream } from "../connection/channel.ts";
+import { Backoff, errStreamEnded, isTransient, untilAnswered } from "../connection/retry.ts";
+import { timerMsMax, ttlSecOf } from "../numbers.ts";
+import { quietTimer, timer } from "../platform.ts";
+import { leaseIdOf } from "../requests.ts";
+import { parsed } from "../results.ts";
+import { ask } from "../unaryCall.ts";
+import { Lease, type LeaseHost, type LeaseOptions, type TimeToLive } from "./lease.ts";
+
+const keepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
+/** Shortest pause between two checks for due keep-alives. */
+const lookMsMin = 20;
+
+export class LeaseKeeper implements LeaseHost {
+  readonly #channel: Channel;
+  readonly #writer = new Writer();
+  readonly #leases = new Map<LeaseId, Lease>();
+  /** Released leases that have not expired yet. */
+  readonly #left = new Set<Lease>();
+  /** When each unanswered keep-alive was sent. */
+  readonly #sentMs = new Map<LeaseId, number>();
+  readonly #backoff = new Backoff();
+  #stream: ClientStream | undefined;
+  #reopenMs = 0;
+  #timer: { stop(): void } | undefined;
+
+  constructor(channel: Channel) {
+    this.#channel = channel;
+    channel.listen?.({ onClose: () => this.close(), onTimePassed: () => this.#findOver() });
+  }
+
+  async grant({ ttl, id, signal }: LeaseOptions): Promise<Lease> {
+    const request = { ttlSec: ttlSecOf(ttl), id: leaseIdOf(id) };
+    const grant = async (): Promise<Lease> => {
+      const sentMs = performance.now();
+      const answer = await ask(
+        this.#channel,
+        { path: "/etcdserverpb.Lease/LeaseGrant", name: "lease", isWrite: true },
+        encodeLeaseGrantRequest(this.#writer, request),
+        signal && { signal },
+      );
+      const granted = parsed(decodeLeaseTtlResponse(answer));
+      return new Lease(this, { id: granted.id, ttl: granted.ttlSec, sentMs });
+    };
+    // Do not repeat a request with a chosen id: if the first answer was lost, the second request
+    // would fail because the lease exists.
+    const lease = await (id === undefined ? untilAnswered(grant, signal) : grant());
+    if (this.#channel.closed) throw clientClosed(true);
+    this.#leases.set(lease.id, lease);
+    this.#arm();
+    return lease;
+  }
+
+  /** Checks that the lease exists, reads its remaining time, and renews it at once. */
+  async adopt(id: LeaseId, options: CallOptions): Promise<Lease> {
+    const sentMs = performance.now();
+    const { ttl, grantedTtl } = await this.timeToLive(id, { ...options, keys: false });
+    if (ttl <= 0) throw errLeaseNotFound;
+    if (this.#channel.closed) throw clientClosed();
+    const known = this.#leases.get(id);
+    if (known !== undefined) return known;
+    const lease = new Lease(this, { id, ttl: grantedTtl, sentMs });
+    lease.deadlineMs = sentMs + ttl * 1_000;
+    lease.nextKeepAliveMs = sentMs;
+    this.#leases.set(id, lease);
+    this.#arm();
+    return lease;
+  }
+
+  /** @returns the TTL in seconds; -1 if the lease does not exist. */
+  renewOnce(id: LeaseId, signal: AbortSignal | undefined): Promise<number> {
+    const renew = (): Promise<number> =>
+      new Promise((resolve, reject) => {
+        const reader = {
+          onMessage: (message: Uint8Array) => {
+            stream.cancel();
+            const answer = decodeLeaseTtlResponse(message);
+            if (answer instanceof Malformed) reject(errMalformed(answer.why));
+            else resolve(answer.ttlSec > 0 ? answer.ttlSec : -1);
+          },
+          onEnd: (error: EtcdError | undefined) => reject(error ?? errStreamEnded),
+        };
+        const options = { followsLeader: true, ...(signal && { signal }) };
+        const stream = this.#channel.stream(keepAlivePath, reader, options);
+        stream.send(encodeLeaseIdRequest(this.#writer, { id }));
+      });
+    return untilAnswered(renew, signal);
+  }
+
+  async list(options: CallOptions): Promise<readonly bigint[]> {
+    const question = { path: "/etcdserverpb.Lease/LeaseLeases", name: "leases" };
+    const answer = await ask(this.#channel, question, emptyBytes, options);
+    return parsed(decodeLeaseLeasesResponse(answer)).leases;
+  }
+
+  letGo(lease: Lease): void {
+    if (!this.#forget(lease)) return;
+    this.#left.add(lease);
+    this.#arm();
+  }
+
+  async revoke(lease: Lease, options: CallOptions): Promise<void> {
+    this.letGo(lease);
+    await this.revokeId(lease.id, options);
+    this.#left.delete(lease);
+  }
+
+  async revokeId(id: LeaseId, options: CallOptions): Promise<void> {
+    const question = { path: "/etcdserverpb.Lease/LeaseRevoke", name: "revoke", isWrite: true };
+    const revoke = (): Promise<Uint8Array> =>
+      ask(this.#channel, question, encodeLeaseIdRequest(this.#writer, { id }), options);
+    try {
+      await untilAnswered(revoke, options.signal);
+    } catch (error) {
+      const isGone = error instanceof EtcdError && error.code === StatusCode.notFound;
+      if (!isGone) throw error;
+    }
+  }
+
+  /** @returns false if the lease was not kept alive. */
+  #forget(lease: Lease): boolean {
+    if (!this.#leases.delete(lease.id)) return false;
+    this.#sentMs.delete(lease.id);
+    if (this.#leases.size === 0) this.#closeStream();
+    return true;
+  }
+
+  async timeToLive(
+    id: LeaseId,
+    options: { readonly keys: boolean } & CallOptions,
+  ): Promise<TimeToLive> {
+    const request = encodeLeaseTimeToLiveRequest(this.#writer, { id, keys: options.keys });
+    const question = { path: "/etcdserverpb.Lease/LeaseTimeToLive", name: "timeToLive" };
+    const answer = await ask(this.#channel, question, request, options);
+    const { ttlSec, grantedTtlSec, keys } = parsed(decodeLeaseTimeToLiveResponse(answer));
+    return { ttl: ttlSec, grantedTtl: grantedTtlSec, keys: keys.map((key) => key.slice()) };
+  }
+
+  /**
+   * Stops keeping leases alive, and reports them as lost before other clients can take them over.
+   */
+  close(): void {
+    const lost = [...this.#leases.values(), ...this.#left];
+    this.#leases.clear();
+    this.#left.clear();
+    this.#sentMs.clear();
+    this.#closeStream();
+    for (const lease of lost) lease.onLost(clientClosed());
+  }
+
+  #look(): void {
+    this.#timer = undefined;
+    const nowMs = performance.now();
+    for (const lease of [...this.#left]) if (lease.deadlineMs <= nowMs) this.#lose(lease);
+    for (const lease of [...this.#leases.values()]) {
+      if (lease.deadlineMs <= nowMs) this.#lose(lease);
+      else if (lease.nextKeepAliveMs <= nowMs && nowMs >= this.#reopenMs) {
+        this.#keepAlive(lease, nowMs);
+      }
+    }
+    this.#arm();
+  }
+
+  #keepAlive(lease: Lease, nowMs: number): void {
+    this.#stream ??= this.#open();
+    this.#sentMs.set(lease.id, nowMs);
+    // Repeat it after a ninth of the TTL if no answer comes.
+    lease.nextKeepAliveMs = nowMs + (lease.ttl * 1_000) / 9;
+    this.#stream.send(encodeLeaseIdRequest(this.#writer, { id: lease.id }));
+  }
+
+  #open(): ClientStream {
+    let stream: ClientStream | undefined;
+    const isCurrent = (): boolean => stream !== undefined && stream === this.#stream;
+    const reader = {
+      onMessage: (message: Uint8Array) => {
+        if (isCurrent()) this.#onAnswer(message);
+      },
+      onEnd: (error: EtcdError | undefined) => {
+        if (isCurrent()) this.#onEnd(error ?? errStreamEnded);
+      },
+    };
+    stream = this.#channel.stream(keepAlivePath, reader, { followsLeader: true });
+    return stream;
+  }
+
+  #onAnswer(message: Uint8Array): void {
+    const answer = decodeLeaseTtlResponse(message);
+    if (answer instanceof Malformed) return;
+    this.#backoff.succeeded();
+    const lease = this.#leases.get(answer.id);
+    const sentMs = this.#sentMs.get(answer.id);
+    if (lease === undefined || sentMs === undefined) return;
+    if (answer.ttlSec <= 0) this.#lose(lease);
+    else {
+      this.#sentMs.delete(answer.id);
+      lease.nextKeepAliveMs = 0;
+      lease.onRenewed(answer.ttlSec, sentMs);
+    }
+  }
+
+  #onEnd(error: EtcdError): void {
+    this.#stream = undefined;
+    if (this.#channel.closed) {
+      this.close();
+      return;
+    }
+    if (!isTransient(error)) {
+      // The leases cannot be kept alive, but they are lost only when they expire.
+      this.#reopenMs = Number.POSITIVE_INFINITY;
+      return;
+    }
+    const nowMs = performance.now();
+    this.#reopenMs = nowMs + this.#backoff.failed();
+    // Keep-alives may be lost with the stream, so send them again at once.
+    for (const id of this.#sentMs.keys()) {
+      const lease = this.#leases.get(id);
+      if (lease !== undefined) lease.nextKeepAliveMs = Math.min(lease.nextKeepAliveMs, nowMs);
+    }
+    this.#arm();
+  }
+
+  /** Checks all leases, since they may have expired before their next keep-alive. */
+  async #findOver(): Promise<void> {
+    const look = async (lease: Lease): Promise<void> => {
+      const { ttl } = await this.timeToLive(lease.id, { keys: false });
+      if (ttl < 0) this.#lose(lease);
+    };
+    await Promise.all([...this.#leases.values(), ...this.#left].map(look));
+  }
+
+  #lose(lease: Lease): void {
+    this.#forget(lease);
+    this.#left.delete(lease);
+    lease.onLost(errLeaseNotFound);
+  }
+
+  #arm(): void {
+    this.#timer?.stop();
+    this.#timer = undefined;
+    if (this.#leases.size === 0 && this.#left.size === 0) return;
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const { deadlineMs } of this.#left) dueMs = Math.min(dueMs, deadlineMs);
+    for (const { nextKeepAliveMs, deadlineMs } of this.#leases.values()) {
+      dueMs = Math.min(dueMs, deadlineMs, Math.max(nextKeepAliveMs, this.#reopenMs));
+    }
+    const delayMs = Math.max(lookMsMin, Math.ceil(dueMs - performance.now()));
+    const startTimer = this.#leases.size > 0 ? timer : quietTimer;
+    this.#timer = startTimer(() => this.#look(), Math.min(delayMs, timerMsMax));
+  }
+
+  #closeStream(): void {
+    this.#timer?.stop();
+    this.#timer = undefined;
+    this.#stream?.cancel();
+    this.#stream = undefined;
+  }
+}

@@ -1,0 +1,146 @@
+// The queue for a lock or an election, in etcd's layout. Each client has a key name/lease, and the
+// lowest create revision is the first. Clients of Go's concurrency package and of the services
+// v3lock and v3election use the same queue.
+import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
+import { placeKey, queuePrefix } from "../../base/queueKeys.ts";
+import { untilAnswered } from "../connection/retry.ts";
+import type { Bytes } from "../requests.ts";
+import { toBytes } from "../requests.ts";
+import type { Pair, RangeResult } from "../results.ts";
+import { compare, op } from "../txn.ts";
+import { CompactedError } from "../watchEvent.ts";
+import type { KeyStore } from "./keyStore.ts";
+import type { Lease } from "./lease.ts";
+
+/** A client's key in the queue. */
+export interface Place {
+  readonly key: Uint8Array;
+  /**
+   * Revision that created the key. It increases from holder to holder, so it can be used for
+   * fencing.
+   */
+  readonly revision: number;
+  /** The existing pair, if the key was already in the queue. */
+  readonly found: Pair | undefined;
+}
+
+/** Enters the queue, or finds the key that this lease already has. May be repeated. */
+export async function enterQueue(
+  client: KeyStore,
+  { name, lease, value }: { readonly name: Bytes; readonly lease: Lease; readonly value: Bytes },
+  signal: AbortSignal,
+): Promise<Place> {
+  const key = placeKey(toBytes(name), lease.id);
+  const answer = await untilAnswered(
+    () =>
+      client
+        .txn()
+        .if(compare(key).createRevision("=", 0))
+        .then(op.put(key, value, { lease: lease.id }))
+        .else(op.get(key))
+        .commit({ signal }),
+    signal,
+  );
+  if (answer.succeeded) return { key, revision: answer.header.revision, found: undefined };
+  const [first] = answer.results;
+  const found = first?.kind === "range" ? first.pairs[0] : undefined;
+  if (found === undefined) throw new EtcdError(StatusCode.internal, "the key of the queue is gone");
+  return { key, revision: found.createRevision, found };
+}
+
+/**
+ * Waits until this key is the first.
+ * @throws {EtcdError} if the key no longer exists.
+ */
+export async function awaitFirst(
+  client: KeyStore,
+  name: Bytes,
+  { place, signal }: { readonly place: Place; readonly signal: AbortSignal },
+): Promise<void> {
+  for (;;) {
+    const before = await whoIsBefore(client, name, { place, signal });
+    const [last] = before.pairs;
+    if (last === undefined) break;
+    await untilDeleted(client, last.key, { from: before.header.revision + 1, signal });
+  }
+  // The lease may have expired during the wait, which deletes the key.
+  const own = await untilAnswered(() => client.get(place.key, { keysOnly: true, signal }), signal);
+  if (own?.createRevision !== place.revision) throw errLeaseNotFound;
+}
+
+/** Whether this key is the first in the queue. */
+export async function isFirst(
+  client: KeyStore,
+  name: Bytes,
+  at: { readonly place: Place; readonly signal: AbortSignal },
+): Promise<boolean> {
+  return (await whoIsBefore(client, name, at)).pairs.length === 0;
+}
+
+/** Reads the key directly before this one. */
+function whoIsBefore(
+  client: KeyStore,
+  name: Bytes,
+  { place, signal }: { readonly place: Place; readonly signal: AbortSignal },
+): Promise<RangeResult> {
+  const options = {
+    maxCreateRevision: place.revision - 1,
+    sortBy: "create",
+    order: "descend",
+    limit: 1,
+    keysOnly: true,
+    signal,
+  } as const;
+  const prefix = queuePrefix(toBytes(name));
+  return untilAnswered(() => client.getAll({ prefix }, options), signal);
+}
+
+async function untilDeleted(
+  client: KeyStore,
+  key: Uint8Array,
+  { from, signal }: { readonly from: number; readonly signal: AbortSignal },
+): Promise<void> {
+  const watch = client.watch(key, { from, filters: ["noPut"], signal });
+  try {
+    for await (const { kind } of watch) if (kind === "delete") return;
+  } catch (error) {
+    // The deletion may be among the compacted revisions, so read the queue again.
+    if (!(error instanceof CompactedError)) throw error;
+  } finally {
+    watch.close();
+  }
+}
+
+/**
+ * A signal that is aborted with the first of the given ones. `dispose` removes the listeners from
+ * them.
+ */
+export function anyOf(signals: readonly (AbortSignal | undefined)[]): {
+  readonly signal: AbortSignal;
+  dispose(): void;
+} {
+  const controller = new AbortController();
+  const given = signals.filter((signal) => signal !== undefined);
+  const onAbort = (): void => controller.abort(given.find(({ aborted }) => aborted)?.reason);
+  for (const signal of given) signal.addEventListener("abort", onAbort, { once: true });
+  if (given.some(({ aborted }) => aborted)) onAbort();
+  return {
+    signal: controller.signal,
+    dispose: () => {
+      for (const signal of given) signal.removeEventListener("abort", onAbort);
+    },
+  };
+}
+
+/**
+ * The error for a caller whose wait was ended: the reason why the lease was lost, or the original
+ * error.
+ */
+export function reasonOf(error: unknown, lease: Lease): unknown {
+  return hasCode(error, StatusCode.canceled) && lease.lost.aborted ? lease.lost.reason : error;
+}
+
+export const isLeaseGone = (error: unknown): boolean => hasCode(error, StatusCode.notFound);
+
+const hasCode = (error: unknown, code: StatusCode): boolean =>
+  error instanceof EtcdError && error.code === code;

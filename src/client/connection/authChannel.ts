@@ -1,0 +1,187 @@
+// The channel of a client with a user and a password. It logs in before the first call, and again
+// if the cluster refuses its token. Calls that were refused only because of the token are repeated.
+import { copyBytes } from "../../base/bytes.ts";
+import {
+  EtcdError,
+  errAuthNotEnabled,
+  errAuthOldRevision,
+  errInvalidAuthToken,
+  errUserEmpty,
+} from "../../base/errors.ts";
+import { decodeToken, encodePairRequest } from "../../protocol/proto/authCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { callAborted, deadlineExceeded, explained } from "../callError.ts";
+import { timeoutMsOf } from "../numbers.ts";
+import type { Tracer } from "../observe.ts";
+import { timer } from "../platform.ts";
+import { parsed } from "../results.ts";
+import { UserStream } from "./authStream.ts";
+import type {
+  CallOptions,
+  Channel,
+  ChannelListener,
+  ClientStream,
+  ConnectionEvent,
+  Credentials,
+  StreamOptions,
+  StreamReader,
+} from "./channel.ts";
+import { Backoff, pause } from "./retry.ts";
+
+/** A channel that can add a header to all later calls. */
+export interface HeadedChannel extends Channel {
+  header(name: string, value: string): void;
+}
+
+const logInPath = "/etcdserverpb.Auth/Authenticate";
+/** Users and roles may change between the login and the call, so several attempts may be needed. */
+const triesMax = 5;
+/** If a token was valid for at least this long, the next login is not delayed. */
+const goodMs = 10_000;
+
+/**
+ * Returns the channel unchanged if there is no user.
+ * @throws {TypeError} for a user without a password.
+ */
+export function asUser(channel: HeadedChannel, who: Partial<Credentials> = {}): Channel {
+  const { user, password } = who;
+  if (user === undefined && password === undefined) return channel;
+  if (typeof user !== "string" || user === "" || typeof password !== "string") {
+    throw new TypeError("user and password are texts, and belong together");
+  }
+  return new UserChannel(channel, { user, password });
+}
+
+/**
+ * Whether the cluster refused the login and not the request itself, so that a new login may help.
+ */
+export const isLoggedOut = (message: string): boolean =>
+  [errInvalidAuthToken, errAuthOldRevision, errUserEmpty].some((error) =>
+    message.endsWith(error.message),
+  );
+
+export class UserChannel implements Channel {
+  readonly retryForMs: number;
+  readonly tracer?: Tracer;
+  readonly #channel: HeadedChannel;
+  readonly #credentials: Credentials;
+  readonly #backoff = new Backoff();
+  /** Number of logins. It shows whether a refusal concerns the latest one. */
+  #logins = 0;
+  #loggedInMs = 0;
+  #isLoggedIn = false;
+  #underWay: Promise<void> | undefined;
+
+  constructor(channel: HeadedChannel, credentials: Credentials) {
+    this.#channel = channel;
+    this.retryForMs = channel.retryForMs ?? 0;
+    if (channel.tracer !== undefined) this.tracer = channel.tracer;
+    this.#credentials = credentials;
+  }
+
+  get closed(): boolean {
+    return this.#channel.closed;
+  }
+
+  async unary(path: string, message: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
+    const kept = copyBytes(message);
+    const { timeoutMs } = options;
+    const endMs = timeoutMs === undefined ? undefined : performance.now() + timeoutMsOf(timeoutMs);
+    const left = (): CallOptions =>
+      endMs === undefined ? options : { ...options, timeoutMs: endMs - performance.now() };
+    for (let triesLeft = triesMax; ; triesLeft--) {
+      if (!this.#isLoggedIn) await within(this.#logIn(), left());
+      const login = this.#logins;
+      try {
+        return await this.#channel.unary(path, kept, left());
+      } catch (error) {
+        const isOver = error instanceof EtcdError && isLoggedOut(error.message);
+        if (!isOver || triesLeft <= 1) throw error;
+        this.#onLoggedOut(login);
+      }
+    }
+  }
+
+  stream(path: string, reader: StreamReader, options: StreamOptions = {}): ClientStream {
+    if (this.closed) return this.#channel.stream(path, reader, options);
+    return new UserStream(reader, {
+      open: (inner) => this.#channel.stream(path, inner, options),
+      isLoggedIn: () => this.#isLoggedIn,
+      logIn: () => within(this.#logIn(), options),
+      isOver: ({ message }) => {
+        if (!isLoggedOut(message)) return false;
+        this.logInAgain();
+        return true;
+      },
+    });
+  }
+
+  onConnection(listener: (event: ConnectionEvent) => void): () => void {
+    return this.#channel.onConnection?.(listener) ?? (() => {});
+  }
+
+  listen(listener: ChannelListener): void {
+    this.#channel.listen?.(listener);
+  }
+
+  close(): void {
+    this.#channel.close();
+  }
+
+  logInAgain(): void {
+    this.#onLoggedOut(this.#logins);
+  }
+
+  /** All waiting calls share one login. */
+  #logIn(): Promise<void> {
+    this.#underWay ??= this.#askForToken().finally(() => {
+      this.#underWay = undefined;
+    });
+    return this.#underWay;
+  }
+
+  #onLoggedOut(login: number): void {
+    if (login === this.#logins) this.#isLoggedIn = false;
+  }
+
+  async #askForToken(): Promise<void> {
+    if (performance.now() - this.#loggedInMs > goodMs) this.#backoff.succeeded();
+    await pause(this.#backoff.failed(), undefined);
+    try {
+      const { user, password } = this.#credentials;
+      const request = encodePairRequest(new Writer(), [user, password]);
+      const answer = await this.#channel.unary(logInPath, request);
+      this.#channel.header("token", parsed(decodeToken(answer)));
+    } catch (error) {
+      // While authentication is disabled, no token is needed. If it is enabled later, a refused
+      // call leads to a new login.
+      const isOff = error instanceof EtcdError && error.message === errAuthNotEnabled.message;
+      if (!isOff) throw explained(error, { operation: "log in", isWrite: false });
+    }
+    this.#loggedInMs = performance.now();
+    this.#logins++;
+    this.#isLoggedIn = true;
+  }
+}
+
+/** Waits for a login with a timeout. The login continues for other callers. */
+function within(
+  login: Promise<void>,
+  { timeoutMs, signal }: Pick<CallOptions, "timeoutMs" | "signal">,
+): Promise<void> {
+  if (signal?.aborted) return Promise.reject(callAborted(signal));
+  if (timeoutMs === undefined && signal === undefined) return login;
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(callAborted(signal));
+    signal?.addEventListener("abort", onAbort, { once: true });
+    const late = timeoutMs === undefined ? undefined : timer(onLate, Math.max(0, timeoutMs));
+    function onLate(): void {
+      reject(deadlineExceeded());
+    }
+    const done = (): void => {
+      late?.stop();
+      signal?.removeEventListener("abort", onAbort);
+    };
+    login.then(resolve, reject).finally(done);
+  });
+}

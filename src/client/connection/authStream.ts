@@ -1,0 +1,112 @@
+// A stream that waits for a login. It is opened again if the login was refused before the first
+// message arrived.
+import { copyBytes } from "../../base/bytes.ts";
+import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
+import type { ClientStream, StreamReader } from "./channel.ts";
+
+export interface StreamLogin {
+  open(reader: StreamReader): ClientStream;
+  isLoggedIn(): boolean;
+  /** Rejects with an EtcdError. */
+  logIn(): Promise<void>;
+  /** Whether the member has refused the login, and not the request. */
+  isOver(error: EtcdError): boolean;
+}
+
+const opensMax = 5;
+/** Most bytes kept until the first message arrives. More end the stream. */
+export const earlyBytesMax = 64 << 20;
+/** The member refused the login after the first message. The reader must open a new stream. */
+const errLoggedOut = new EtcdError(StatusCode.unavailable, "the login is over");
+
+export class UserStream implements ClientStream {
+  readonly #reader: StreamReader;
+  readonly #login: StreamLogin;
+  #stream: ClientStream | undefined;
+  /** Messages sent before the first one arrived; undefined after that. */
+  #early: Uint8Array[] | undefined = [];
+  #earlyBytes = 0;
+  #opensLeft = opensMax;
+  #isHalfClosed = false;
+  #isPaused = false;
+  #isOver = false;
+
+  constructor(reader: StreamReader, login: StreamLogin) {
+    this.#reader = reader;
+    this.#login = login;
+    if (login.isLoggedIn()) this.#open();
+    else this.#openLater();
+  }
+
+  send(message: Uint8Array): void {
+    this.#keep(message);
+    this.#stream?.send(message);
+  }
+
+  halfClose(): void {
+    this.#isHalfClosed = true;
+    this.#stream?.halfClose();
+  }
+
+  cancel(): void {
+    this.#isOver = true;
+    this.#early = undefined;
+    this.#stream?.cancel();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+    this.#stream?.pause();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#stream?.resume();
+  }
+
+  #keep(message: Uint8Array): void {
+    if (this.#early === undefined) return;
+    this.#earlyBytes += message.length;
+    if (this.#earlyBytes <= earlyBytesMax) this.#early.push(copyBytes(message));
+    else if (this.#stream !== undefined) this.#early = undefined;
+    else queueMicrotask(() => this.#end(errTooManyRequests));
+  }
+
+  #openLater(): void {
+    this.#login.logIn().then(
+      () => {
+        if (!this.#isOver) this.#open();
+      },
+      (error: EtcdError) => this.#end(error),
+    );
+  }
+
+  #open(): void {
+    this.#opensLeft--;
+    const stream = this.#login.open({
+      onMessage: (message) => {
+        this.#early = undefined;
+        this.#reader.onMessage(message);
+      },
+      onEnd: (error) => this.#onEnd(error),
+    });
+    this.#stream = stream;
+    for (const message of this.#early ?? []) stream.send(message);
+    if (this.#isHalfClosed) stream.halfClose();
+    if (this.#isPaused) stream.pause();
+  }
+
+  #onEnd(error: EtcdError | undefined): void {
+    this.#stream = undefined;
+    if (error === undefined || !this.#login.isOver(error)) this.#end(error);
+    else if (this.#early !== undefined && this.#opensLeft > 0) this.#openLater();
+    else this.#end(errLoggedOut);
+  }
+
+  #end(error: EtcdError | undefined): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#early = undefined;
+    this.#reader.onEnd(error);
+  }
+}

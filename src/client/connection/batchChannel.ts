@@ -1,0 +1,525 @@
+// The channel of a client that sends its calls in batches to one or more members. All calls of a
+// turn to one member form a batch. `MemberPool` chooses the member. If a member fails or is
+// silent, reads are repeated elsewhere, writes fail with `maybeApplied`, and streams end with
+// UNAVAILABLE. Calls wait while no member can accept them.
+import type { MemberId } from "../../base/brand.ts";
+import { copyBytes } from "../../base/bytes.ts";
+import {
+  type EtcdError,
+  errNoLeader,
+  errRequestTooLarge,
+  errTimeoutConnectionLost,
+  errTimeoutLeaderFail,
+  errTooManyRequests,
+} from "../../base/errors.ts";
+import type { Clock } from "../../base/ports.ts";
+import { CallError, callAborted, clientClosed, deadlineExceeded } from "../callError.ts";
+import { boundOf, timeoutMsOf } from "../numbers.ts";
+import type { Tracer } from "../observe.ts";
+import { afterTurn, quietTimer } from "../platform.ts";
+import type { BatchPort } from "./batchPort.ts";
+import type { BatchStream } from "./batchStream.ts";
+import type {
+  CallOptions,
+  Channel,
+  ChannelListener,
+  ClientOptions,
+  ClientStream,
+  ConnectionEvent,
+  StreamOptions,
+  StreamReader,
+} from "./channel.ts";
+import {
+  type ConnectionHooks,
+  MemberConnection,
+  type PendingCall,
+  probePath,
+} from "./memberConnection.ts";
+import { MemberPool } from "./memberPool.ts";
+import { WaitingCalls } from "./waitingCalls.ts";
+
+export interface BatchChannelLimits {
+  /** Most unanswered calls. Further ones fail with "too many requests". */
+  readonly callsMax: number;
+  /** Most calls sent to one member; the others wait here. Members accept 16,384 on a connection. */
+  readonly callsAtOnceMax: number;
+  /** Most bytes in the messages of these calls. */
+  readonly callBytesMax: number;
+  /** Most open streams. */
+  readonly streamsMax: number;
+  /** Most different paths. */
+  readonly methodsMax: number;
+  /** How often a read is sent if several members fail. */
+  readonly attemptsMax: number;
+  /**
+   * Default timeout of calls. It is longer than a member's own limit, so that the member can report
+   * the reason.
+   */
+  readonly timeoutMsDefault: number;
+  /** Default window of streams. */
+  readonly windowBytesDefault: number;
+  /**
+   * Time without an answer after which a member counts as silent. Reads and watches then move to
+   * another member or a new connection.
+   */
+  readonly silenceMsMax: number;
+}
+
+export const defaultBatchChannelLimits: BatchChannelLimits = {
+  callsMax: 1_048_576,
+  callsAtOnceMax: 8_192,
+  callBytesMax: 256 * 1_048_576,
+  streamsMax: 1_024,
+  methodsMax: 256,
+  attemptsMax: 4,
+  timeoutMsDefault: 30_000,
+  windowBytesDefault: 4 * 1_048_576,
+  silenceMsMax: 2_000,
+};
+
+/** Credit that members give a stream at most. */
+const windowBytesMax = 16 << 20;
+
+/** Calls without side effects, which may be sent again to another member. */
+const repeatablePaths: ReadonlySet<string> = new Set([
+  "/etcdserverpb.KV/Range",
+  "/etcdserverpb.Lease/LeaseTimeToLive",
+  "/etcdserverpb.Lease/LeaseLeases",
+  "/etcdserverpb.Cluster/MemberList",
+  "/etcdserverpb.Maintenance/Status",
+  "/etcdserverpb.Maintenance/HashKV",
+  "/etcdserverpb.Auth/Authenticate",
+]);
+
+export interface BatchChannelOptions extends ClientOptions {
+  readonly clock?: Clock;
+  readonly limits?: Partial<BatchChannelLimits>;
+  /** Called once, by `close`. */
+  onClose?(): void;
+  /**
+   * Called when a connection was lost, before its open calls are completed.
+   * @returns the reason, if known.
+   */
+  onLost?(key: string): string | undefined;
+  /**
+   * Called when a member is silent. Its connection stays open for the calls in progress.
+   * @returns true if another connection to the same member is being opened.
+   */
+  onSilent?(key: string): boolean;
+  /** The error of calls while there is no connection to any member. */
+  whyNoConnection?(): EtcdError;
+}
+
+export class BatchChannel implements Channel {
+  readonly retryForMs: number;
+  readonly tracer?: Tracer;
+  readonly #clock: Clock;
+  readonly #options: BatchChannelOptions;
+  readonly #limits: BatchChannelLimits;
+  readonly #hooks: ConnectionHooks;
+  readonly #pool: MemberPool;
+  readonly #headers = new Map<string, string>();
+  readonly #methods = new Map<string, number>();
+  readonly #paths: string[] = [];
+  readonly #waiting = new WaitingCalls();
+  readonly #listeners = new Set<{ readonly listener: (event: ConnectionEvent) => void }>();
+  readonly #owners: ChannelListener[] = [];
+  #lastId = 0;
+  #callCount = 0;
+  #callBytes = 0;
+  #streamCount = 0;
+  #flushRequested = false;
+  #fillRequested = false;
+  #deadlineTimer: { stop(): void } | undefined;
+  #nextDeadlineMs = Number.POSITIVE_INFINITY;
+  #closed = false;
+
+  constructor(options: BatchChannelOptions = {}) {
+    this.retryForMs = timeoutMsOf(options.retryForMs ?? 0, "retryForMs");
+    if (options.tracer !== undefined) this.tracer = options.tracer;
+    this.#clock = options.clock ?? { nowMs: () => performance.now() };
+    this.#options = options;
+    this.#limits = { ...defaultBatchChannelLimits, ...options.limits };
+    for (const [name, value] of Object.entries(this.#limits)) {
+      // 0 attempts means that reads are never repeated. Every other limit must leave room for something.
+      boundOf(`limits.${name}`, value, name === "attemptsMax" ? 0 : 1);
+    }
+    const probe = () => ({ id: this.#nextId(), method: this.#methodOf(probePath) });
+    this.#pool = new MemberPool(this.#limits.silenceMsMax, {
+      look: (connection) => connection.look(probe, this.#paths),
+      onSilent: (key) => options.onSilent?.(key) ?? false,
+      moveReads: (connection) => this.#moveReads(connection),
+      giveUp: (connection) => {
+        for (const call of connection.take(() => true))
+          this.#fail(call, unsure(errTimeoutLeaderFail));
+      },
+    });
+    this.#hooks = {
+      onAnswer: (call, answer) => {
+        this.#release(call);
+        call.resolve(answer);
+        if (this.#waiting.count > 0) this.#sendWaiting();
+      },
+      onFailure: (call, error) => this.#onFailure(call, error),
+      onLeader: (leader, term) => this.#pool.onLeader(leader, term),
+      onOpen: ({ key }) => {
+        this.#tell({ member: key, kind: "connected", why: "" });
+        this.#waiting.onOpened(key);
+        this.#sendWaiting();
+        this.#pool.relieveSilent();
+      },
+      requestFlush: () => this.#requestFlush(),
+      onLost: (connection, calls, streams) => this.#onLost(connection, calls, streams),
+    };
+  }
+
+  /** The last known leader; undefined if none is known yet. */
+  get leader(): MemberId | undefined {
+    return this.#pool.leader;
+  }
+
+  get closed(): boolean {
+    return this.#closed;
+  }
+
+  /** Adds a header to all calls that are sent from now on. */
+  header(name: string, value: string): void {
+    this.#headers.set(name, value);
+    for (const connection of this.#pool.connections.values()) connection.header(name, value);
+  }
+
+  /** Fails the calls of a connection now, without waiting until the port reports its end. */
+  detach(key: string): void {
+    this.#pool.connections.get(key)?.close();
+  }
+
+  /** Adds a connection to a member. Calls on an earlier connection with the same key are lost. */
+  attach(
+    key: string,
+    port: BatchPort,
+    { member, headers = [] }: { member?: MemberId; headers?: readonly [string, string][] } = {},
+  ): void {
+    this.#pool.connections.get(key)?.close();
+    if (this.#closed) {
+      port.close();
+      return;
+    }
+    const connection = new MemberConnection({ key, member }, port, this.#hooks);
+    for (const [name, value] of [...headers, ...this.#headers]) connection.header(name, value);
+    this.#pool.add(connection);
+    if (!connection.wasOpen) return;
+    this.#tell({ member: key, kind: "connected", why: "" });
+    this.#sendWaiting();
+  }
+
+  onConnection(listener: (event: ConnectionEvent) => void): () => void {
+    // The same listener may be added more than once.
+    const entry = { listener };
+    this.#listeners.add(entry);
+    return () => void this.#listeners.delete(entry);
+  }
+
+  listen(listener: ChannelListener): void {
+    this.#owners.push(listener);
+  }
+
+  /** Called when a test has advanced the members' clocks. */
+  async timePassed(): Promise<void> {
+    await Promise.all(this.#owners.map((owner) => owner.onTimePassed()));
+  }
+
+  #tell(event: ConnectionEvent): void {
+    // An error in a listener must not affect the callers that wait for answers.
+    for (const { listener } of this.#listeners) queueMicrotask(() => listener(event));
+  }
+
+  unary(path: string, message: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      const method = this.#methodOf(path);
+      const timeoutMs = timeoutMsOf(options.timeoutMs ?? this.#limits.timeoutMsDefault);
+      const late = timeoutMs === 0 ? deadlineExceeded() : undefined;
+      const refusal = this.#refusalOf(method, message, options.signal) ?? late;
+      if (refusal !== undefined) {
+        reject(refusal);
+        return;
+      }
+      const call: PendingCall = {
+        id: this.#nextId(),
+        method,
+        timeoutMs,
+        deadlineMs: this.#clock.nowMs() + timeoutMs,
+        messageBytes: message.length,
+        repeat: repeatablePaths.has(path) ? copyBytes(message) : undefined,
+        attempts: 0,
+        resolve,
+        reject,
+      };
+      this.#callCount++;
+      this.#callBytes += message.length;
+      if (options.signal !== undefined) this.#watchSignal(call, options.signal);
+      this.#armDeadline(call.deadlineMs);
+      this.#send(call, message);
+    });
+  }
+
+  stream(path: string, reader: StreamReader, options: StreamOptions = {}): ClientStream {
+    const method = this.#methodOf(path);
+    const refusal = this.#streamRefusal(method, options.signal);
+    const connection = this.#pool.best();
+    if (refusal !== undefined || connection === undefined) {
+      return endedStream(reader, refusal ?? this.#noConnection());
+    }
+    const { windowBytesDefault } = this.#limits;
+    const spec = {
+      id: this.#nextId(),
+      method,
+      windowBytes: Math.min(options.windowBytes ?? windowBytesDefault, windowBytesMax),
+      followsLeader: options.followsLeader ?? false,
+      reader,
+    };
+    const stream = connection.open(spec, this.#paths);
+    this.#streamCount++;
+    this.#pool.armLook();
+    const { signal } = options;
+    const onAbort = (): void => {
+      stream.cancel();
+      reader.onEnd(callAborted(signal));
+    };
+    signal?.addEventListener("abort", onAbort, { once: true });
+    stream.onOver = () => {
+      this.#streamCount--;
+      signal?.removeEventListener("abort", onAbort);
+    };
+    return stream;
+  }
+
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#options.onClose?.();
+    this.#deadlineTimer?.stop();
+    this.#pool.close();
+    for (const call of this.#waiting.takeAll()) this.#fail(call, clientClosed());
+    for (const owner of this.#owners) owner.onClose();
+  }
+
+  /** Sends the unanswered reads of one member to the best one. */
+  #moveReads(connection: MemberConnection): void {
+    for (const call of connection.take((call) => this.#mayRepeat(call))) {
+      if (call.repeat !== undefined) this.#send(call, call.repeat);
+    }
+  }
+
+  #streamRefusal(method: number, signal: AbortSignal | undefined): EtcdError | undefined {
+    if (this.#closed) return clientClosed();
+    if (signal?.aborted === true) return callAborted(signal);
+    const { streamsMax, methodsMax } = this.#limits;
+    const full = this.#streamCount >= streamsMax || method >= methodsMax;
+    return full ? errTooManyRequests : undefined;
+  }
+
+  #refusalOf(
+    method: number,
+    message: Uint8Array,
+    signal: AbortSignal | undefined,
+  ): EtcdError | undefined {
+    if (this.#closed) return clientClosed();
+    if (signal?.aborted === true) return callAborted(signal);
+    const { callsMax, callBytesMax, methodsMax } = this.#limits;
+    const full = this.#callCount >= callsMax || this.#callBytes + message.length > callBytesMax;
+    return full || method >= methodsMax ? errTooManyRequests : undefined;
+  }
+
+  #methodOf(path: string): number {
+    const known = this.#methods.get(path);
+    if (known !== undefined) return known;
+    const method = this.#paths.length;
+    if (method >= this.#limits.methodsMax) return method;
+    this.#paths.push(path);
+    this.#methods.set(path, method);
+    return method;
+  }
+
+  // Ids have 32 bits. When they repeat, the old calls have ended long ago.
+  #nextId(): number {
+    this.#lastId = (this.#lastId + 1) >>> 0;
+    return this.#lastId;
+  }
+
+  #send(call: PendingCall, message: Uint8Array): void {
+    const connection = this.#pool.best();
+    if (connection === undefined) this.#fail(call, this.#noConnection());
+    else if (!this.#hasRoom(connection)) this.#waiting.add(call, message);
+    else this.#sendBy(connection, call, message);
+  }
+
+  #hasRoom(connection: MemberConnection): boolean {
+    return connection.wasOpen && connection.hasRoom(this.#limits.callsAtOnceMax);
+  }
+
+  #sendBy(connection: MemberConnection, call: PendingCall, message: Uint8Array): void {
+    call.attempts++;
+    connection.add(call, { message, paths: this.#paths });
+    this.#requestFlush();
+    this.#pool.armLook();
+  }
+
+  #sendWaiting(): void {
+    while (this.#waiting.count > 0) {
+      const connection = this.#pool.best();
+      if (connection === undefined || !this.#hasRoom(connection)) return;
+      const next = this.#waiting.takeFirst();
+      if (next !== undefined) this.#sendBy(connection, next.call, next.message);
+    }
+  }
+
+  #requestFlush(): void {
+    if (this.#flushRequested) return;
+    this.#flushRequested = true;
+    // Do not use a microtask: callers that one batch of answers resumes make new calls in the same
+    // turn.
+    afterTurn(() => this.#flush());
+  }
+
+  #flush(): void {
+    this.#flushRequested = false;
+    for (const connection of this.#pool.connections.values()) connection.flush();
+  }
+
+  #noConnection(): EtcdError {
+    return this.#options.whyNoConnection?.() ?? errNoLeader;
+  }
+
+  #release(call: PendingCall): void {
+    this.#callCount--;
+    this.#callBytes -= call.messageBytes;
+  }
+
+  #fail(call: PendingCall, error: EtcdError): void {
+    this.#release(call);
+    call.reject(error);
+    if (this.#waiting.count > 0) this.#fillSoon();
+  }
+
+  /** Sends waiting calls once all failures of this turn have made room. */
+  #fillSoon(): void {
+    if (this.#fillRequested) return;
+    this.#fillRequested = true;
+    afterTurn(() => {
+      this.#fillRequested = false;
+      this.#sendWaiting();
+    });
+  }
+
+  /**
+   * A member that is being refilled answers no calls. Its connection now has a lower rank, so the read
+   * goes to another one.
+   */
+  #onFailure(call: PendingCall, error: EtcdError): void {
+    const isElsewhere = error.message === errNoLeader.message && this.#pool.connections.size > 1;
+    if (isElsewhere && this.#mayRepeat(call)) this.#send(call, call.repeat);
+    else this.#fail(call, error);
+  }
+
+  #mayRepeat(call: PendingCall): call is PendingCall & { repeat: Uint8Array } {
+    const isInBounds = call.attempts < this.#limits.attemptsMax && !this.#closed;
+    return call.repeat !== undefined && isInBounds;
+  }
+
+  #onLost(
+    connection: MemberConnection,
+    calls: readonly PendingCall[],
+    streams: readonly BatchStream[],
+  ): void {
+    this.#pool.remove(connection);
+    const why = this.#options.onLost?.(connection.key) ?? "";
+    if (connection.wasOpen) this.#tell({ member: connection.key, kind: "lost", why });
+    const lost = connection.wasOpen ? unsure(errTimeoutConnectionLost) : this.#noConnection();
+    const error = this.#closed ? clientClosed(true) : lost;
+    const tooLong = connection.wasTooLong ? longestOf(calls) : undefined;
+    for (const call of calls) {
+      if (call === tooLong) this.#fail(call, errRequestTooLarge);
+      else if (this.#mayRepeat(call)) this.#send(call, call.repeat);
+      else this.#fail(call, error);
+    }
+    for (const stream of streams) stream.onEnd(error);
+    if (this.#closed) return;
+    if (!connection.wasOpen) this.#waiting.onRefused(connection.key);
+    for (const call of this.#waiting.takeHopeless([...this.#pool.connections.keys()])) {
+      this.#fail(call, this.#noConnection());
+    }
+    this.#sendWaiting();
+  }
+
+  #watchSignal(call: PendingCall, signal: AbortSignal): void {
+    const onAbort = (): void => this.#abandon(call, callAborted(signal, call.attempts > 0));
+    signal.addEventListener("abort", onAbort, { once: true });
+    const { resolve, reject } = call;
+    call.resolve = (answer) => {
+      signal.removeEventListener("abort", onAbort);
+      resolve(answer);
+    };
+    call.reject = (error) => {
+      signal.removeEventListener("abort", onAbort);
+      reject(error);
+    };
+  }
+
+  /** Ends a call and cancels it at the member. */
+  #abandon(call: PendingCall, error: EtcdError): void {
+    this.#waiting.delete(call.id);
+    for (const connection of this.#pool.connections.values()) connection.cancel(call.id);
+    this.#fail(call, error);
+  }
+
+  // One timer serves all calls. It is set to the earliest deadline and then checks every call.
+  #armDeadline(deadlineMs: number): void {
+    if (deadlineMs >= this.#nextDeadlineMs || this.#closed) return;
+    this.#nextDeadlineMs = deadlineMs;
+    this.#deadlineTimer?.stop();
+    const delayMs = Math.max(1, Math.ceil(deadlineMs - this.#clock.nowMs()));
+    this.#deadlineTimer = quietTimer(() => this.#onDeadline(), delayMs);
+  }
+
+  #onDeadline(): void {
+    this.#nextDeadlineMs = Number.POSITIVE_INFINITY;
+    const nowMs = this.#clock.nowMs();
+    let nextMs = Number.POSITIVE_INFINITY;
+    const groups = [...this.#pool.connections.values()].map((connection) => connection.calls());
+    for (const calls of [this.#waiting.calls(), ...groups]) {
+      for (const call of calls) {
+        if (call.deadlineMs <= nowMs) this.#abandon(call, deadlineExceeded(call.attempts > 0));
+        else if (call.deadlineMs < nextMs) nextMs = call.deadlineMs;
+      }
+    }
+    if (nextMs < Number.POSITIVE_INFINITY) this.#armDeadline(nextMs);
+  }
+}
+
+/** The member may have performed the operation before the connection failed. */
+const unsure = ({ code, message }: EtcdError): CallError =>
+  new CallError(code, message, { reason: "unavailable", maybeApplied: true });
+
+function longestOf(calls: readonly PendingCall[]): PendingCall | undefined {
+  let longest = calls[0];
+  for (const call of calls)
+    if (longest === undefined || call.messageBytes > longest.messageBytes) longest = call;
+  return longest;
+}
+
+/** A stream that could not be opened. Its reader is notified after the call. */
+function endedStream(reader: StreamReader, error: EtcdError): ClientStream {
+  let over = false;
+  queueMicrotask(() => {
+    if (!over) reader.onEnd(error);
+  });
+  return {
+    send() {},
+    halfClose() {},
+    cancel() {
+      over = true;
+    },
+    pause() {},
+    resume() {},
+  };
+}

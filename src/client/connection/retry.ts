@@ -1,0 +1,76 @@
+// Decides which errors are temporary, and how long to wait before the next attempt.
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { callAborted, isClosed } from "../callError.ts";
+
+export const retryMsMin = 20;
+export const retryMsMax = 1_000;
+
+/**
+ * Whether the error is temporary: the member is unreachable, has no leader or is overloaded.
+ * Another attempt may succeed, perhaps on another member.
+ */
+export function isTransient(error: unknown): boolean {
+  if (!(error instanceof EtcdError) || isClosed(error)) return false;
+  if (error.code === StatusCode.unavailable) return true;
+  return error.code === StatusCode.unknown && error.message.endsWith("too many requests");
+}
+
+/** The error if a member ends a stream that should continue. */
+export const errStreamEnded = new EtcdError(StatusCode.unavailable, "the stream was ended");
+
+/**
+ * Pauses between attempts. The first retry is immediate, then the pauses double. Half of each pause
+ * is random.
+ */
+export class Backoff {
+  #failures = 0;
+
+  succeeded(): void {
+    this.#failures = 0;
+  }
+
+  /**
+   * Records a failure.
+   * @returns the milliseconds to wait before the next attempt.
+   */
+  failed(): number {
+    this.#failures++;
+    if (this.#failures === 1) return 0;
+    const pauseMs = Math.min(retryMsMax, retryMsMin * 2 ** Math.min(16, this.#failures - 2));
+    return pauseMs * (0.5 + Math.random() / 2);
+  }
+}
+
+/**
+ * Repeats a call until it succeeds, fails permanently, or `signal` is aborted. The call must be
+ * safe to repeat.
+ */
+export async function untilAnswered<T>(
+  run: () => Promise<T>,
+  signal: AbortSignal | undefined,
+): Promise<T> {
+  const backoff = new Backoff();
+  for (;;) {
+    if (signal?.aborted) throw callAborted(signal);
+    try {
+      return await run();
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+      await pause(backoff.failed(), signal);
+    }
+  }
+}
+
+/** Resolves after `delayMs`, or earlier if the signal is aborted. */
+export function pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    const done = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", done);
+      resolve();
+    };
+    const timer = setTimeout(done, delayMs);
+    signal?.addEventListener("abort", done, { once: true });
+    if (signal?.aborted) done();
+  });
+}

@@ -1,0 +1,73 @@
+// Calls that no member can accept yet, because none is connected or the best one has too many open
+// calls.
+import { copyBytes } from "../../base/bytes.ts";
+import type { PendingCall } from "./memberConnection.ts";
+
+interface Waiting {
+  readonly call: PendingCall;
+  readonly message: Uint8Array;
+  /** Value of `#refusals` when the call was added. */
+  readonly refusals: number;
+}
+
+export class WaitingCalls {
+  /** In the order in which they were added. */
+  readonly #calls = new Map<number, Waiting>();
+  #refusals = 0;
+  /** For each connection, the number of its last refusal. */
+  readonly #refused = new Map<string, number>();
+
+  get count(): number {
+    return this.#calls.size;
+  }
+
+  add(call: PendingCall, message: Uint8Array): void {
+    const refusals = this.#refusals;
+    this.#calls.set(call.id, { call, message: copyBytes(message), refusals });
+  }
+
+  delete(id: number): void {
+    this.#calls.delete(id);
+  }
+
+  takeFirst(): Waiting | undefined {
+    for (const waiting of this.#calls.values()) {
+      this.#calls.delete(waiting.call.id);
+      return waiting;
+    }
+    return undefined;
+  }
+
+  *calls(): Generator<PendingCall, void> {
+    for (const { call } of this.#calls.values()) yield call;
+  }
+
+  /** Called when a connection could not be opened. */
+  onRefused(key: string): void {
+    this.#refusals++;
+    this.#refused.set(key, this.#refusals);
+  }
+
+  onOpened(key: string): void {
+    this.#refused.delete(key);
+  }
+
+  /**
+   * Removes and returns the calls during whose wait all these connections failed, since further
+   * attempts are unlikely to help.
+   */
+  takeHopeless(keys: readonly string[]): readonly PendingCall[] {
+    const since = Math.min(...keys.map((key) => this.#refused.get(key) ?? 0));
+    return this.#take((waiting) => waiting.refusals < since || keys.length === 0);
+  }
+
+  takeAll(): readonly PendingCall[] {
+    return this.#take(() => true);
+  }
+
+  #take(isWanted: (waiting: Waiting) => boolean): readonly PendingCall[] {
+    const taken = [...this.#calls.values()].filter(isWanted).map(({ call }) => call);
+    for (const { id } of taken) this.#calls.delete(id);
+    return taken;
+  }
+}

@@ -1,0 +1,78 @@
+// Makes one call. The error names the operation, and its stack contains the caller's line.
+import { copyBytes, utf8Text } from "../base/bytes.ts";
+import { CallError, explained } from "./callError.ts";
+import type { CallOptions, Channel } from "./connection/channel.ts";
+import { Backoff, pause } from "./connection/retry.ts";
+import { timeoutMsOf } from "./numbers.ts";
+import { isObserved, observed } from "./observe.ts";
+import { type KeyRange, rangeOf } from "./requests.ts";
+
+export interface Question {
+  readonly path: string;
+  /** The method that the program called: "put". */
+  readonly name: string;
+  readonly keys?: KeyRange;
+  readonly isWrite?: boolean;
+}
+
+/**
+ * @param message is copied before this returns.
+ * @throws {CallError}
+ */
+export async function ask(
+  channel: Channel,
+  question: Question,
+  message: Uint8Array,
+  options: CallOptions = {},
+): Promise<Uint8Array> {
+  if (!isObserved(channel.tracer)) return await tried(channel, question, message, options);
+  const { name, path } = question;
+  const call = { name, path, operation: wordsFor(question) };
+  return await observed(call, channel.tracer, () => tried(channel, question, message, options));
+}
+
+async function tried(
+  channel: Channel,
+  question: Question,
+  message: Uint8Array,
+  options: CallOptions,
+): Promise<Uint8Array> {
+  const { signal, repeatable = false } = options;
+  const retryForMs = timeoutMsOf(options.retryForMs ?? channel.retryForMs ?? 0, "retryForMs");
+  const kept = retryForMs > 0 ? copyBytes(message) : message;
+  const endMs = retryForMs > 0 ? performance.now() + retryForMs : 0;
+  const backoff = retryForMs > 0 ? new Backoff() : undefined;
+  for (;;) {
+    try {
+      return await channel.unary(question.path, kept, options);
+    } catch (error) {
+      const { isWrite = false } = question;
+      const failure = explained(error, { operation: wordsFor(question), isWrite });
+      const mayRepeat =
+        backoff !== undefined && passes(failure, { repeatable }) && performance.now() < endMs;
+      if (!mayRepeat || signal?.aborted) throw failure;
+      await pause(backoff.failed(), signal);
+    }
+  }
+}
+
+/** Whether another attempt may succeed and is safe. */
+function passes(error: unknown, { repeatable }: { readonly repeatable: boolean }): boolean {
+  if (!(error instanceof CallError) || error.reason !== "unavailable") return false;
+  return repeatable || !error.maybeApplied;
+}
+
+/** Longer keys are shortened in messages. */
+const keyCharactersMax = 80;
+
+function wordsFor({ name, keys }: Question): string {
+  if (keys === undefined) return name;
+  const { key, rangeEnd } = rangeOf(keys);
+  const from = quoted(key);
+  return rangeEnd.length === 0 ? `${name} ${from}` : `${name} ${from} to ${quoted(rangeEnd)}`;
+}
+
+function quoted(key: Uint8Array): string {
+  const text = JSON.stringify(utf8Text(key.subarray(0, keyCharactersMax)));
+  return key.length > keyCharactersMax ? `${text}…` : text;
+}

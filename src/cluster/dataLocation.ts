@@ -1,0 +1,192 @@
+// Keeps the members' data between two starts: in a data directory, or in the memory of this
+// process.
+import { randomBytes } from "node:crypto";
+import type { MemberId } from "../base/brand.ts";
+import type { MemberFolders } from "../server/host/control.ts";
+import {
+  type ClaimedDataDir,
+  type ClaimOptions,
+  claimDataDir,
+  type DataFormat,
+  type DataMarker,
+  inspectDataDir,
+} from "../storage/directory/dataDir.ts";
+import { EngineFault } from "../storage/engineFault.ts";
+import type { EngineName, StoreEngine } from "../storage/engineNames.ts";
+import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
+import { type ClusterSeed, type MemberSeed, seedCluster, seedOf } from "./identity.ts";
+import { StartError } from "./startError.ts";
+
+/** The parameters of one start of a member. */
+export interface Boot {
+  readonly incarnation: number;
+  /** Random number of the log with which the member began. */
+  readonly birth: number;
+  /** Undefined: in memory. */
+  readonly folders: MemberFolders | undefined;
+  /** Whether the log may be missing. */
+  readonly mayCreate: boolean;
+  /** Call it when log and store are open. */
+  started(): Promise<void>;
+}
+
+export interface Home {
+  boot(id: MemberId): Promise<Boot>;
+  /**
+   * Adds a member.
+   * @throws {DataDirError}
+   */
+  enlist(member: MemberSeed): Promise<void>;
+  /**
+   * Marks a member as removed.
+   * @throws {DataDirError}
+   */
+  retire(id: MemberId): Promise<void>;
+  release(): Promise<void>;
+}
+
+/**
+ * Determines the members, without changing anything on disk.
+ *
+ * @throws {DataDirError} if the directory cannot be used.
+ */
+export async function planCluster(
+  memberCount: number,
+  dataDir: string | undefined,
+): Promise<{ readonly seed: ClusterSeed; readonly isNew: boolean }> {
+  const state = dataDir === undefined ? undefined : await inspectDataDir(dataDir);
+  if (state?.kind === "ours") return { seed: seedOf(state.marker), isNew: false };
+  // The random token distinguishes clusters whose members have the same names.
+  return { seed: seedCluster(memberCount, randomBytes(16).toString("hex")), isNew: true };
+}
+
+export interface HomeOptions extends ClaimOptions {
+  /** Package that opens the stores. */
+  readonly storeEngine?: StoreEngine;
+  /** Folder for a member's log from now on; missing: it stays where it is. */
+  readonly logDirectoryOf?: ((id: MemberId) => string) | undefined;
+}
+
+/**
+ * Locks the data directory for this process.
+ *
+ * @throws {DataDirError} if it is in use or not writable.
+ * @throws {StartError} if no package can open a store.
+ */
+export async function openHome(
+  marker: DataMarker,
+  dataDir: string | undefined,
+  { storeEngine = "auto", logDirectoryOf, ...options }: HomeOptions = {},
+): Promise<Home> {
+  if (dataDir === undefined) return new MemoryHome();
+  const engine = await chooseEngine(dataDir, storeEngine);
+  const format = formatOf[engine];
+  const directory = await claimDataDir(dataDir, { ...marker, format }, options);
+  try {
+    if (format > (directory.marker.format ?? 1)) await directory.setFormat(format);
+    return new DiskHome(directory, { engine, logDirectoryOf });
+  } catch (error) {
+    await directory.release();
+    throw error;
+  }
+}
+
+/**
+ * Format of directories whose stores the package writes; each package also reads the other format.
+ */
+const formatOf: { readonly [E in EngineName]: DataFormat } = { "node-lmdb": 1, lmdb: 2 };
+
+async function chooseEngine(dataDir: string, wanted: StoreEngine): Promise<EngineName> {
+  const state = await inspectDataDir(dataDir);
+  const found = state.kind === "ours" ? (state.marker.format ?? 1) : undefined;
+  try {
+    return chooseAddon(wanted, found).name;
+  } catch (error) {
+    if (error instanceof EngineFault) throw new StartError(error.message, { cause: error });
+    throw error;
+  }
+}
+
+class DiskHome implements Home {
+  readonly #directory: ClaimedDataDir;
+  readonly #engine: EngineName;
+  readonly #logDirectoryOf: HomeOptions["logDirectoryOf"];
+  /** Members whose stores this engine has already opened, and converted if necessary. */
+  readonly #opened = new Set<MemberId>();
+  /** Changes of the directory that are still being written. */
+  #noting: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    directory: ClaimedDataDir,
+    options: { readonly engine: EngineName } & Pick<HomeOptions, "logDirectoryOf">,
+  ) {
+    this.#directory = directory;
+    this.#engine = options.engine;
+    this.#logDirectoryOf = options.logDirectoryOf;
+  }
+
+  async boot(id: MemberId): Promise<Boot> {
+    const boot = await this.#directory.boot(id, { logDirectory: this.#logDirectoryOf?.(id) });
+    return {
+      incarnation: boot.incarnation,
+      birth: boot.birth,
+      folders: { log: boot.logDirectory, store: boot.storeDirectory, engine: this.#engine },
+      mayCreate: boot.mayCreate,
+      started: () => {
+        const noted = boot.markStarted().then(() => this.#onOpened(id));
+        this.#noting = Promise.allSettled([this.#noting, noted]);
+        return noted;
+      },
+    };
+  }
+
+  enlist(member: MemberSeed): Promise<void> {
+    return this.#directory.enlist(member);
+  }
+
+  retire(id: MemberId): Promise<void> {
+    return this.#directory.retire(id);
+  }
+
+  async release(): Promise<void> {
+    await this.#noting;
+    await this.#directory.release();
+  }
+
+  /** After the last store was converted, earlier releases can use the directory again. */
+  async #onOpened(member: MemberId): Promise<void> {
+    this.#opened.add(member);
+    const { marker } = this.#directory;
+    const format = formatOf[this.#engine];
+    const isOpened = marker.members.every(({ id, removed }) => removed || this.#opened.has(id));
+    if (isOpened && format < (marker.format ?? 1)) await this.#directory.setFormat(format);
+  }
+}
+
+class MemoryHome implements Home {
+  readonly #boots = new Map<MemberId, number>();
+
+  async boot(id: MemberId): Promise<Boot> {
+    const incarnation = (this.#boots.get(id) ?? 0) + 1;
+    this.#boots.set(id, incarnation);
+    return {
+      incarnation,
+      birth: 1,
+      folders: undefined,
+      mayCreate: incarnation === 1,
+      started: () => Promise.resolve(),
+    };
+  }
+
+  enlist(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  retire(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  release(): Promise<void> {
+    return Promise.resolve();
+  }
+}

@@ -1,0 +1,67 @@
+// Writes the stores of a data directory anew, without free pages, while no member runs on it.
+import { statSync } from "node:fs";
+import path from "node:path";
+import { type OnProgress, silentLog } from "../../base/ports.ts";
+import {
+  claimDataDir,
+  inspectDataDir,
+  memberDirectory,
+  storeIn,
+} from "../../storage/directory/dataDir.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { chooseAddon } from "../../storage/lmdb/engineChoice.ts";
+import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
+import { checkLmdbFile } from "../../storage/lmdb/lmdbCheck.ts";
+import { clearConverted, convertStore } from "../../storage/lmdb/lmdbConvert.ts";
+import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
+import { dataVersionOf } from "../../storage/lmdb/lmdbPages.ts";
+
+export interface DefragmentedStore {
+  /** Of its member. */
+  readonly name: string;
+  readonly bytesBefore: number;
+  readonly bytesAfter: number;
+}
+
+/**
+ * A failure or a crash leaves each store as it was, or complete.
+ *
+ * @param onProgress called with the MiB of a store that are written.
+ * @throws {DataDirError | EngineFault}
+ */
+export async function defragmentDataDir(
+  directory: string,
+  onProgress: OnProgress,
+): Promise<readonly DefragmentedStore[]> {
+  const state = await inspectDataDir(directory);
+  if (state.kind !== "ours" || !state.complete) {
+    throw new DataDirError({ kind: "io", directory, why: "no member has data there" });
+  }
+  const claimed = await claimDataDir(directory, state.marker);
+  try {
+    const { clusterId, members } = claimed.marker;
+    return members
+      .filter(({ removed }) => !removed)
+      .map(({ name, id }) => {
+        const file = path.join(storeIn(memberDirectory(directory, id)), dataName);
+        const bytesBefore = statSync(file).size;
+        rewrite(file, { clusterId, memberId: id }, onProgress);
+        return { name, bytesBefore, bytesAfter: statSync(file).size };
+      });
+  } finally {
+    await claimed.release();
+  }
+}
+
+function rewrite(file: string, owner: StoreOwner, onConvert: OnProgress): void {
+  const directory = path.dirname(file);
+  if (checkLmdbFile(file) !== undefined) throw new DataDirError({ kind: "damaged", file });
+  const found = dataVersionOf(file);
+  const addon = chooseAddon("auto", found);
+  if (addon.dataVersion !== found) {
+    const why = "the package that wrote it does not load on this Node; use that of the member";
+    throw new DataDirError({ kind: "io", directory, why });
+  }
+  clearConverted(directory);
+  convertStore(addon, { directory, owner, log: silentLog, onConvert });
+}

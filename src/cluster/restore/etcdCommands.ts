@@ -1,0 +1,146 @@
+// Turns a request in the log of an etcd (etcdserverpb.InternalRaftRequest) into the command with the
+// same effect. The request has a header with its caller, and one field with the client's message.
+import { hashSync } from "bcryptjs";
+import { emptyBytes } from "../../base/bytes.ts";
+import {
+  decodeUserAddRequest,
+  encodePairRequest,
+  encodeUserAddRequest,
+} from "../../protocol/proto/authCodec.ts";
+import {
+  decodeLeaseGrantRequest,
+  encodeLeaseGrantRequest,
+} from "../../protocol/proto/leaseCodec.ts";
+import { Malformed, Reader } from "../../protocol/proto/reader.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import { type Caller, memberItself } from "../../state/auth/access.ts";
+import { AuthAction, encodeAuthChange } from "../../state/auth/changes.ts";
+import { SnapshotFileError } from "./snapshotFile.ts";
+
+export interface EtcdCommand {
+  readonly kind: CommandKind;
+  readonly body: Uint8Array;
+  readonly caller: Caller;
+}
+
+const Field = { id: 1, version2: 2, header: 100 } as const;
+
+const kindByField: ReadonlyMap<number, CommandKind> = new Map([
+  [4, CommandKind.put],
+  [5, CommandKind.deleteRange],
+  [6, CommandKind.txn],
+  [7, CommandKind.compact],
+  [8, CommandKind.leaseGrant],
+  [9, CommandKind.leaseRevoke],
+  [10, CommandKind.alarm],
+]);
+
+const actionByField: ReadonlyMap<number, AuthAction> = new Map([
+  [1000, AuthAction.enable],
+  [1011, AuthAction.disable],
+  [1100, AuthAction.userAdd],
+  [1101, AuthAction.userDelete],
+  [1103, AuthAction.userPassword],
+  [1104, AuthAction.userGrant],
+  [1105, AuthAction.userRevoke],
+  [1200, AuthAction.roleAdd],
+  [1201, AuthAction.roleDelete],
+  [1203, AuthAction.roleGrant],
+  [1204, AuthAction.roleRevoke],
+]);
+
+/** Reads, checkpoints of leases, logins, and the versions and members of the old cluster. */
+const fieldsWithoutEffect: ReadonlySet<number> = new Set([
+  3, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302,
+]);
+
+/** etcd checks the permission for these before they enter the log, if at all. */
+const uncheckedKinds: ReadonlySet<CommandKind> = new Set([
+  CommandKind.compact,
+  CommandKind.leaseGrant,
+  CommandKind.alarm,
+]);
+
+/** etcd's defaults; its log does not say which values it ran with. */
+const bcryptCost = 10;
+const leaseTtlSecMin = 2;
+
+/**
+ * @returns undefined if the request changes nothing that a new cluster takes over.
+ * @throws {SnapshotFileError} for a request that is unknown: it may be a write.
+ */
+export function etcdCommandOf(request: Uint8Array): EtcdCommand | undefined {
+  const reader = new Reader(request);
+  let [field, message, header] = [0, emptyBytes, emptyBytes];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    const number = tag >>> 3;
+    // A request of version 2 may also stand alone. Its own field 2 then comes before all others.
+    if (number === Field.version2) return undefined;
+    if (number === Field.id) reader.skip(tag, 0);
+    else if (number === Field.header) header = reader.bytes();
+    else [field, message] = [number, reader.bytes()];
+  }
+  wellFormed(reader.fault);
+  if (fieldsWithoutEffect.has(field)) return undefined;
+  const action = actionByField.get(field);
+  if (action !== undefined) {
+    const body = encodeAuthChange(action, withPasswordHash(action, message));
+    return { kind: CommandKind.auth, body, caller: callerOf(header) };
+  }
+  const kind = kindByField.get(field);
+  if (kind === undefined) {
+    throw new SnapshotFileError(`its log has a request of unknown kind ${field}: use a snapshot`);
+  }
+  const body = kind === CommandKind.leaseGrant ? withLeastTtl(message) : message;
+  return { kind, body, caller: uncheckedKinds.has(kind) ? memberItself : callerOf(header) };
+}
+
+function callerOf(header: Uint8Array): Caller {
+  const reader = new Reader(header);
+  let [user, authRevision] = ["", 0];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x12) user = reader.string();
+    else if (tag === 0x18) authRevision = reader.uint64();
+    else reader.skip(tag, 0);
+  }
+  return wellFormed(reader.fault ?? { user, authRevision });
+}
+
+function withLeastTtl(message: Uint8Array): Uint8Array {
+  const { id, ttlSec } = wellFormed(decodeLeaseGrantRequest(message));
+  return encodeLeaseGrantRequest(new Writer(), { id, ttlSec: Math.max(ttlSec, leaseTtlSecMin) });
+}
+
+function withPasswordHash(action: AuthAction, message: Uint8Array): Uint8Array {
+  if (action === AuthAction.userAdd) {
+    const user = wellFormed(decodeUserAddRequest(message));
+    const passwordHash = user.hasNoPassword ? "" : hashOf(user);
+    return encodeUserAddRequest(new Writer(), { ...user, password: "", passwordHash });
+  }
+  if (action !== AuthAction.userPassword) return message;
+  const reader = new Reader(message);
+  let [name, password, passwordHash] = ["", "", ""];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x0a) name = reader.string();
+    else if (tag === 0x12) password = reader.string();
+    else if (tag === 0x1a) passwordHash = reader.string();
+    else reader.skip(tag, 3);
+  }
+  wellFormed(reader.fault);
+  return encodePairRequest(new Writer(), [name, hashOf({ password, passwordHash })]);
+}
+
+/** etcd 3.4 logs the password itself; later releases log its hash in base64. */
+function hashOf(logged: { readonly password: string; readonly passwordHash: string }): string {
+  const { password, passwordHash } = logged;
+  if (passwordHash === "" && password !== "") return hashSync(password, bcryptCost);
+  return Buffer.from(passwordHash, "base64").toString("latin1");
+}
+
+function wellFormed<T>(decoded: T | Malformed): T {
+  if (decoded instanceof Malformed) {
+    throw new SnapshotFileError(`its log has a malformed request: ${decoded.why}`);
+  }
+  return decoded;
+}

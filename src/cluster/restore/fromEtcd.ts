@@ -1,0 +1,146 @@
+// The first start of a member with the data of an etcd (--from-etcd).
+import { existsSync, statSync } from "node:fs";
+import fs from "node:fs/promises";
+import path from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { EtcdRows, etcdMetaOf } from "../../state/apply/etcdRows.ts";
+import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { inspectDataDir, restoringName } from "../../storage/directory/dataDir.ts";
+import { lockDirectory, lockForReading, lockName } from "../../storage/directory/dataDirLock.ts";
+import { EngineFault } from "../../storage/engineFault.ts";
+import { type MemberSeed, seedMembers, tokenFor } from "../identity.ts";
+import { StartError } from "../startError.ts";
+import { EtcdLog } from "./etcdLog.ts";
+import { type Restoration, restoreSnapshot } from "./restore.ts";
+import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
+
+const rowsPerTurn = 10_000;
+/** Within the data directory, the one place that surely is writable and large. */
+const replayingName = ".replaying";
+
+export interface TakeOver
+  extends Pick<Restoration, "dataDir" | "walDir" | "storeEngine" | "onProgress"> {
+  /** A snapshot, or the data directory of an etcd that does not run. */
+  readonly source: string;
+  readonly name: string;
+  /** All members of the new cluster. */
+  readonly members: readonly Omit<MemberSeed, "id">[];
+  readonly token: string;
+  /** Receives lines for the operator. */
+  readonly say?: (line: string) => void;
+}
+
+/**
+ * Fills the data directory, which must be unused. Revisions stay as they are.
+ *
+ * @returns the revision with which the cluster begins.
+ * @throws {StartError | DataDirError}
+ */
+export async function takeOverEtcd(wanted: TakeOver): Promise<number> {
+  const { source, dataDir } = wanted;
+  // Refuse a foreign directory before anything is written into it; it may be the source itself.
+  if (!existsSync(path.join(dataDir, restoringName))) await inspectDataDir(dataDir);
+  try {
+    const isDirectory = statSync(source).isDirectory();
+    const file = isDirectory ? path.join(source, "member", "snap", "db") : source;
+    const lock = await lockForReading(file);
+    if (lock === undefined) throw new StartError(`${source} is in use by an etcd: stop it first`);
+    try {
+      return await (isDirectory ? beginWithDirectory : beginWithFile)(file, wanted);
+    } finally {
+      await lock.release();
+    }
+  } catch (error) {
+    const isOfFile =
+      error instanceof BoltFileError ||
+      error instanceof SnapshotFileError ||
+      error instanceof EngineFault ||
+      (error instanceof Error && "syscall" in error);
+    if (!isOfFile) throw error;
+    throw new StartError(`--from-etcd ${source}: ${error.message}`, { cause: error });
+  }
+}
+
+async function beginWithDirectory(file: string, wanted: TakeOver): Promise<number> {
+  const { source, dataDir, storeEngine = "auto", onProgress, say } = wanted;
+  const opened = new SnapshotFile(file);
+  const folder = path.join(dataDir, replayingName);
+  try {
+    const database = new BoltFile(opened);
+    const { lastEntry, compacted, swept } = etcdMetaOf(database);
+    const logFolder = path.join(source, "member", "wal");
+    const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
+    const count = log?.count ?? 0;
+    if (log === undefined) {
+      say?.(`${logFolder} is missing: if that etcd crashed, its last writes are left out`);
+    }
+    if (count === 0 && swept === compacted) return await beginWithFile(file, wanted);
+    if (count > 0)
+      say?.(`replays entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
+    // Loaded here, since only this start needs the state machine in the main thread.
+    const { replayEtcd } = await import("./replay.ts");
+    const requests = log?.requests() ?? [];
+    return await withScratch(folder, async () => {
+      const replay = { database, requests, folder, storeEngine, onProgress, say };
+      return beginWithFile(await replayEtcd(replay), wanted);
+    });
+  } finally {
+    opened.close();
+  }
+}
+
+/** Keeps a folder for this process alone, empty at first and removed at the end. */
+async function withScratch<T>(folder: string, work: () => Promise<T>): Promise<T> {
+  await fs.mkdir(folder, { recursive: true, mode: 0o700 });
+  const lock = await lockDirectory(folder);
+  try {
+    for (const name of await fs.readdir(folder)) {
+      if (!name.startsWith(lockName)) await fs.rm(path.join(folder, name), { recursive: true });
+    }
+    return await work();
+  } finally {
+    await lock.release();
+    await fs.rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function beginWithFile(file: string, wanted: TakeOver): Promise<number> {
+  const { name, members, token } = wanted;
+  const { begunWith, hasSum } = await stateOf(file);
+  const seed = seedMembers(members, tokenFor(token, begunWith));
+  const self = seed.members.find((member) => member.name === name);
+  if (self === undefined) throw new StartError(`--initial-cluster does not name ${name}`);
+  return restoreSnapshot({
+    ...wanted,
+    file,
+    seed,
+    self,
+    begunWith,
+    skipHashCheck: !hasSum,
+    bumpRevision: 0,
+    // All members must choose the same one, in whatever order they were named.
+    noSpaceHeir: seed.members.map(({ id }) => id).sort((a, b) => Number(a - b))[0],
+  });
+}
+
+interface SourceState {
+  readonly begunWith: string;
+  readonly hasSum: boolean;
+}
+
+/** Reads the whole file: the ids of the members depend on it, and the store names its owner. */
+async function stateOf(path: string): Promise<SourceState> {
+  const file = new SnapshotFile(path);
+  try {
+    const rows = new EtcdRows(new BoltFile(file), { members: [], bumpRevision: 0 });
+    let count = 0;
+    for (const _ of rows.rows()) {
+      count++;
+      // Signals must end the process meanwhile.
+      if (count % rowsPerTurn === 0) await nextTurn();
+    }
+    return { begunWith: rows.fingerprint, hasSum: file.hasSum };
+  } finally {
+    file.close();
+  }
+}

@@ -1,0 +1,121 @@
+// Writes the database that an etcd would have after its next start: the state machine takes the old
+// one, applies the rest of the log, and finishes the last compaction.
+import { closeSync, openSync, writeFileSync, writeSync } from "node:fs";
+import path from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { LogIndex, MemberId } from "../../base/brand.ts";
+import { errAuthOldRevision, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
+import type { OnProgress } from "../../base/ports.ts";
+import { EntryKind } from "../../raft/types.ts";
+import { Applier } from "../../state/apply/applier.ts";
+import { CalledWriter } from "../../state/apply/calledCommand.ts";
+import { BatchBuilder, CommandKind } from "../../state/apply/command.ts";
+import { EtcdFile } from "../../state/apply/etcdFile.ts";
+import { EtcdRows } from "../../state/apply/etcdRows.ts";
+import { closeUnread } from "../../state/apply/outcome.ts";
+import { DbFileWriter, headPages } from "../../storage/bolt/dbFile.ts";
+import type { BoltFile } from "../../storage/bolt/fileReader.ts";
+import type { Engine } from "../../storage/engine.ts";
+import type { StoreEngine } from "../../storage/engineNames.ts";
+import { chooseAddon } from "../../storage/lmdb/engineChoice.ts";
+import { defaultMapBytes, LmdbEngine } from "../../storage/lmdb/lmdbEngine.ts";
+import { etcdCommandOf } from "./etcdCommands.ts";
+import { writeBatch, writeRows } from "./writeRows.ts";
+
+const unflushedBytesMax = 4 << 20;
+/** Signals must end the process between two steps. */
+const stepRowsMax = 10_000;
+/** No member ever opens this store. */
+const owner = { clusterId: 1n, memberId: MemberId(1n) };
+const denials = new Set([errPermissionDenied, errUserEmpty, errAuthOldRevision]);
+
+export interface EtcdReplay {
+  readonly database: BoltFile;
+  /** Of the entries that it lacks. */
+  readonly requests: Iterable<Uint8Array>;
+  /** For all that is written; the caller removes it. */
+  readonly folder: string;
+  readonly storeEngine: StoreEngine;
+  readonly onProgress: OnProgress | undefined;
+  /** Receives lines for the operator. */
+  readonly say: ((line: string) => void) | undefined;
+}
+
+/**
+ * @returns the path of the new database.
+ * @throws {BoltFileError | SnapshotFileError | EngineFault}
+ */
+export async function replayEtcd(replay: EtcdReplay): Promise<string> {
+  const { database, requests, folder, storeEngine, onProgress, say } = replay;
+  const { name } = chooseAddon(storeEngine, undefined);
+  const directory = path.join(folder, "store");
+  const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
+  try {
+    const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
+    await writeRows(engine, rows.rows(), { fileBytes: database.bytes, onProgress });
+    const deniedCount = await applyAll(engine, requests);
+    if (deniedCount > 0) {
+      say?.(
+        `requests left out for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, start it once more and begin with its snapshot`,
+      );
+    }
+    const file = path.join(folder, "db");
+    await writeDatabase(engine, file);
+    return file;
+  } finally {
+    await engine.close();
+  }
+}
+
+/** @returns the number of requests whose caller lacked the permission. */
+async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise<number> {
+  const applier = Applier.open(engine);
+  const builder = new BatchBuilder();
+  let deniedCount = 0;
+  for (const request of requests) {
+    const command = etcdCommandOf(request);
+    if (command === undefined) continue;
+    const { kind, body, caller } = command;
+    builder.add(CommandKind.called, new CalledWriter(caller).write(kind, body, 0));
+    const index = LogIndex(applier.applied + 1);
+    const data = builder.finish({ member: owner.memberId, incarnation: 1, sequence: index });
+    const entry = { kind: EntryKind.normal, index, term: applier.appliedTerm, data };
+    // The log also has the requests that etcd refused; they are refused again.
+    for (const outcome of applier.apply(entry, true) ?? []) {
+      if (outcome.kind === "refused" && denials.has(outcome.error)) deniedCount++;
+      closeUnread(outcome);
+    }
+    if (applier.unflushedBytes > unflushedBytesMax) await flush(applier, engine);
+  }
+  do {
+    applier.sweep(stepRowsMax);
+    await flush(applier, engine);
+  } while (!applier.compactionSettled);
+  return deniedCount;
+}
+
+async function flush(applier: Applier, engine: Engine): Promise<void> {
+  while (applier.settle()) await nextTurn();
+  for (let batch = applier.takeBatch(); batch !== undefined; batch = applier.takeBatch()) {
+    await writeBatch(engine, batch);
+    applier.batchWritten();
+  }
+}
+
+async function writeDatabase(engine: Engine, file: string): Promise<void> {
+  const fd = openSync(file, "w", 0o600);
+  try {
+    // The first pages name the root, so they are written again at the end.
+    writeFileSync(fd, Buffer.concat(headPages({ rootPage: 0, pageCount: 0 })));
+    const writer = new DbFileWriter((bytes, fillBytes) => {
+      writeFileSync(fd, Buffer.concat([bytes], bytes.length + fillBytes));
+    });
+    const content = new EtcdFile(engine.pin(), writer);
+    let rowCount = 0;
+    while (!content.step(() => ++rowCount % stepRowsMax !== 0)) await nextTurn();
+    const head = Buffer.concat(headPages(writer.finish()));
+    writeSync(fd, head, 0, head.length, 0);
+  } finally {
+    closeSync(fd);
+  }
+}

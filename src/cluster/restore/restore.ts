@@ -1,0 +1,217 @@
+// Makes the data directory of one member of a new cluster from a snapshot in etcd's format. All
+// members begin with the same file: their logs start after the same moment, which no log reaches
+// back to, so a member without this state gets it from the others.
+//
+//   <directory>/.restoring/    built here; its files move up when all are durable, quorlet.json last
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import fs from "node:fs/promises";
+import path from "node:path";
+import { assert } from "../../base/assert.ts";
+import { noMember } from "../../base/brand.ts";
+import { type OnProgress, silentLog } from "../../base/ports.ts";
+import type { MemberFolders } from "../../server/host/control.ts";
+import { EtcdRows, firstApplied, type NewCluster } from "../../state/apply/etcdRows.ts";
+import { BoltFile } from "../../storage/bolt/fileReader.ts";
+import { inspectDataDir, markerName, restoringName } from "../../storage/directory/dataDir.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { lockDirectory, lockName } from "../../storage/directory/dataDirLock.ts";
+import type { TableRow } from "../../storage/engine.ts";
+import type { StoreEngine } from "../../storage/engineNames.ts";
+import { giveToOwner } from "../../storage/fileOwner.ts";
+import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
+import { defaultMapBytes, LmdbEngine } from "../../storage/lmdb/lmdbEngine.ts";
+import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
+import { syncDirectoryAside } from "../../storage/syncDirectory.ts";
+import { FsLogDisk } from "../../storage/wal/diskFs.ts";
+import { firstSegmentBytes } from "../../storage/wal/logFile.ts";
+import { openRaftLog } from "../../storage/wal/raftLog.ts";
+import { openHome } from "../dataLocation.ts";
+import type { ClusterSeed, MemberSeed } from "../identity.ts";
+import { SnapshotFile } from "./snapshotFile.ts";
+import { writeRows } from "./writeRows.ts";
+
+export interface Restoration extends Pick<NewCluster, "noSpaceHeir"> {
+  readonly file: string;
+  /** Missing or empty. */
+  readonly dataDir: string;
+  /** Folder for the log; missing: in the data directory. */
+  readonly walDir?: string | undefined;
+  /** The new cluster, with all its members. */
+  readonly seed: ClusterSeed;
+  /** The member to which the directory will belong. */
+  readonly self: MemberSeed;
+  readonly skipHashCheck: boolean;
+  readonly bumpRevision: number;
+  /** See DataMarker. */
+  readonly begunWith?: string;
+  /** Default "auto". */
+  readonly storeEngine?: StoreEngine;
+  /** Called with the bytes of the file that are checked or restored. */
+  readonly onProgress?: OnProgress;
+}
+
+/**
+ * A failure leaves the directory as it was.
+ *
+ * @returns the revision with which the cluster begins.
+ * @throws {SnapshotFileError | BoltFileError} if the file cannot be used.
+ * @throws {DataDirError | EngineFault} if the directory cannot be used.
+ */
+export async function restoreSnapshot(restoration: Restoration): Promise<number> {
+  const { dataDir, walDir, skipHashCheck, onProgress = () => {} } = restoration;
+  const file = new SnapshotFile(restoration.file);
+  const made = [dataDir, ...(walDir === undefined ? [] : [walDir])].filter(
+    (directory) => !existsSync(directory),
+  );
+  try {
+    if (!skipHashCheck) await file.check(onProgress);
+    const bolt = new BoltFile(file);
+    await fs.mkdir(dataDir, { recursive: true, mode: 0o700 });
+    const lock = await lockDirectory(dataDir);
+    try {
+      return await fill(restoration, bolt);
+    } catch (error) {
+      await remove(path.join(dataDir, restoringName));
+      for (const directory of made) await remove(directory);
+      throw error;
+    } finally {
+      await lock.release();
+    }
+  } finally {
+    file.close();
+  }
+}
+
+const remove = (directory: string): Promise<void> =>
+  fs.rm(directory, { recursive: true, force: true });
+
+async function fill(restoration: Restoration, bolt: BoltFile): Promise<number> {
+  const { dataDir, walDir, seed, self, storeEngine, bumpRevision, begunWith } = restoration;
+  const staging = path.join(dataDir, restoringName);
+  await remove(staging);
+  // Another process may have used it until now.
+  const state = await inspectDataDir(dataDir);
+  if (state.kind === "ours") {
+    throw new DataDirError({ kind: "foreign", directory: dataDir, found: markerName });
+  }
+  const { clusterId, members } = seed;
+  const marker = { clusterId, members: [self], peers: members, ...(begunWith && { begunWith }) };
+  const home = await openHome(marker, staging, {
+    ...(storeEngine && { storeEngine }),
+    ...(walDir && { logDirectoryOf: () => walDir }),
+  });
+  let revision: number;
+  try {
+    const { folders, started } = await home.boot(self.id);
+    assert(folders !== undefined, "a data directory has folders");
+    const cluster: NewCluster = {
+      members: members.map(({ id, name, peerUrls }) => ({
+        id,
+        name,
+        peerUrls,
+        birth: 0,
+        clientUrls: [],
+      })),
+      bumpRevision,
+      noSpaceHeir: restoration.noSpaceHeir,
+    };
+    const rows = new EtcdRows(bolt, cluster);
+    const owner = { clusterId, memberId: self.id };
+    await writeStore(rows.rows(), { folders, owner, fileBytes: bolt.bytes, ...restoration });
+    await writeLog(cluster, { folders, owner });
+    await started();
+    revision = rows.revision;
+  } finally {
+    await home.release();
+  }
+  for (const file of [staging, path.join(dataDir, lockName), walDir]) {
+    if (file !== undefined && existsSync(file)) giveToOwner({ file, like: dataDir });
+  }
+  await moveUp(staging, dataDir);
+  return revision;
+}
+
+interface Target {
+  readonly folders: MemberFolders;
+  readonly owner: StoreOwner;
+}
+
+async function writeStore(
+  rows: Iterable<TableRow>,
+  {
+    folders,
+    owner,
+    fileBytes,
+    onProgress,
+  }: Target & Pick<Restoration, "onProgress"> & { readonly fileBytes: number },
+): Promise<void> {
+  const { store: directory, engine: name } = folders;
+  const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
+  try {
+    await writeRows(engine, rows, { fileBytes, onProgress });
+  } finally {
+    await engine.close();
+  }
+  await syncFile(path.join(directory, dataName));
+  await syncDirectoryAside(directory);
+}
+
+async function syncFile(file: string): Promise<void> {
+  const handle = await fs.open(file, "r+");
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}
+
+/** A log without entries, which begins after the restored state. */
+async function writeLog(cluster: NewCluster, { folders, owner }: Target): Promise<void> {
+  const membership = { voters: cluster.members.map(({ id }) => id), outgoing: [], learners: [] };
+  const { index, term } = firstApplied(cluster);
+  const disk = new FsLogDisk(folders.log);
+  const log = openRaftLog({
+    disk,
+    // base/system.ts would bring along what servers write logs with.
+    clock: { nowMs: () => performance.now() },
+    log: silentLog,
+    owner,
+    salt: () => randomBytes(8).readBigUInt64LE(),
+    defer: (run) => void setImmediate(run),
+    segmentBytesMax: firstSegmentBytes,
+    sync: "inline",
+    membership,
+    mayCreate: true,
+    mayRefill: false,
+    recentBytesMax: 0,
+  });
+  try {
+    await new Promise<void>((resolve, reject) => {
+      const isDurable = log.save(
+        {
+          hardState: { term, vote: noMember, commit: index },
+          entries: [],
+          snapshot: { index, term, membership },
+        },
+        true,
+        (error) => (error ? reject(error) : resolve()),
+      );
+      if (isDurable) resolve();
+    });
+  } finally {
+    log.close();
+  }
+}
+
+/** The marker comes last: a crash before leaves a directory that no member starts with. */
+async function moveUp(staging: string, directory: string): Promise<void> {
+  const names = (await fs.readdir(staging)).filter((name) => !name.startsWith(lockName));
+  const others = names.filter((name) => name !== markerName);
+  for (const name of others) await fs.rename(path.join(staging, name), path.join(directory, name));
+  await syncDirectoryAside(directory);
+  await fs.rename(path.join(staging, markerName), path.join(directory, markerName));
+  await remove(staging);
+  await syncDirectoryAside(directory);
+  await syncDirectoryAside(path.dirname(path.resolve(directory)));
+}

@@ -1,0 +1,68 @@
+// The file of a snapshot, read page by page. `snapshot save` appends the SHA-256 of the file to it;
+// a copy from a data directory has none.
+import { createHash } from "node:crypto";
+import { closeSync, fstatSync, openSync, read, readSync } from "node:fs";
+import { promisify } from "node:util";
+import { equalBytes } from "../../base/bytes.ts";
+import type { OnProgress } from "../../base/ports.ts";
+import type { ByteSource } from "../../storage/bolt/fileReader.ts";
+
+const sumBytes = 32;
+/** Sectors of the smallest disk: the file without its sum consists of whole ones. */
+const sectorBytes = 512;
+const pieceBytes = 1 << 20;
+
+/** Why a file cannot be restored, in etcdutl's words where it has some. */
+export class SnapshotFileError extends Error {
+  override readonly name = "SnapshotFileError";
+}
+
+export class SnapshotFile implements ByteSource {
+  readonly length: number;
+  readonly #fd: number;
+
+  /** @throws {Error} of the system. */
+  constructor(path: string) {
+    this.#fd = openSync(path, "r");
+    this.length = fstatSync(this.#fd).size;
+  }
+
+  /** Whether the file ends with a checksum. */
+  get hasSum(): boolean {
+    return this.length % sectorBytes === sumBytes;
+  }
+
+  read(at: number, length: number): Buffer {
+    const bytes = Buffer.allocUnsafe(length);
+    return bytes.subarray(0, readSync(this.#fd, bytes, 0, length, at));
+  }
+
+  /** @throws {SnapshotFileError} if the sum is missing or wrong. */
+  async check(onProgress: OnProgress): Promise<void> {
+    if (!this.hasSum) {
+      throw new SnapshotFileError("snapshot missing hash but --skip-hash-check=false");
+    }
+    const end = this.length - sumBytes;
+    const hash = createHash("sha256");
+    const piece = Buffer.allocUnsafe(pieceBytes);
+    for (let at = 0; at < end; ) {
+      const wanted = Math.min(pieceBytes, end - at);
+      const { bytesRead } = await promisify(read)(this.#fd, piece, 0, wanted, at);
+      if (bytesRead === 0) throw new SnapshotFileError("the file became shorter meanwhile");
+      hash.update(piece.subarray(0, bytesRead));
+      at += bytesRead;
+      onProgress(at, end);
+    }
+    const found = hash.digest();
+    const wanted = this.read(end, sumBytes);
+    if (!equalBytes(found, wanted)) {
+      throw new SnapshotFileError(`expected sha256 ${goBytes(wanted)}, got ${goBytes(found)}`);
+    }
+  }
+
+  close(): void {
+    closeSync(this.#fd);
+  }
+}
+
+const goBytes = (bytes: Uint8Array): string => `[${[...bytes].join(" ")}]`;

@@ -1,0 +1,49 @@
+// Fills an engine with the rows of a file, in bounded memory.
+import type { OnProgress } from "../../base/ports.ts";
+import type { Engine, EngineBatch, TableRow } from "../../storage/engine.ts";
+
+/** Of one batch for the store. */
+const batchRowsMax = 4_096;
+const batchBytesMax = 4 << 20;
+
+/** Writes one batch while it reads the next one. */
+export async function writeRows(
+  engine: Engine,
+  rows: Iterable<TableRow>,
+  {
+    fileBytes,
+    onProgress,
+  }: { readonly fileBytes: number; readonly onProgress: OnProgress | undefined },
+): Promise<void> {
+  let writing = Promise.resolve();
+  let doneBytes = 0;
+  for (const puts of batchesOf(rows)) {
+    await writing;
+    writing = writeBatch(engine, { puts, deletes: [] });
+    // Awaited in the next round, which may end by another error.
+    writing.catch(() => {});
+    for (const { key, value } of puts) doneBytes += key.length + value.length;
+    onProgress?.(Math.min(doneBytes, fileBytes), fileBytes);
+  }
+  await writing;
+}
+
+export function writeBatch(engine: Engine, batch: EngineBatch): Promise<void> {
+  return new Promise((resolve, reject) => {
+    engine.submit(batch, (error) => (error ? reject(error) : resolve()));
+  });
+}
+
+function* batchesOf(rows: Iterable<TableRow>): Generator<readonly TableRow[], void> {
+  let batch: TableRow[] = [];
+  let bytes = 0;
+  for (const row of rows) {
+    batch.push(row);
+    bytes += row.key.length + row.value.length;
+    if (batch.length < batchRowsMax && bytes < batchBytesMax) continue;
+    yield batch;
+    batch = [];
+    bytes = 0;
+  }
+  yield batch;
+}

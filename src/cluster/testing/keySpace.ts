@@ -1,0 +1,115 @@
+// A key space for one test. It is empty at the start, isolated from other tests, and deleted after
+// the test.
+import { randomUUID } from "node:crypto";
+import { CallError } from "../../client/callError.ts";
+import type { Client } from "../../client/client.ts";
+import type { Bytes } from "../../client/requests.ts";
+import { tellLog } from "./clusterLog.ts";
+import { atEnd, hasFailed, type TestContext } from "./runner.ts";
+import { type Reached, reach, type TestCluster, type TestClusterHandle } from "./testCluster.ts";
+
+export interface KeySpaceOptions {
+  /** Pairs that are written before the test starts. */
+  readonly seed?: Readonly<Record<string, Bytes>>;
+  /** Default: the cluster of the test run. */
+  readonly cluster?: Pick<TestCluster, "handle"> | TestClusterHandle;
+}
+
+export interface KeySpace extends AsyncDisposable {
+  /** Can access only this key space. */
+  readonly client: Client;
+  /** Deletes all keys and writes the seed again. */
+  reset(): Promise<void>;
+  /** Deletes all keys and closes the client. May be called twice. */
+  close(): Promise<void>;
+}
+
+/**
+ * Creates an empty key space in the cluster of this test run. This takes milliseconds, but the
+ * first call in a process may start the cluster.
+ *
+ * @param context the test that closes the key space at its end. Without it, use `close` or `await
+ * using`.
+ */
+export async function keySpace(
+  context: TestContext | undefined = undefined,
+  options: KeySpaceOptions = {},
+): Promise<KeySpace> {
+  const { log, ...space } = await open(options);
+  atEnd(context, async () => {
+    if (hasFailed(context)) await tellLog(context, log);
+    await space.close();
+  });
+  return space;
+}
+
+/**
+ * Wraps a test with a key space, for test runners without a context, such as Jest: `test("counts",
+ * inKeySpace(async ({ client }) => …))`.
+ */
+export function inKeySpace(
+  run: (space: KeySpace) => Promise<void> | void,
+  options: KeySpaceOptions = {},
+): () => Promise<void> {
+  return async () => {
+    const { log, ...space } = await open(options);
+    try {
+      await run(space);
+    } catch (error) {
+      await tellLog(undefined, log);
+      throw error;
+    } finally {
+      await space.close();
+    }
+  };
+}
+
+const clearMsMax = 5_000;
+
+/**
+ * For `test.extend` in Vitest, which determines the dependencies of a fixture from its parameter.
+ */
+export const fixtures = {
+  client: async (
+    { task }: Required<Pick<TestContext, "task">>,
+    use: (client: Client) => Promise<void>,
+  ): Promise<void> => {
+    const { log, ...space } = await open({});
+    await use(space.client);
+    if (hasFailed({ task })) await tellLog(undefined, log);
+    await space.close();
+  },
+};
+
+async function open({
+  seed = {},
+  cluster,
+}: KeySpaceOptions): Promise<KeySpace & Pick<Reached, "log">> {
+  const reached = await reach(
+    cluster === undefined || !("handle" in cluster) ? cluster : cluster.handle,
+  );
+  const client = reached.client.namespace(`test-${randomUUID()}/`);
+  const write = async (): Promise<void> => {
+    await Promise.all(Object.entries(seed).map(([key, value]) => client.put(key, value)));
+  };
+  const clear = async (): Promise<void> => {
+    await client.delete({ all: true }, { timeoutMs: clearMsMax });
+  };
+  const close = async (): Promise<void> => {
+    try {
+      await clear();
+    } catch (error) {
+      // The test has closed the client or harmed its cluster. The remaining keys disturb no other
+      // test.
+      if (!(error instanceof CallError)) throw error;
+    } finally {
+      client.close();
+    }
+  };
+  await write();
+  const reset = async (): Promise<void> => {
+    await clear();
+    await write();
+  };
+  return { log: reached.log, client, reset, close, [Symbol.asyncDispose]: close };
+}

@@ -1,0 +1,165 @@
+// Clusters for tests: one for a whole run, or one for a single test. Other processes and threads of
+// a run find theirs through an environment variable, which all test runners pass on.
+
+import { randomUUID } from "node:crypto";
+import type { Client } from "../../client/client.ts";
+import { connect } from "../../client/connect.ts";
+import type { Credentials } from "../../client/connection/channel.ts";
+import { Cluster } from "../cluster.ts";
+import type { ClusterClock } from "../clusterClock.ts";
+import type { ClusterOptions } from "../clusterOptions.ts";
+import { ClusterLog, type LogPart, logEndOf, tellLog } from "./clusterLog.ts";
+import { type Harm, type HarmName, inflict } from "./namedFaults.ts";
+import { atEnd, hasFailed, type TestContext } from "./runner.ts";
+import { root, switchUsersOn, type TestUser } from "./users.ts";
+
+const variable = "QUORLET_TEST_CLUSTER";
+
+/**
+ * The options of `Cluster.start`. By default, the cluster has one member that keeps its data in
+ * memory.
+ */
+export interface TestClusterOptions extends ClusterOptions {
+  /**
+   * Enables authentication with these users, by name. A user `root` with all permissions is added
+   * if it is missing.
+   */
+  readonly users?: Readonly<Record<string, TestUser>>;
+}
+
+/** Describes how to connect to the cluster, as plain data for other processes of the test run. */
+export interface TestClusterHandle {
+  readonly endpoints: readonly string[];
+  /** The authority of the members' certificates, if they use TLS. */
+  readonly ca?: string;
+  /** A user with all permissions, if authentication is enabled. */
+  readonly credentials?: Credentials;
+  /** Path of the log file. */
+  readonly log?: string;
+}
+
+export interface TestCluster extends AsyncDisposable {
+  /** Can stop, pause and disconnect single members: `cluster.faults`. */
+  readonly cluster: Cluster;
+  /** Makes leases expire and compacts history without waiting: `await clock.advance("1h")`. */
+  readonly clock: ClusterClock;
+  readonly handle: TestClusterHandle;
+  /**
+   * Creates a client. With authentication, its user is `who`, by default `root`. It closes with the
+   * cluster.
+   */
+  client(who?: Credentials): Client;
+  /**
+   * Causes a fault until `mend` is called. Resolves when it has happened and another member leads,
+   * if possible.
+   */
+  harm(name: HarmName): Promise<Harm>;
+  close(): Promise<void>;
+}
+
+/**
+ * Starts the cluster of a test run in a global set-up; `keySpace` then uses it. If `close` is not
+ * called, the process still ends, with a warning.
+ */
+export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  const started = await startCluster(options);
+  const text = JSON.stringify(started.handle);
+  process.env[variable] = text;
+  return withEnd(started, () => {
+    if (process.env[variable] === text) delete process.env[variable];
+  });
+}
+
+/**
+ * Starts a cluster for a single test, which may harm it and move its clock. The cluster closes with
+ * the test; without a context, use `close` or `await using`.
+ */
+export async function testCluster(
+  context: TestContext | undefined = undefined,
+  options: TestClusterOptions = {},
+): Promise<TestCluster> {
+  const started = withEnd(await startCluster(options), () => {});
+  atEnd(context, async () => {
+    if (hasFailed(context)) await tellLog(context, { path: started.handle.log, from: 0 });
+    await started.close();
+  });
+  return started;
+}
+
+/** Clusters of this process, by their addresses. */
+const here = new Map<string, TestCluster>();
+const own: { cluster?: Promise<TestCluster> } = {};
+
+export interface Reached {
+  readonly client: Client;
+  /** The cluster's log from now on. */
+  readonly log: LogPart;
+}
+
+/** Connects to the run's cluster. If there is none, this process starts one, which ends with it. */
+export async function reach(wanted: TestClusterHandle | undefined): Promise<Reached> {
+  const { endpoints, ca, credentials, log } = wanted ?? (await handleOfRun());
+  const near = here.get(endpoints.join());
+  const client =
+    near?.client() ??
+    connect(endpoints, { ...credentials, ...(ca !== undefined && { tls: { ca } }) });
+  return { client, log: { path: log, from: logEndOf(log) } };
+}
+
+async function handleOfRun(): Promise<TestClusterHandle> {
+  const text = process.env[variable];
+  if (text !== undefined) return JSON.parse(text);
+  own.cluster ??= startCluster({});
+  return (await own.cluster).handle;
+}
+
+async function startCluster({ users, ...options }: TestClusterOptions): Promise<TestCluster> {
+  const log = new ClusterLog();
+  const cluster = await Cluster.start({
+    members: 1,
+    logLevel: "info",
+    logFormat: "text",
+    onLog: log.write,
+    ...options,
+  });
+  cluster.unref();
+  process.once("exit", log.close);
+  let credentials: Credentials | undefined;
+  if (users !== undefined) {
+    const password = users[root]?.password ?? randomUUID();
+    credentials = { user: root, password };
+    await cluster.asOwner((channel) => switchUsersOn(channel, { [root]: { password }, ...users }));
+  }
+  const { ca, endpoints } = cluster;
+  const client = (who: Credentials | undefined = credentials): Client => cluster.client(who);
+  const started: TestCluster = {
+    cluster,
+    clock: cluster.clock,
+    handle: { endpoints, log: log.path, ...(ca && { ca }), ...(credentials && { credentials }) },
+    client,
+    harm: async (name) => await inflict(name, { cluster, client: client() }),
+    close: async () => {
+      here.delete(endpoints.join());
+      process.off("exit", log.close);
+      await cluster.close();
+      log.close();
+    },
+    [Symbol.asyncDispose]: () => started.close(),
+  };
+  here.set(endpoints.join(), started);
+  return started;
+}
+
+/** Prints a warning at the end of the process if the cluster was not closed. */
+function withEnd(started: TestCluster, onClose: () => void): TestCluster {
+  const complain = (): void => {
+    process.stderr.write("quorlet: the test cluster was not closed, and ended with its process\n");
+  };
+  process.once("exit", complain);
+  const close = async (): Promise<void> => {
+    process.off("exit", complain);
+    onClose();
+    await started.close();
+  };
+  return { ...started, close, [Symbol.asyncDispose]: close };
+}

@@ -1,0 +1,49 @@
+// Users of a test cluster, with their permissions.
+import type { Channel } from "../../client/connection/channel.ts";
+import { rangeOf } from "../../client/requests.ts";
+import { PermissionKind } from "../../protocol/proto/auth.ts";
+import {
+  encodePairRequest,
+  encodeRole,
+  encodeUserAddRequest,
+} from "../../protocol/proto/authCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+
+export interface TestUser {
+  readonly password: string;
+  /** Prefixes of the keys; "" for all. */
+  readonly read?: readonly string[];
+  readonly write?: readonly string[];
+}
+
+/** Has all permissions. */
+export const root = "root";
+
+/**
+ * Adds the users, each with a role, and enables authentication.
+ * @param channel of the program that owns the cluster.
+ */
+export async function switchUsersOn(
+  channel: Channel,
+  users: Readonly<Record<string, TestUser>>,
+): Promise<void> {
+  const writer = new Writer();
+  const ask = async (method: string, message: Uint8Array): Promise<void> => {
+    await channel.unary(`/etcdserverpb.Auth/${method}`, message);
+  };
+  for (const [name, { password, read = [], write = [] }] of Object.entries(users)) {
+    const user = { name, password, passwordHash: "", hasNoPassword: false };
+    await ask("UserAdd", encodeUserAddRequest(writer, user));
+    await ask("RoleAdd", encodeRole(writer, { name, permissions: [] }));
+    const grants = [
+      ...read.map((prefix) => ({ kind: PermissionKind.read, prefix })),
+      ...write.map((prefix) => ({ kind: PermissionKind.write, prefix })),
+    ];
+    for (const { kind, prefix } of grants) {
+      const permissions = [{ kind, ...rangeOf({ prefix }) }];
+      await ask("RoleGrantPermission", encodeRole(writer, { name, permissions }));
+    }
+    await ask("UserGrantRole", encodePairRequest(writer, [name, name]));
+  }
+  await ask("AuthEnable", writer.finish());
+}

@@ -1,8 +1,0 @@
-// The command version: prints the versions of the tool and of the API.
-import { etcdVersion } from "../../base/etcdVersion.ts";
-import { verb } from "../verb.ts";
-
-export const version = verb({}, async ({ tool, world }) => {
-  const api = etcdVersion.split(".").slice(0, 2).join(".");
-  world.write(`${tool} version: ${etcdVersion}\nAPI version: ${api}\n`);
-});

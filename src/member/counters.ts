@@ -1,0 +1,261 @@
+// Counts of a member, and a summary of them for the metrics. They are plain numbers, so that no
+// operation sends or allocates anything for them.
+
+import type { MemberId } from "../base/brand.ts";
+import { exponentialBounds, Histogram } from "../base/histogram.ts";
+import type { Log } from "../base/ports.ts";
+import type { SeldomLog } from "../base/rateLimitedLog.ts";
+import type { Applier } from "../state/apply/applier.ts";
+import { ApplyTally } from "../state/apply/applyCounters.ts";
+import { RequestTally } from "../state/apply/requestCounters.ts";
+import type { WatchHub } from "../state/watch/hub.ts";
+import type { MemberTiming } from "./events.ts";
+import type { MemberStatus } from "./service.ts";
+import { SnapshotTally } from "./snapshots/snapshotCounters.ts";
+import type { QuotaNumbers } from "./store/quota.ts";
+import type { Pending } from "./turn/pending.ts";
+import type { Reads } from "./turn/reads.ts";
+
+/** etcd's histogram bounds for disk operations, in seconds. */
+export const diskBoundsSec: readonly number[] = exponentialBounds(0.001, 2, 14);
+/**
+ * Commands that wait longer for their outcome are logged; etcd's default of
+ * --warning-unary-request-duration.
+ */
+export const slowRequestMs = 300;
+/** Time after which an unanswered quorum round for reads is repeated. */
+export const readRetryMs = 500;
+const batchBounds: readonly number[] = exponentialBounds(1, 2, 14);
+const applyBoundsSec: readonly number[] = exponentialBounds(0.0001, 2, 20);
+const hashBoundsSec: readonly number[] = exponentialBounds(0.01, 2, 15);
+const defragBoundsSec: readonly number[] = exponentialBounds(0.1, 2, 13);
+const pauseBoundsMs: readonly number[] = exponentialBounds(1, 2, 13);
+const indexPauseBoundsMs: readonly number[] = exponentialBounds(0.5, 2, 14);
+const compactionBoundsMs: readonly number[] = exponentialBounds(100, 2, 14);
+
+export class MemberTally {
+  readonly #slowRequestMs: number;
+  leaderChanges = 0;
+  /**
+   * Requests that took longer than expected, and groups of entries that did so without a single
+   * slow request.
+   */
+  slowApplies = 0;
+  /** Commands that waited longer than `#slowRequestMs` for their outcome. */
+  slowCommands = 0;
+  /** Number of commands in each entry that this member proposed. */
+  readonly batchCommands = new Histogram(batchBounds);
+  readonly apply = new ApplyTally();
+  /**
+   * Duration by command kind, for applied and refused commands. The time for a group of entries is
+   * measured once and divided equally among its commands.
+   */
+  readonly applySec = new Map<number, { readonly done: Histogram; readonly refused: Histogram }>();
+  readonly requests = new RequestTally();
+  readonly hashSec = new Histogram(hashBoundsSec);
+  /** Duration of each defragmentation. */
+  readonly defragSec = new Histogram(defragBoundsSec);
+  /**
+   * Duration of each step of a compaction, and of the whole compaction. A step visits keys of the
+   * index and deletes their rows.
+   */
+  readonly compactionPauseMs = new Histogram(pauseBoundsMs);
+  readonly compactionIndexPauseMs = new Histogram(indexPauseBoundsMs);
+  readonly compactionMs = new Histogram(compactionBoundsMs);
+  /** Time of the member's clock; negative if there was no compaction. */
+  lastCompactionMs = -1;
+  readonly snapshots = new SnapshotTally();
+  /** Learners promoted while this member led, and refused promotions by error message. */
+  promotions = 0;
+  readonly promoteFailures = new Map<string, number>();
+  /** Heartbeats sent more than two intervals after the previous ones. */
+  lateHeartbeats = 0;
+  #lastTickMs = Number.POSITIVE_INFINITY;
+  /** Invalid frames by sender. */
+  readonly badFrames = new Map<MemberId, number>();
+  #seenSlowReads = 0;
+  #seenDone = new Float64Array(this.apply.done.length);
+  #seenRefused = new Float64Array(this.apply.done.length);
+
+  constructor(slowMs = slowRequestMs) {
+    this.#slowRequestMs = slowMs;
+  }
+
+  /** Records the time for a group of entries. */
+  onApplied(tookMs: number): void {
+    this.#shareOut(tookMs / 1000);
+  }
+
+  /** Seconds from passing a batch to the store until it is written. */
+  readonly storeFlushSec = new Histogram(diskBoundsSec);
+
+  /** Called when the commands of a batch get their outcome. The wait is measured in ticks. */
+  onOutcome(commands: number, waitedMs: number, log: SeldomLog): void {
+    if (waitedMs < this.#slowRequestMs) return;
+    this.slowCommands += commands;
+    log.warn("request stats", "request stats", {
+      "time spent": `${waitedMs}ms`,
+      "expected-duration": `${this.#slowRequestMs}ms`,
+      "request count": commands,
+    });
+  }
+
+  onBadFrame(from: MemberId): void {
+    this.badFrames.set(from, (this.badFrames.get(from) ?? 0) + 1);
+  }
+
+  /**
+   * @param peers number of peers that get a heartbeat in this tick; 0 if this member does not lead.
+   */
+  onTick(nowMs: number, peers: number, { tickMs, heartbeatTicks }: MemberTiming, log: Log): void {
+    const lateMs = nowMs - this.#lastTickMs - 2 * tickMs * heartbeatTicks;
+    this.#lastTickMs = peers === 0 ? Number.POSITIVE_INFINITY : nowMs;
+    if (lateMs <= 0 || peers === 0) return;
+    this.lateHeartbeats += peers;
+    log.warn(lateHeartbeat, {
+      "heartbeat-interval": `${tickMs * heartbeatTicks}ms`,
+      "expected-duration": `${2 * tickMs * heartbeatTicks}ms`,
+      "exceeded-duration": `${lateMs.toFixed(3)}ms`,
+    });
+  }
+
+  /** Called when the clock was moved, which must not count as a late heartbeat. */
+  onTimePassed(): void {
+    this.#lastTickMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** @param slowReads number of repeated rounds so far. */
+  onReadsTick(slowReads: number, log: SeldomLog): void {
+    if (slowReads === this.#seenSlowReads) return;
+    this.#seenSlowReads = slowReads;
+    const message = "waiting for ReadIndex response took too long, retrying";
+    log.warn("read index", message, { "retry-timeout": `${readRetryMs}ms` });
+  }
+
+  #shareOut(tookSec: number): void {
+    const { done, refused } = this.apply;
+    let commands = 0;
+    for (let kind = 0; kind < done.length; kind++) {
+      commands += newOf(done, this.#seenDone, kind) + newOf(refused, this.#seenRefused, kind);
+    }
+    if (commands === 0) return;
+    const shareSec = tookSec / commands;
+    for (let kind = 0; kind < done.length; kind++) {
+      const doneNow = newOf(done, this.#seenDone, kind);
+      const refusedNow = newOf(refused, this.#seenRefused, kind);
+      if (doneNow + refusedNow === 0) continue;
+      const { done: well, refused: badly } = this.#applySecOf(kind);
+      if (doneNow > 0) well.observe(shareSec, doneNow);
+      if (refusedNow > 0) badly.observe(shareSec, refusedNow);
+    }
+    this.#seenDone.set(done);
+    this.#seenRefused.set(refused);
+  }
+
+  #applySecOf(kind: number): { readonly done: Histogram; readonly refused: Histogram } {
+    let both = this.applySec.get(kind);
+    if (both === undefined) {
+      both = { done: new Histogram(applyBoundsSec), refused: new Histogram(applyBoundsSec) };
+      this.applySec.set(kind, both);
+    }
+    return both;
+  }
+}
+
+const lateHeartbeat =
+  "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk";
+
+function newOf(counts: Float64Array, seen: Float64Array, kind: number): number {
+  return (counts[kind] ?? 0) - (seen[kind] ?? 0);
+}
+
+/** Values of a member at one moment. Counts start at zero with the member or with its store. */
+export interface MemberNumbers {
+  readonly status: MemberStatus;
+  readonly tally: MemberTally;
+  readonly pendingCommands: number;
+  readonly failedCommands: number;
+  readonly pendingReads: number;
+  readonly failedReads: number;
+  /** Quorum rounds for reads that had to be repeated. */
+  readonly slowReads: number;
+  readonly sendingTo: readonly MemberId[];
+  readonly receivingFrom: MemberId | undefined;
+  readonly isDefragmenting: boolean;
+  /** States that are pinned for backups. */
+  readonly openBackups: number;
+  /** Renewals by this member as leader. */
+  readonly renewedLeases: number;
+  /** Time of the member's clock. */
+  readonly nowMs: number;
+  readonly quota: QuotaNumbers;
+  readonly authRevision: number;
+  readonly keys: number;
+  readonly compactedRevision: number;
+  /** Applied bytes that are not written to the store yet. */
+  readonly unflushedBytes: number;
+  readonly store: {
+    readonly ranges: number;
+    readonly puts: number;
+    readonly deletes: number;
+    readonly txns: number;
+    readonly putBytes: number;
+    readonly compactedRows: number;
+  };
+  readonly watch: {
+    readonly streams: number;
+    readonly watchers: number;
+    readonly behind: number;
+    readonly events: number;
+    readonly pendingEvents: number;
+  };
+}
+
+export function numbersOf(parts: {
+  readonly status: MemberStatus;
+  readonly tally: MemberTally;
+  readonly applier: Applier;
+  readonly hub: WatchHub;
+  readonly pending: Pending;
+  readonly reads: Reads;
+  readonly snapshots: {
+    readonly sendingTo: readonly MemberId[];
+    readonly receivingFrom: MemberId | undefined;
+  };
+  readonly isDefragmenting: boolean;
+  readonly openBackups: number;
+  readonly renewedLeases: number;
+  readonly nowMs: number;
+  readonly quota: QuotaNumbers;
+}): MemberNumbers {
+  const { status, tally, applier, hub, pending, reads, snapshots } = parts;
+  const { store } = applier;
+  return {
+    status,
+    tally,
+    pendingCommands: pending.commands,
+    failedCommands: pending.failedCount,
+    pendingReads: reads.count,
+    failedReads: reads.failedCount,
+    slowReads: reads.slowCount,
+    sendingTo: snapshots.sendingTo,
+    receivingFrom: snapshots.receivingFrom,
+    isDefragmenting: parts.isDefragmenting,
+    openBackups: parts.openBackups,
+    renewedLeases: parts.renewedLeases,
+    nowMs: parts.nowMs,
+    quota: parts.quota,
+    authRevision: applier.auth.revision,
+    keys: store.keyCount,
+    compactedRevision: store.compactedRevision,
+    unflushedBytes: applier.unflushedBytes,
+    store: store.counters,
+    watch: {
+      streams: hub.streamCount,
+      watchers: hub.watcherCount,
+      behind: hub.behindCount,
+      events: hub.eventCount,
+      pendingEvents: hub.pendingEventCount,
+    },
+  };
+}

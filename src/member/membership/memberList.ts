@@ -1,0 +1,205 @@
+// The members of the cluster, as applied by the state machine. Raft derives its configurations from
+// the same entries. If the two differ, this member stops.
+
+import { assert } from "../../base/assert.ts";
+import type { MemberId } from "../../base/brand.ts";
+import { everyMember } from "../../raft/membership.ts";
+import type { RaftNode } from "../../raft/node.ts";
+import type { Entry, Membership } from "../../raft/types.ts";
+import type { Applier } from "../../state/apply/applier.ts";
+import type { BatchOrigin } from "../../state/apply/command.ts";
+import {
+  type ChangeContext,
+  decodeContext,
+  type MemberAttributes,
+} from "../../state/apply/memberRecord.ts";
+import type { MemberInfo } from "./memberInfo.ts";
+
+/** How to treat a member that connects. */
+export type Standing =
+  | "member"
+  | "removed"
+  /** A member whose log is not its first one: it has lost entries that it acknowledged. */
+  | "reborn"
+  | "stranger";
+
+/** The identity of the first log that each peer reported. */
+export interface Births {
+  get(peer: MemberId): number | undefined;
+  /** Returns when the value is as durable as this member's own log. */
+  set(peer: MemberId, birth: number): void;
+}
+
+/** A member to which a connection may be needed. */
+export type LinkInfo = MemberAttributes & { readonly isLearner: boolean };
+
+const noContext: ChangeContext = { origin: undefined, members: [] };
+
+export class Roster {
+  readonly #self: MemberId;
+  readonly #raft: RaftNode;
+  #applier: Applier;
+  /**
+   * The members from the configuration, used until the entry with the initial members is applied.
+   */
+  readonly #given: readonly MemberInfo[];
+  readonly #births: Births;
+  #isLearner = false;
+  /** Whether the list may have changed since the last `takeNews`. */
+  #isNews = true;
+  #seenIndex = 0;
+
+  constructor(parts: {
+    self: MemberId;
+    raft: RaftNode;
+    applier: Applier;
+    given: readonly MemberInfo[];
+    births: Births;
+  }) {
+    this.#self = parts.self;
+    this.#raft = parts.raft;
+    this.#applier = parts.applier;
+    this.#given = parts.given;
+    this.#births = parts.births;
+    this.rebind(parts.applier);
+  }
+
+  /** Switches to the state machine of an installed snapshot. */
+  rebind(applier: Applier): void {
+    this.#applier = applier;
+    this.#onChanged();
+  }
+
+  /** False until the entry with the initial members is applied. No change is possible before. */
+  get isKnown(): boolean {
+    return this.#applier.members.known;
+  }
+
+  get isLearner(): boolean {
+    return this.#isLearner;
+  }
+
+  /** Whether this member was removed from the cluster. */
+  get isOut(): boolean {
+    return this.#applier.members.isRemoved(this.#self);
+  }
+
+  list(): readonly MemberInfo[] {
+    const { members } = this.#applier;
+    if (!members.known) return this.#given;
+    const learners = this.#membership()?.learners ?? [];
+    // List the fields instead of spreading the object: a spread creates a different object shape,
+    // which is slow.
+    return members.all().map(({ id, birth, name, peerUrls, clientUrls }) => {
+      const isLearner = learners.includes(id);
+      return { id, birth, name, peerUrls, clientUrls, isLearner };
+    });
+  }
+
+  get(id: MemberId): MemberAttributes | undefined {
+    return this.#applier.members.get(id);
+  }
+
+  isRemoved(id: MemberId): boolean {
+    return this.#applier.members.isRemoved(id);
+  }
+
+  /** The most recently removed members, oldest first. */
+  removedIds(): readonly MemberId[] {
+    return this.#applier.members.removedIds();
+  }
+
+  /** The last applied change that this member requested. */
+  lastChange(id: MemberId): BatchOrigin | undefined {
+    return this.#applier.members.lastChange(id);
+  }
+
+  /** @param birth identity of the member's log; 0 if it did not report one. */
+  standingOf(id: MemberId, birth: number): Standing {
+    if (this.isRemoved(id)) return "removed";
+    const known = this.links().find((member) => member.id === id);
+    if (known === undefined) return "stranger";
+    return birth === 0 || birth === this.#birthOf(known, birth) ? "member" : "reborn";
+  }
+
+  /**
+   * The identity of a member's first log. Until the member has published it, the first one that it
+   * reported counts. The member may have voted with that log; if it has lost its directory since,
+   * it must not vote again, whichever other members have restarted.
+   */
+  #birthOf({ id, birth }: MemberAttributes, told: number): number {
+    if (birth !== 0) return birth;
+    const first = this.#births.get(id);
+    if (first !== undefined) return first;
+    this.#births.set(id, told);
+    return told;
+  }
+
+  /**
+   * Applies an entry of kind membership.
+   * @returns the member and number of the request.
+   */
+  apply(entry: Entry): BatchOrigin | undefined {
+    const made = this.#raft.configurationOf(entry.index);
+    if (made === undefined) {
+      this.#applier.skip(entry);
+      return undefined;
+    }
+    const context = made.context.length === 0 ? noContext : decodeContext(made.context);
+    assert(context !== undefined, `entry ${entry.index} says nothing readable about its members`);
+    this.#applier.applyMembership(entry, { ...context, membership: made.membership });
+    this.#onChanged();
+    return context.origin;
+  }
+
+  /** Called when attributes of a member were applied. */
+  onPublished(): void {
+    this.#onChanged();
+  }
+
+  /** @returns whether the result of `links` may have changed since the last call. */
+  takeNews(): boolean {
+    const index = this.#raft.latestMembershipIndex;
+    const isNews = this.#isNews || index !== this.#seenIndex;
+    this.#isNews = false;
+    this.#seenIndex = index;
+    return isNews;
+  }
+
+  /**
+   * The members to which this one may need a connection: those in the applied list, and those in
+   * changes that are not applied yet, since a change takes effect as soon as it is in the log.
+   */
+  links(): readonly LinkInfo[] {
+    const found = new Map<MemberId, LinkInfo>();
+    // A joining member uses the list that it was given until the log contains its own addition.
+    const isJoining = this.#applier.members.get(this.#self) === undefined;
+    if (isJoining) for (const member of this.#given) found.set(member.id, { birth: 0, ...member });
+    for (const member of this.list()) found.set(member.id, { birth: 0, ...member });
+    for (const { context, membership } of this.#raft.unappliedConfigurations()) {
+      for (const member of decodeContext(context)?.members ?? []) {
+        const isLearner = membership.learners.includes(member.id);
+        const { peerUrls } = member;
+        found.set(member.id, { ...(found.get(member.id) ?? member), isLearner, peerUrls });
+      }
+    }
+    return [...found.values()];
+  }
+
+  #membership(): Membership | undefined {
+    return this.#applier.members.configurations.at(-1)?.membership;
+  }
+
+  #onChanged(): void {
+    this.#isNews = true;
+    const membership = this.#membership();
+    if (membership === undefined) return;
+    this.#isLearner = membership.learners.includes(this.#self);
+    const ids = everyMember(membership);
+    const { members } = this.#applier;
+    assert(
+      ids.length === members.count && ids.every((id) => members.get(id) !== undefined),
+      "the list of members is not that of the configuration",
+    );
+  }
+}

@@ -1,0 +1,45 @@
+// The PeerLink port: frames between members. A link may drop, delay and reorder them; it never
+// blocks.
+import type { MemberId } from "../../base/brand.ts";
+
+export interface PeerLink {
+  /**
+   * Sends one frame. Its bytes then belong to the link, which may transfer the ArrayBuffer: it must
+   * hold nothing else. The frame is dropped silently if the peer is unreachable or its backlog
+   * full; raft repeats what matters.
+   */
+  send(to: MemberId, frame: Uint8Array): void;
+  /**
+   * Like `send`, for frames that may be long. They keep their order among themselves, but not with
+   * other frames, which never wait for them. Missing: frames on this link never wait long enough to
+   * matter.
+   */
+  readonly sendLong?: (to: MemberId, frame: Uint8Array) => void;
+  /**
+   * Sends one frame that gives way to all others: it is refused unless most of the link's backlog
+   * is free. The caller keeps the bytes, may send them again and never changes them; a link that
+   * transfers memory copies them first.
+   *
+   * @returns false if it was refused or there is no peer. Try again after the peer's next answer,
+   * or with a tick.
+   */
+  sendBulk(to: MemberId, frame: Uint8Array): boolean;
+  /**
+   * Number of the connection that carries this peer's bulk frames. As long as it stays the same,
+   * accepted frames arrive, however long that takes. Missing: frames may be lost at any time.
+   */
+  readonly bulkConnection?: (peer: MemberId) => number;
+  /** Called for each frame from a peer, in order of arrival; the bytes belong to the callee. */
+  onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
+  /** Whether the peer is connected, if known. */
+  connected(peer: MemberId): boolean;
+  close(): void;
+}
+
+/** For metrics; grow from 0. */
+export interface LinkCounters {
+  /** Frames dropped because the peer was unreachable or its backlog full. */
+  readonly droppedFrames: number;
+  /** Received data that was no frame, and connections that failed because of it. */
+  readonly badFrames: number;
+}

@@ -1,0 +1,52 @@
+// What a member does on a full disk. Reads need none, and what is left of the log's last segment is enough for
+// votes, so it goes on: it refuses writes, and takes them again when there is room.
+import type { Log } from "../../base/ports.ts";
+import type { RaftLog } from "../../storage/wal/log.ts";
+
+export interface DiskRoomParts {
+  readonly raftLog: Pick<RaftLog, "isOutOfSpace" | "hasRoom" | "lookForRoom">;
+  /** The last batch of the store found no room. */
+  readonly isStoreFull: () => boolean;
+  /** Too much waits for the store. */
+  readonly isBacklogFull: () => boolean;
+  readonly log: Log;
+  /** There is no room any more. Another member may have some, and should lead. */
+  readonly onFull: () => void;
+}
+
+export class DiskRoom {
+  readonly #parts: DiskRoomParts;
+  #wasFull = false;
+
+  constructor(parts: DiskRoomParts) {
+    this.#parts = parts;
+  }
+
+  /** No client's write is taken. */
+  get isFull(): boolean {
+    return this.#parts.raftLog.isOutOfSpace || this.#parts.isStoreFull();
+  }
+
+  /**
+   * Whether entries from other members still have a place. What has none is dropped, as if it were lost on the way:
+   * its sender tries again until there is room.
+   */
+  accepts(datas: readonly Uint8Array[]): boolean {
+    if (!this.isFull || datas.length === 0) return true;
+    const { raftLog, isStoreFull, isBacklogFull } = this.#parts;
+    const bytes = datas.reduce((sum, { length }) => sum + length, 0);
+    return raftLog.hasRoom(bytes) && !(isStoreFull() && isBacklogFull());
+  }
+
+  tick(): void {
+    const { raftLog, log, onFull } = this.#parts;
+    raftLog.lookForRoom();
+    const { isFull } = this;
+    if (isFull === this.#wasFull) return;
+    this.#wasFull = isFull;
+    if (isFull) {
+      log.warn("no space left on the disk: reads are answered, writes are refused");
+      onFull();
+    } else log.warn("there is room on the disk again: writes are taken");
+  }
+}

@@ -1,0 +1,46 @@
+// Notices when too few members are connected to elect a leader. Calls that need one are refused then, instead of waiting.
+import type { MemberId } from "../../base/brand.ts";
+import type { Log } from "../../base/ports.ts";
+import type { RaftNode } from "../../raft/node.ts";
+import { jointVote } from "../../raft/quorum.ts";
+import type { PeerLink } from "../peer/link.ts";
+
+export interface CutOffParts {
+  readonly raft: RaftNode;
+  readonly link: PeerLink;
+  readonly log: Log;
+  readonly onBegin: () => void;
+}
+
+export class CutOff {
+  readonly #parts: CutOffParts;
+  #isOn = false;
+
+  constructor(parts: CutOffParts) {
+    this.#parts = parts;
+  }
+
+  get isOn(): boolean {
+    return this.#isOn;
+  }
+
+  /** @param isLeaderLost whether there has been no leader for a while. */
+  judge(isLeaderLost: boolean): void {
+    const isOn = isLeaderLost && !this.#canElect();
+    if (isOn === this.#isOn) return;
+    this.#isOn = isOn;
+    if (isOn) this.#parts.onBegin();
+    const message = isOn
+      ? "too few members are connected to elect a leader: calls that need one are refused"
+      : "enough members are connected again";
+    this.#parts.log.warn(message, {});
+  }
+
+  #canElect(): boolean {
+    const { raft, link } = this.#parts;
+    const { latestMembership } = raft;
+    const ids = [...latestMembership.voters, ...latestMembership.outgoing];
+    const isThere = (id: MemberId): boolean => id === raft.status().id || link.connected(id);
+    return jointVote(new Map(ids.map((id) => [id, isThere(id)])), latestMembership) === "won";
+  }
+}

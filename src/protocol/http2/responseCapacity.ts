@@ -1,0 +1,54 @@
+// Room for answers that wait for their clients: on one connection, and on all together.
+
+import { ByteBudget } from "./limits.ts";
+import { AnswerLine, type InLine, takenTimes } from "./responseQueue.ts";
+import type { Http2Stream } from "./stream.ts";
+
+export class AnswerRoom {
+  readonly #budget: ByteBudget;
+  readonly #parent: AnswerRoom | undefined;
+  readonly #line: AnswerLine<Http2Stream>;
+
+  /** @param bytesMax waiting bytes above which no read is started. */
+  constructor(bytesMax: number, parent?: AnswerRoom) {
+    const ofAll = parent === undefined ? undefined : parent.#budget;
+    this.#budget = new ByteBudget(takenTimes * bytesMax, ofAll);
+    this.#parent = parent;
+    this.#line = new AnswerLine(() => this.#budget.bytes, bytesMax);
+  }
+
+  get bytes(): number {
+    return this.#budget.bytes;
+  }
+
+  /** Whether other connections wait for room. A client with unread answers alone does not count. */
+  get isCrowded(): boolean {
+    return this.#parent !== undefined && this.#parent.#line.length > 0;
+  }
+
+  /** Like `UnaryCall.mustWait`. */
+  mustWait(stream: Http2Stream, isLong: boolean, read: InLine): boolean {
+    const waits = this.#line.join(stream, isLong, read);
+    return waits || this.#parent?.mustWait(stream, isLong, read) === true;
+  }
+
+  /** Call it when a stream closes: its read no longer waits. */
+  leave(stream: Http2Stream): void {
+    this.#line.leave(stream);
+    this.#parent?.leave(stream);
+  }
+
+  take(bytes: number): boolean {
+    return this.#budget.take(bytes);
+  }
+
+  give(bytes: number): void {
+    this.#budget.give(bytes);
+    this.#onTaken();
+  }
+
+  #onTaken(): void {
+    this.#line.onTaken();
+    if (this.#parent !== undefined) this.#parent.#onTaken();
+  }
+}

@@ -1,0 +1,219 @@
+// One HTTP/2 stream as the layer above sees it: it writes an answer and requests window. Fields
+// without a doc comment belong to connection.ts and sender.ts.
+
+import type { ByteQueue } from "./byteQueue.ts";
+import { type ErrorCode, initialWindowBytes } from "./frames.ts";
+import type { RequestHead } from "./requestHead.ts";
+import type { InLine } from "./responseQueue.ts";
+
+/** The client of a connection. */
+export interface ConnectionCaller {
+  /** Name in the verified certificate; undefined if the door does not accept it as a user. */
+  readonly name: string | undefined;
+  readonly address: string;
+}
+
+/** The layer above. It checks the head of a request once for many requests with the same head. */
+export interface RequestHandler {
+  /** @param isSecure whether the connection uses TLS. */
+  route(head: RequestHead, isSecure: boolean, caller: ConnectionCaller): Route;
+  /** Answers a request at once that exceeds the limit of streams. */
+  refuse(head: RequestHead, stream: Http2Stream): void;
+}
+
+export interface Route {
+  /**
+   * Starts a request; `ended` if it has no body.
+   * @returns undefined only if the stream was answered.
+   */
+  open(stream: Http2Stream, ended: boolean): StreamReceiver | undefined;
+}
+
+/** The layer above, for one stream. No method is called after the answer is complete. */
+export interface StreamReceiver {
+  /**
+   * Delivers body bytes `bytes[from, to)`, possibly none, valid only during the call. If `ended`,
+   * the request is complete; otherwise call `stream.expect` before returning.
+   */
+  onData(bytes: Buffer, from: number, to: number, ended: boolean): void;
+  /** The backlog has fallen to the value that `notifyBelow` requested. */
+  onDrain(): void;
+  /** The peer reset the stream, or the connection is gone: nothing more can be sent. */
+  onAborted(): void;
+}
+
+/** Progress of an incomplete message; both values are 0 between messages. */
+export interface Unfinished {
+  /** Bytes in memory. */
+  readonly haveBytes: number;
+  /** Bytes still to come. */
+  readonly missingBytes: number;
+}
+
+/** The connection as its streams see it. */
+export interface StreamHost {
+  /** Limit for a queued answer. */
+  readonly answerBytesMax: number;
+  respond(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
+  writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean;
+  write(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
+  begin(stream: Http2Stream, fields: Uint8Array): void;
+  end(stream: Http2Stream, ending: Ending): void;
+  reset(stream: Http2Stream, code: ErrorCode): void;
+  discardBacklog(stream: Http2Stream): void;
+  expect(stream: Http2Stream, unfinished: Unfinished): void;
+  hold(stream: Http2Stream, bytes: number): boolean;
+  settle(stream: Http2Stream): void;
+  mustWait(stream: Http2Stream, isLong: boolean, read: InLine): boolean;
+}
+
+/**
+ * How an answer ends: "usual" with the usual trailer; "plain" without anything after the body;
+ * "fields" with literal fields, and `status` if no head was sent.
+ */
+export type Ending =
+  | { readonly kind: "usual" }
+  | { readonly kind: "plain" }
+  | { readonly kind: "fields"; readonly status: number; readonly fields: Uint8Array };
+
+export const usualEnding: Ending = { kind: "usual" };
+export const plainEnding: Ending = { kind: "plain" };
+
+export const Schedule = { none: 0, ready: 1, parked: 2 } as const;
+export type Schedule = (typeof Schedule)[keyof typeof Schedule];
+
+export class Http2Stream {
+  readonly id: number;
+  readonly #host: StreamHost;
+
+  receiver: StreamReceiver | undefined;
+  remoteEnded: boolean;
+  receiveWindow = initialWindowBytes;
+  lentBytes = 0;
+  heldBytes = 0;
+  /** Size of its headers if they are unusually long, else 0. */
+  headBytes = 0;
+  waitsForLoan = false;
+  waitsForRoom = false;
+
+  /** Window relative to the peer's initial window, which may change while the stream is open. */
+  sendCredit = 0;
+  headSent = false;
+  queue: ByteQueue | undefined;
+  ending: Ending | undefined;
+  schedule: Schedule = Schedule.none;
+  notifyAtBytes = -1;
+  closed = false;
+  /** For a complete answer: time without window, and the bytes that were left. */
+  starvedMs = 0;
+  starvedBytes = 0;
+  /** Time by the server's clock when the client gives up. */
+  readByMs = Number.POSITIVE_INFINITY;
+
+  constructor(id: number, host: StreamHost, remoteEnded: boolean) {
+    this.id = id;
+    this.#host = host;
+    this.remoteEnded = remoteEnded;
+  }
+
+  get answerBytesMax(): number {
+    return this.#host.answerBytesMax;
+  }
+
+  /** Bytes written and not yet framed. */
+  get backlogBytes(): number {
+    return this.queue === undefined ? 0 : this.queue.length;
+  }
+
+  /**
+   * Sends a complete answer: status 200, a body of `prefix` and `body`, and the usual trailer.
+   * Copies the bytes.
+   * @returns false, without sending anything, if the limit of queued bytes is reached.
+   */
+  respond(prefix: Uint8Array, body: Uint8Array): boolean {
+    return this.closed || this.#host.respond(this, prefix, body);
+  }
+
+  /**
+   * Like `respond`, but only `prefix` is copied; the parts of the body must stay unchanged until
+   * they are sent.
+   */
+  respondInParts(prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
+    if (!this.writeInParts(prefix, parts)) return false;
+    this.end();
+    return true;
+  }
+
+  /** The same for one message of many. */
+  writeInParts(prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
+    return this.closed || this.#host.writeInParts(this, prefix, parts);
+  }
+
+  /** @returns true if the read must wait until clients have received more of their answers. */
+  mustWait(isLong: boolean, read: InLine): boolean {
+    return !this.closed && this.#host.mustWait(this, isLong, read);
+  }
+
+  /**
+   * Sends a part of the answer; copies the bytes.
+   * @returns false as `respond` does.
+   */
+  write(prefix: Uint8Array, body: Uint8Array): boolean {
+    return this.closed || this.#host.write(this, prefix, body);
+  }
+
+  /**
+   * Sends a custom head instead of the usual one; `fields` (see `literalFields`) start with
+   * :status.
+   */
+  begin(fields: Uint8Array): void {
+    if (!this.closed) this.#host.begin(this, fields);
+  }
+
+  /** Ends an answer that has a custom head, after queued data and without trailers. */
+  finish(): void {
+    if (!this.closed) this.#host.end(this, plainEnding);
+  }
+
+  /** Ends with the usual trailer, after queued data. */
+  end(): void {
+    if (!this.closed) this.#host.end(this, usualEnding);
+  }
+
+  /** Ends with `fields` (see `literalFields`). `status` is used only if nothing was sent before. */
+  endWith(fields: Uint8Array, status: number): void {
+    if (!this.closed) this.#host.end(this, { kind: "fields", status, fields });
+  }
+
+  /** Drops queued data, so that the end is sent at once. */
+  discardBacklog(): void {
+    if (!this.closed) this.#host.discardBacklog(this);
+  }
+
+  reset(code: ErrorCode): void {
+    if (!this.closed) this.#host.reset(this, code);
+  }
+
+  /** Requests one `onDrain` call when at most `bytes` are queued. */
+  notifyBelow(bytes: number): void {
+    this.notifyAtBytes = bytes;
+  }
+
+  /** Enlarges the window as far as the present message needs. */
+  expect(unfinished: Unfinished): void {
+    if (!this.closed) this.#host.expect(this, unfinished);
+  }
+
+  /**
+   * Counts stored bytes of an incomplete message.
+   * @returns false if the limit is reached.
+   */
+  hold(bytes: number): boolean {
+    return this.closed || this.#host.hold(this, bytes);
+  }
+
+  /** The message is complete: releases the memory and window that it used. */
+  settle(): void {
+    if (!this.closed) this.#host.settle(this);
+  }
+}

@@ -1,0 +1,80 @@
+// What a member found out about the compares of a txn before it proposed it (decision 0024). The
+// findings are the only field of an operation that is appended to the failure branch. Every release
+// refuses such an empty operation from a client, and ignores it in the log.
+//
+//   RequestOp { Findings findings = 15; }
+//   Findings  { int64 revision = 1; repeated Finding compares = 2; }
+//   Finding   { repeated bytes failed = 1; bool complete = 2; }
+import { joinBytes } from "../../base/bytes.ts";
+import { Reader } from "./reader.ts";
+import { Writer } from "./writer.ts";
+
+export interface Finding {
+  /** Keys that failed the compare at the revision, unless they were deleted before it. */
+  readonly failed: readonly Uint8Array[];
+  /** Whether all other keys passed. */
+  readonly isComplete: boolean;
+}
+
+export interface Findings {
+  readonly revision: number;
+  /** In the order of `comparesOf`; the last ones may be missing. */
+  readonly compares: readonly Finding[];
+}
+
+export const findingsTag = 0x7a;
+const failureTag = 0x1a;
+
+/** A command may exceed the limit of requests by this; frames between members have room for it. */
+export const findingsBytesMax = 262_144;
+/** Most bytes of a finding without its keys, and of a key's tag and length. */
+const fieldBytesMax = 8;
+
+/** @returns the request with as many of the findings as fit. */
+export function withFindings(request: Uint8Array, { revision, compares }: Findings): Uint8Array {
+  const writer = new Writer();
+  for (const { failed, isComplete } of fitting(compares).toReversed()) {
+    const mark = writer.mark();
+    writer.bool(0x10, isComplete);
+    for (const key of failed) writer.bytesPresent(0x0a, key);
+    writer.message(0x12, mark);
+  }
+  writer.integer(0x08, revision);
+  writer.message(findingsTag, 0);
+  writer.message(failureTag, 0);
+  return joinBytes([request, writer.finish()]);
+}
+
+function fitting(compares: readonly Finding[]): readonly Finding[] {
+  let bytes = 0;
+  return compares.filter(({ failed }) => {
+    bytes += failed.reduce((sum, key) => sum + fieldBytesMax + key.length, fieldBytesMax);
+    return bytes <= findingsBytesMax;
+  });
+}
+
+/** @returns undefined for anything that this release does not understand completely. */
+export function decodeFindings(bytes: Uint8Array): Findings | undefined {
+  const reader = new Reader(bytes);
+  const compares: Finding[] = [];
+  let revision = 0;
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x08) revision = reader.uint64();
+    else if (tag === 0x12) compares.push(readFinding(reader));
+    else return undefined;
+  }
+  return reader.fault === undefined ? { revision, compares } : undefined;
+}
+
+function readFinding(reader: Reader): Finding {
+  const outer = reader.enter();
+  const failed: Uint8Array[] = [];
+  let isComplete = false;
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x0a) failed.push(reader.bytes());
+    else if (tag === 0x10) isComplete = reader.bool();
+    else reader.skip(tag, Number.POSITIVE_INFINITY);
+  }
+  reader.leave(outer);
+  return { failed, isComplete };
+}

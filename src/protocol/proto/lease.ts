@@ -1,0 +1,50 @@
+// The Lease messages (reference: the public etcd v3 API). Ids are exact. TTLs are in seconds;
+// decoders limit them to safe integers, far above the longest allowed TTL.
+import type { LeaseId } from "../../base/brand.ts";
+import type { ResponseHeader } from "./responses.ts";
+
+export interface LeaseGrantRequest {
+  /** Requested TTL in seconds; any number is possible. */
+  readonly ttlSec: number;
+  /** 0: the server chooses one. */
+  readonly id: LeaseId;
+}
+
+/** LeaseRevokeRequest and LeaseKeepAliveRequest, which only contain the id. */
+export interface LeaseIdRequest {
+  readonly id: LeaseId;
+}
+
+export interface LeaseTimeToLiveRequest {
+  readonly id: LeaseId;
+  /** Whether to list the attached keys. */
+  readonly keys: boolean;
+}
+
+/** LeaseGrantResponse and LeaseKeepAliveResponse, which have the same field numbers. */
+export interface LeaseTtlAnswer {
+  readonly id: LeaseId;
+  /** 0 in the answer to a keep-alive for an unknown lease. */
+  readonly ttlSec: number;
+}
+
+export interface LeaseTimeToLiveAnswer {
+  readonly id: LeaseId;
+  /** Remaining time in whole seconds; -1 for an unknown lease. */
+  readonly ttlSec: number;
+  readonly grantedTtlSec: number;
+  readonly keys: readonly Uint8Array[];
+}
+
+export interface LeaseTtlResponse extends LeaseTtlAnswer {
+  readonly header: ResponseHeader;
+}
+
+export interface LeaseTimeToLiveResponse extends LeaseTimeToLiveAnswer {
+  readonly header: ResponseHeader;
+}
+
+export interface LeaseLeasesResponse {
+  readonly header: ResponseHeader;
+  readonly leases: readonly LeaseId[];
+}

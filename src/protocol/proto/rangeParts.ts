@@ -1,0 +1,169 @@
+// The answer to a range with very many keys, in parts that are encoded while the rows are read:
+//
+//   head: header | rows | rows | … | tail: more, count
+//
+// In the answer to a txn, each range starts a part of its own:
+//
+//   header, succeeded | lengths, header | rows | … | more, count | lengths, header | rows | …
+import { allocateBytes, copyBytes, totalBytes } from "../../base/bytes.ts";
+import { errAnswerTooLarge } from "../../base/errors.ts";
+import { writeHeader, writeNestedHeader, writeOp } from "./encodeResponses.ts";
+import type {
+  AnswerHeader,
+  DeleteRangeAnswer,
+  OpAnswer,
+  RangePartsAnswer,
+  TxnAnswer,
+  TxnPartsAnswer,
+} from "./responses.ts";
+import { sendBytesMax, varintBytes, type Writer } from "./writer.ts";
+
+const opTag = 0x1a;
+const rowTag = 0x12;
+const deletedRowTag = 0x1a;
+/** A part ends with the row that reaches this size. */
+export const partBytesMin = 524_288;
+
+/** Encodes rows as in the answer to a range or put; the result owns its memory. */
+export function encodeRows(rows: readonly Uint8Array[], tag = rowTag): Uint8Array {
+  let length = 0;
+  for (const row of rows) length += 1 + varintBytes(row.length, 0) + row.length;
+  const part = allocateBytes(length);
+  let at = 0;
+  for (const row of rows) {
+    part[at++] = tag;
+    let rest = row.length;
+    for (; rest >= 0x80; rest >>>= 7) part[at++] = (rest & 0x7f) | 0x80;
+    part[at++] = rest;
+    part.set(row, at);
+    at += row.length;
+  }
+  return part;
+}
+
+/** From this size on, sending a row as it lies is cheaper than copying it into the answer. */
+export const sharedRowBytesMin = 32_768;
+
+/** Like `encodeRows`, without a copy: each row is a part, behind a part with its tag and length. */
+export function shareRows(writer: Writer, rows: readonly Uint8Array[]): readonly Uint8Array[] {
+  return rows.flatMap((row) => {
+    writer.lengthOf(rowTag, row.length);
+    return [copyBytes(writer.finish()), row];
+  });
+}
+
+/** Encodes rows as in the answer to a deletion. */
+export const encodeDeletedRows = (rows: readonly Uint8Array[]): Uint8Array =>
+  encodeRows(rows, deletedRowTag);
+
+/**
+ * @returns the parts of the message, in order.
+ * @throws {EtcdError} if the message is too large.
+ */
+export function encodeRangeParts(
+  writer: Writer,
+  header: AnswerHeader,
+  answer: RangePartsAnswer,
+): readonly Uint8Array[] {
+  writeHeader(writer, header);
+  const head = copyBytes(writer.finish());
+  return withinSendLimit([head, ...answer.parts, tailOf(writer, answer)]);
+}
+
+/** Like `encodeRangeParts`, for a txn of ranges. */
+export function encodeTxnParts(
+  writer: Writer,
+  header: AnswerHeader,
+  { succeeded, results }: TxnPartsAnswer,
+): readonly Uint8Array[] {
+  writer.bool(0x10, succeeded);
+  writeHeader(writer, header);
+  const head = copyBytes(writer.finish());
+  return withinSendLimit([head, ...results.flatMap((result) => rangeWithin(writer, result))]);
+}
+
+/** The encoded rows of those operations that were read in steps. */
+export type RowParts = ReadonlyMap<OpAnswer, readonly Uint8Array[]>;
+
+/** Like `encodeRangeParts`, for a deletion or any txn. */
+export function encodeWriteParts(
+  writer: Writer,
+  header: AnswerHeader,
+  answer: DeleteRangeAnswer | TxnAnswer,
+  rows: RowParts,
+): readonly Uint8Array[] {
+  const rest = beginWrite(writer, answer, rows);
+  writeHeader(writer, header);
+  return withinSendLimit([copyBytes(writer.finish()), ...rest]);
+}
+
+/** Writes the field after the header. @returns the parts that follow it. */
+function beginWrite(
+  writer: Writer,
+  answer: DeleteRangeAnswer | TxnAnswer,
+  rows: RowParts,
+): readonly Uint8Array[] {
+  if (answer.kind === "deleteRange") {
+    writer.integer(0x10, answer.deleted);
+    return rows.get(answer) ?? [encodeDeletedRows(answer.prevRows)];
+  }
+  const rest = answer.results.flatMap((result) => opWithin(writer, result, rows));
+  writer.bool(0x10, answer.succeeded);
+  return rest;
+}
+
+function opWithin(writer: Writer, answer: OpAnswer, rows: RowParts): readonly Uint8Array[] {
+  switch (answer.kind) {
+    case "put": {
+      const previous = rows.get(answer);
+      if (previous) return within(writer, { tag: 0x12, revision: answer.revision }, previous);
+      writeOp(writer, answer);
+      writer.message(opTag, 0);
+      return [copyBytes(writer.finish())];
+    }
+    case "range": {
+      const { revision, more, count } = answer;
+      const parts = rows.get(answer) ?? [encodeRows(answer.rows)];
+      return rangeWithin(writer, { revision, more, count, parts });
+    }
+    case "deleteRange":
+      return within(
+        writer,
+        { tag: 0x1a, revision: answer.revision },
+        beginWrite(writer, answer, rows),
+      );
+    case "txn":
+      return within(writer, { tag: 0x22, revision: 0 }, beginWrite(writer, answer, rows));
+  }
+}
+
+function rangeWithin(writer: Writer, answer: RangePartsAnswer): readonly Uint8Array[] {
+  const rest = [...answer.parts, tailOf(writer, answer)];
+  return within(writer, { tag: 0x0a, revision: answer.revision }, rest);
+}
+
+function tailOf(writer: Writer, { more, count }: RangePartsAnswer): Uint8Array {
+  writer.integer(0x20, count);
+  writer.bool(0x18, more);
+  return copyBytes(writer.finish());
+}
+
+/** An operation within a txn: type, length and header, what the writer holds, then `rest`. */
+function within(
+  writer: Writer,
+  { tag, revision }: { readonly tag: number; readonly revision: number },
+  rest: readonly Uint8Array[],
+): readonly Uint8Array[] {
+  const restBytes = totalBytes(rest);
+  writeNestedHeader(writer, revision);
+  writer.lengthOf(tag, writer.mark() + restBytes);
+  writer.lengthOf(opTag, writer.mark() + restBytes);
+  return [copyBytes(writer.finish()), ...rest];
+}
+
+/** @throws {EtcdError} if the message is too large. */
+export function withinSendLimit(parts: readonly Uint8Array[]): readonly Uint8Array[] {
+  const length = totalBytes(parts);
+  if (length > sendBytesMax) throw errAnswerTooLarge(length, sendBytesMax);
+  return parts;
+}

@@ -1,0 +1,220 @@
+// Writes a line of JSON with client, request and outcome for every change, and optionally for every
+// read.
+import { utf8Text } from "../../base/bytes.ts";
+import { type EtcdError, statusNames } from "../../base/errors.ts";
+import { findMethod, type MessageDescriptor } from "../../protocol/proto/descriptors.ts";
+import { Reader } from "../../protocol/proto/reader.ts";
+import { type Fact, type Facts, factsOf, keyBytesMax } from "./accessFields.ts";
+import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "./call.ts";
+import { type Asked, plainTelling, ToldCall, ToldStream, watchTelling } from "./loggedCalls.ts";
+
+export interface AccessLog {
+  readonly hasReads: boolean;
+  /** Must not block. */
+  write(line: string): void;
+}
+
+/** The fields are in the order of the line. */
+interface Line {
+  readonly time: string;
+  /** The logged-in user, or the name in the client's certificate. */
+  readonly user?: string;
+  readonly remote?: string;
+  /** For example "KV/Put". */
+  readonly method: string;
+  readonly request?: Facts;
+  /** Revision of the store at the time of the answer. */
+  readonly revision?: number;
+  /**
+   * The number of deleted keys, the branch that a transaction executed, and the id of a new lease.
+   */
+  readonly deleted?: number;
+  readonly succeeded?: boolean;
+  readonly lease?: string;
+  /** "OK", or the name of a gRPC status; `error` contains its message. */
+  readonly outcome: string;
+  readonly error?: string;
+}
+
+type NameOf = (call: CallMetadata) => string;
+
+/** Calls that are not logged, since they change nothing and reveal no keys or values. */
+const untold = /^\/grpc\.|\/LeaseKeepAlive$|\.Inspect\/(Hello|Harm)$/;
+/** Calls of the live page. All but the orders only read. */
+const pageReads = /\.Inspect\/(?!Order$)/;
+const reads: ReadonlySet<string> = new Set([
+  "/etcdserverpb.KV/Range",
+  "/etcdserverpb.Lease/LeaseTimeToLive",
+  "/etcdserverpb.Lease/LeaseLeases",
+  "/etcdserverpb.Cluster/MemberList",
+  "/etcdserverpb.Maintenance/Status",
+  "/etcdserverpb.Maintenance/HashKV",
+  "/etcdserverpb.Maintenance/Hash",
+  "/etcdserverpb.Auth/AuthStatus",
+  "/etcdserverpb.Auth/UserGet",
+  "/etcdserverpb.Auth/UserList",
+  "/etcdserverpb.Auth/RoleGet",
+  "/etcdserverpb.Auth/RoleList",
+  "/v3electionpb.Election/Leader",
+]);
+export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: NameOf): MethodTable {
+  const unary = new Map(methods.unary);
+  const stream = new Map(methods.stream);
+  for (const [path, method] of methods.unary) {
+    const isRead = reads.has(path) || pageReads.test(path);
+    const isTold = !untold.test(path) && (log.hasReads || !isRead);
+    if (isTold) unary.set(path, toldUnary(new Teller(path, log, nameOf), method));
+  }
+  for (const [path, method] of methods.stream) {
+    if (log.hasReads && !untold.test(path)) {
+      stream.set(path, toldStream(new Teller(path, log, nameOf), path, method));
+    }
+  }
+  return { unary, stream };
+}
+
+const toldUnary =
+  (teller: Teller, method: UnaryMethod): UnaryMethod =>
+  (call, message) =>
+    method(new ToldCall(call, teller.begin(call, message)), message);
+
+function toldStream(teller: Teller, path: string, method: StreamMethod): StreamMethod {
+  const tellingOf = path.endsWith("/Watch") ? watchTelling : plainTelling;
+  return (call) =>
+    new ToldStream(
+      call,
+      tellingOf((message) => teller.begin(call, message)),
+    ).start(method);
+}
+
+/** Writes the log lines of one method. */
+class Teller {
+  readonly #method: string;
+  readonly #request: MessageDescriptor | undefined;
+  readonly #log: AccessLog;
+  readonly #nameOf: NameOf;
+
+  constructor(path: string, log: AccessLog, nameOf: NameOf) {
+    // The name without its package: "KV/Put".
+    this.#method = path.slice(path.lastIndexOf(".") + 1);
+    this.#request = findMethod(path)?.request;
+    this.#log = log;
+    this.#nameOf = nameOf;
+  }
+
+  begin(call: CallMetadata, message: Uint8Array): Asked {
+    const facts = this.#factsOf(message);
+    // For a watch, log the fields of the inner request.
+    const request = isFacts(facts.create_request) ? facts.create_request : facts;
+    return new Question(this, { call, request, user: this.#nameOf(call) });
+  }
+
+  #factsOf(message: Uint8Array): Facts {
+    if (this.#request !== undefined) return factsOf(message, this.#request);
+    // The requests of the live page are JSON. A search may hold a part of a value.
+    const isTold = /^Inspect\/(?!Search)/.test(this.#method) && message.length > 0;
+    return isTold ? { json: utf8Text(message.subarray(0, keyBytesMax)) } : {};
+  }
+
+  tell({ call, request, user }: Asking, answer: Answer): void {
+    if (!this.#log.hasReads && isTxn.test(this.#method) && !hasChange(request)) return;
+    // Look again: this member may not have known the token at the start of the call.
+    const name = user || this.#nameOf(call);
+    const line: Line = {
+      time: new Date().toISOString(),
+      ...(name && { user: name }),
+      ...(call.address && { remote: call.address }),
+      method: this.#method,
+      ...(Object.keys(request).length > 0 && { request }),
+      ...answer,
+    };
+    this.#log.write(`${JSON.stringify(line)}\n`);
+  }
+
+  /** Reads the start of an answer: its header and the first number after it. */
+  read(message: Uint8Array | undefined): Omit<Answer, "outcome"> {
+    if (message === undefined) return {};
+    const reader = new Reader(message);
+    let revision = 0;
+    let tag = reader.tag();
+    if (tag === headerTag) {
+      revision = readRevision(reader);
+      tag = reader.tag();
+    }
+    const number = tag === secondNumberTag ? reader.uint64Text() : "0";
+    return { ...(revision > 0 && { revision }), ...this.#secondOf(number) };
+  }
+
+  #secondOf(number: string): Omit<Answer, "outcome"> {
+    switch (this.#method) {
+      case "KV/DeleteRange":
+        return { deleted: Number(number) };
+      case "KV/Txn":
+        return { succeeded: number === "1" };
+      case "Lease/LeaseGrant":
+        return { lease: BigInt(number).toString(16) };
+      default:
+        return {};
+    }
+  }
+}
+
+const headerTag = 0x0a;
+const revisionTag = 0x18;
+const secondNumberTag = 0x10;
+
+function readRevision(reader: Reader): number {
+  const outer = reader.enter();
+  let revision = 0;
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === revisionTag) revision = reader.int64();
+    else reader.skip(tag, 0);
+  }
+  reader.leave(outer);
+  return revision;
+}
+
+interface Asking {
+  readonly call: CallMetadata;
+  readonly request: Facts;
+  readonly user: string;
+}
+
+type Answer = Pick<Line, "revision" | "deleted" | "succeeded" | "lease" | "outcome" | "error">;
+
+const isTxn = /Txn$/;
+const changes: ReadonlySet<string> = new Set(["request_put", "request_delete_range", "cut"]);
+
+/** @param fact content of a transaction, which may contain nested ones. */
+function hasChange(fact: Fact | undefined): boolean {
+  if (typeof fact !== "object") return false;
+  return Object.entries(fact).some(([name, inner]) => changes.has(name) || hasChange(inner));
+}
+
+const isFacts = (fact: Fact | undefined): fact is Facts =>
+  typeof fact === "object" && !Array.isArray(fact);
+
+class Question implements Asked {
+  readonly #teller: Teller;
+  /** undefined after the answer. */
+  #asking: Asking | undefined;
+
+  constructor(teller: Teller, asking: Asking) {
+    this.#teller = teller;
+    this.#asking = asking;
+  }
+
+  answered(message?: Uint8Array): void {
+    if (this.#asking !== undefined) this.#tell({ ...this.#teller.read(message), outcome: "OK" });
+  }
+
+  failed({ code, message }: Pick<EtcdError, "code" | "message">): void {
+    this.#tell({ outcome: statusNames[code] ?? `${code}`, error: message });
+  }
+
+  #tell(answer: Answer): void {
+    const asking = this.#asking;
+    this.#asking = undefined;
+    if (asking !== undefined) this.#teller.tell(asking, answer);
+  }
+}

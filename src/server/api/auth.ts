@@ -1,0 +1,238 @@
+// The Auth service. A change of users or roles enters the log unless the state after a quorum round
+// already shows that it would be refused or have no effect.
+
+import {
+  EtcdError,
+  errAuthFailed,
+  errAuthNotEnabled,
+  errAuthOldRevision,
+  errMalformed,
+  errNoPasswordUser,
+  errRoleNotFound,
+  errUserNotFound,
+} from "../../base/errors.ts";
+import type { MemberService } from "../../member/service.ts";
+import {
+  decodeNameRequest,
+  decodePairRequest,
+  decodePasswordRequest,
+  encodeAuthStatusResponse,
+  encodeNamesResponse,
+  encodePairRequest,
+  encodeRoleGetResponse,
+  encodeUserAddRequest,
+} from "../../protocol/proto/authCodec.ts";
+import { encodeCompactionResponse as encodeHeaderOnly } from "../../protocol/proto/encodeResponses.ts";
+import { decodeEmptyRequest } from "../../protocol/proto/maintenanceCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import type { Writer } from "../../protocol/proto/writer.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import {
+  AuthAction,
+  type AuthChange,
+  encodeAuthChange,
+  readChange,
+} from "../../state/auth/changes.ts";
+import { byBytes, nothingToDo } from "../../state/auth/edit.ts";
+import type { UnaryCall, UnaryMethod } from "./call.ts";
+import type { Headers } from "./header.ts";
+import type { Passwords } from "./passwords.ts";
+import type { Tokens } from "./tokens.ts";
+
+/** How often a password is checked if users or roles change during the check. */
+const logInsMax = 10;
+export interface AuthParts {
+  readonly passwords: Passwords;
+  readonly tokens: Tokens;
+}
+
+export class AuthService {
+  readonly #member: MemberService;
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+  readonly #parts: AuthParts;
+
+  constructor(member: MemberService, headers: Headers, writer: Writer, parts: AuthParts) {
+    this.#member = member;
+    this.#headers = headers;
+    this.#writer = writer;
+    this.#parts = parts;
+  }
+
+  readonly status: UnaryMethod = (call, message) => {
+    const fault = decodeEmptyRequest(message);
+    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    this.#look(call, () => {
+      const { isEnabled, revision } = this.#member.auth;
+      const answer = { enabled: isEnabled, authRevision: revision };
+      const header = this.#headers.current();
+      return this.#access.root() ?? encodeAuthStatusResponse(this.#writer, header, answer);
+    });
+  };
+
+  readonly userList: UnaryMethod = (call, message) =>
+    this.#list(call, message, () => this.#member.auth.users.keys());
+
+  readonly roleList: UnaryMethod = (call, message) =>
+    this.#list(call, message, () => this.#member.auth.roles.keys());
+
+  readonly userGet: UnaryMethod = (call, message) => {
+    const name = decodeNameRequest(message);
+    if (name instanceof Malformed) return call.fail(errMalformed(name.why));
+    this.#look(call, () => {
+      const refusal = this.#access.user(name);
+      if (refusal !== undefined) return refusal;
+      const user = this.#member.auth.users.get(name);
+      return user === undefined ? errUserNotFound : this.#encodeNames(user.roles);
+    });
+  };
+
+  readonly roleGet: UnaryMethod = (call, message) => {
+    const name = decodeNameRequest(message);
+    if (name instanceof Malformed) return call.fail(errMalformed(name.why));
+    this.#look(call, () => {
+      const refusal = this.#access.role(name);
+      if (refusal !== undefined) return refusal;
+      const role = this.#member.auth.roles.get(name);
+      if (role === undefined) return errRoleNotFound;
+      return encodeRoleGetResponse(this.#writer, this.#headers.current(), role.permissions);
+    });
+  };
+
+  /** For requests that enter the log unchanged. */
+  change(action: AuthAction): UnaryMethod {
+    return (call, message) => {
+      const change = readChange(action, message);
+      if (change instanceof Malformed) return call.fail(errMalformed(change.why));
+      const body = encodeAuthChange(action, message);
+      this.#ifAllowed(call, change, () => this.#propose(call, body));
+    };
+  }
+
+  readonly userAdd: UnaryMethod = (call, message) => {
+    const change = readChange(AuthAction.userAdd, message);
+    if (change instanceof Malformed) return call.fail(errMalformed(change.why));
+    if (change.kind !== "userAdd") return;
+    const { name, password, hasNoPassword } = change.request;
+    const add = (passwordHash: string): void => {
+      const request = { name, password: "", passwordHash, hasNoPassword };
+      const body = encodeUserAddRequest(this.#writer, request);
+      this.#propose(call, encodeAuthChange(AuthAction.userAdd, body));
+    };
+    this.#ifAllowed(call, change, () => {
+      if (hasNoPassword) add("");
+      else this.#hash(call, password, add);
+    });
+  };
+
+  readonly userChangePassword: UnaryMethod = (call, message) => {
+    const request = decodePasswordRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    const [name, password] = request;
+    this.#ifAllowed(call, { kind: "userPassword", name, passwordHash: "" }, () =>
+      this.#hash(call, password, (hash) => {
+        const body = encodePairRequest(this.#writer, [name, hash]);
+        this.#propose(call, encodeAuthChange(AuthAction.userPassword, body));
+      }),
+    );
+  };
+
+  readonly authenticate: UnaryMethod = (call, message) => {
+    const request = decodePairRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    this.#logIn(call, request, logInsMax);
+  };
+
+  get #access(): MemberService["access"] {
+    return this.#member.access;
+  }
+
+  /**
+   * Issues a token only if the user still exists with the same password when the check is complete.
+   */
+  #logIn(call: UnaryCall, request: readonly [string, string], triesLeft: number): void {
+    const [name, password] = request;
+    const onRefused = (error: EtcdError): void => {
+      if (error === errAuthOldRevision && triesLeft > 1) this.#logIn(call, request, triesLeft - 1);
+      else call.fail(error === errUserNotFound ? errAuthFailed : error);
+    };
+    const issue = (revision: number): void =>
+      this.#parts.tokens.issue(name, revision, {
+        onToken: (token) => call.respond(this.#encodeNames([token])),
+        onRefused,
+      });
+    const check = (): void => {
+      const { isEnabled, users, revision } = this.#member.auth;
+      const user = users.get(name);
+      if (!isEnabled) call.fail(errAuthNotEnabled);
+      else if (user?.hasNoPassword) call.fail(errNoPasswordUser);
+      else {
+        const asked = { password, hash: user?.passwordHash };
+        this.#parts.passwords.check(asked, call, (isRight) => {
+          if (isRight instanceof EtcdError) call.fail(isRight);
+          else if (isRight && user !== undefined) issue(revision);
+          else call.fail(errAuthFailed);
+        });
+      }
+    };
+    this.#member.readIndex({ onReady: check, onRefused });
+  }
+
+  #hash(call: UnaryCall, password: string, use: (hash: string) => void): void {
+    this.#parts.passwords.hash(password, call, (hash) => {
+      if (hash instanceof EtcdError) call.fail(hash);
+      else use(hash);
+    });
+  }
+
+  /** Calls `goOn` if the change would have an effect. Otherwise answers or refuses the call. */
+  #ifAllowed(call: UnaryCall, change: AuthChange, goOn: () => void): void {
+    this.#member.readIndex({
+      onReady: () => {
+        const edit = this.#access.root() ?? this.#member.auth.judge(change);
+        if (edit instanceof EtcdError) call.fail(edit);
+        else if (edit === nothingToDo) call.respond(this.#encodeHeader());
+        else goOn();
+      },
+      onRefused: (error) => call.fail(error),
+    });
+  }
+
+  #propose(call: UnaryCall, body: Uint8Array): void {
+    this.#member.propose(CommandKind.auth, body, {
+      onOutcome: (outcome) => {
+        if (outcome.kind === "refused") call.fail(outcome.error);
+        else call.respond(this.#encodeHeader());
+      },
+      onRefused: (error) => call.fail(error),
+    });
+  }
+
+  #list(call: UnaryCall, message: Uint8Array, names: () => Iterable<string>): void {
+    const fault = decodeEmptyRequest(message);
+    const answerOf = (): Uint8Array | EtcdError =>
+      this.#access.root() ?? this.#encodeNames([...names()].sort(byBytes));
+    if (fault !== undefined) call.fail(errMalformed(fault.why));
+    else this.#look(call, answerOf);
+  }
+
+  /** Answers from a state that is at least as new as the call. */
+  #look(call: UnaryCall, answerOf: () => Uint8Array | EtcdError): void {
+    this.#member.readIndex({
+      onReady: () => {
+        const answer = answerOf();
+        if (answer instanceof EtcdError) call.fail(answer);
+        else call.respond(answer);
+      },
+      onRefused: (error) => call.fail(error),
+    });
+  }
+
+  #encodeNames(names: readonly string[]): Uint8Array {
+    return encodeNamesResponse(this.#writer, this.#headers.current(), names);
+  }
+
+  #encodeHeader(): Uint8Array {
+    return encodeHeaderOnly(this.#writer, this.#headers.current());
+  }
+}

@@ -1,0 +1,104 @@
+// The interface of a call for the methods of api/. Sockets implement it through http2/, embedded
+// callers by themselves.
+import { joinBytes } from "../../base/bytes.ts";
+import type { EtcdError } from "../../base/errors.ts";
+
+export interface CallMetadata {
+  /**
+   * @param name in lower case.
+   * @returns the first value of the header; undefined if it is missing.
+   */
+  metadata(name: string): string | undefined;
+  /** The user in the client's certificate; only for gRPC calls. */
+  commonName?(): string | undefined;
+  /** Whether the caller is the program that runs the member, which needs no user. */
+  readonly isOwner?: boolean;
+  /** The client's address as `host:port`. Missing for calls within the process. */
+  readonly address?: string;
+}
+
+/** Size above which an answer is sent in parts if the door would otherwise split it. */
+export const wholeBytesMax = 131_072;
+
+export interface UnaryCall extends CallMetadata {
+  /** Size limit of the answer. A read that would exceed it can be refused before it starts. */
+  readonly answerBytesMax: number;
+  /**
+   * True once the client has cancelled the call, its deadline has passed or the connection is lost.
+   */
+  readonly cancelled: boolean;
+  /**
+   * Call it before a read starts. A further answer might have to be refused if too many bytes are
+   * waiting for the client.
+   * @returns whether the read has to wait. Then `read.onRoom` is called when it can ask again,
+   * unless the call has ended.
+   */
+  mustWait(isLong: boolean, read: { onRoom(): void }): boolean;
+  /**
+   * Calls back when `cancelled` becomes true, unless the call is already answered or cancelled.
+   * Only one listener is supported.
+   */
+  onCancel(listener: () => void): void;
+  /**
+   * Sends the only response (protobuf bytes without the gRPC prefix) and ends the call. The bytes
+   * are copied or sent before it returns, so the caller may reuse its buffer. Does nothing if the
+   * call is cancelled. Call exactly one of respond, respondInParts and fail, once.
+   */
+  respond(message: Uint8Array): void;
+  /**
+   * The same for a long response in several parts, in order. The call takes ownership of them,
+   * sends them as fast as the client reads, and releases each after it is sent.
+   */
+  respondInParts(parts: readonly Uint8Array[]): void;
+  /** Whether the door only copies parts out. A part may then be shared, and may end within a field. */
+  readonly takesSharedParts?: boolean;
+  fail(error: EtcdError): void;
+}
+
+/**
+ * `message` is valid only within the call: copy it to keep it. The method must not throw an
+ * EtcdError; use `call.fail`.
+ */
+export type UnaryMethod = (call: UnaryCall, message: Uint8Array) => void;
+
+/**
+ * A server stream or bidirectional stream (Watch, LeaseKeepAlive, Snapshot, Observe, health Watch).
+ */
+export interface StreamCall extends CallMetadata {
+  readonly cancelled: boolean;
+  /**
+   * Queues one message. The bytes are copied before it returns.
+   * @returns false if more bytes are unsent than the stream allows. Then stop until `onDrain`.
+   */
+  write(message: Uint8Array): boolean;
+  /** The same without a copy, if the door can: the parts of the message must never change. */
+  writeInParts?(parts: readonly Uint8Array[]): boolean;
+  /** Bytes that are queued and not passed to the socket yet. */
+  readonly backlogBytes: number;
+  /** Ends the call with status OK. */
+  end(): void;
+  fail(error: EtcdError): void;
+}
+
+/** Queues one long message on any stream. @returns as `write`. */
+export const writeParts = (call: StreamCall, parts: readonly Uint8Array[]): boolean =>
+  call.writeInParts?.(parts) ?? call.write(joinBytes(parts));
+
+/** Receives the events of a stream; returned by its method. */
+export interface StreamHandler {
+  /** `message` is valid only within the call. */
+  onMessage(message: Uint8Array): void;
+  /** The client will send no more messages, but can still receive some. */
+  onHalfClose(): void;
+  onDrain(): void;
+  /** The call was ended from outside (reset, deadline, lost connection). Send nothing more. */
+  onCancel(): void;
+}
+
+export type StreamMethod = (call: StreamCall) => StreamHandler;
+
+/** Maps full paths ("/etcdserverpb.KV/Put") to methods. */
+export interface MethodTable {
+  readonly unary: ReadonlyMap<string, UnaryMethod>;
+  readonly stream: ReadonlyMap<string, StreamMethod>;
+}

@@ -1,0 +1,220 @@
+// Identifies the caller of each call while authentication is enabled. A known user gets its own
+// methods, which act on the member in its name. Others get the methods for unidentified callers.
+
+import { type EtcdError, errInvalidAuthToken } from "../../base/errors.ts";
+import type { MemberService } from "../../member/service.ts";
+import { anonymous, type Caller, memberItself } from "../../state/auth/access.ts";
+import type {
+  CallMetadata,
+  MethodTable,
+  StreamCall,
+  StreamHandler,
+  StreamMethod,
+  UnaryCall,
+  UnaryMethod,
+} from "./call.ts";
+import type { Tokens } from "./tokens.ts";
+
+/** Most users whose methods are cached. */
+const callersMax = 1_000;
+/**
+ * Most messages of a stream that are kept while its token is checked. A client usually sends one or
+ * two before it expects an answer.
+ */
+const earlyMessagesMax = 1_000;
+const earlyBytesMax = 1 << 20;
+
+/** Paths that need no user and accept an expired token. */
+const openPaths: ReadonlySet<string> = new Set([
+  "/etcdserverpb.Auth/Authenticate",
+  "/grpc.health.v1.Health/Check",
+  "/grpc.health.v1.Health/List",
+  "/grpc.health.v1.Health/Watch",
+]);
+const impostor: Caller = { ...anonymous, refusal: errInvalidAuthToken };
+
+export class Callers {
+  readonly #member: MemberService;
+  readonly #tokens: Tokens;
+  readonly #methodsOf: (member: MemberService) => MethodTable;
+  readonly #tables = new Map<string, MethodTable>();
+  /** The same tables by caller, for tokens that are used repeatedly. */
+  readonly #tablesOf = new WeakMap<Caller, MethodTable>();
+  #forImpostors: MethodTable | undefined;
+
+  constructor(
+    member: MemberService,
+    tokens: Tokens,
+    methodsOf: (member: MemberService) => MethodTable,
+  ) {
+    this.#member = member;
+    this.#tokens = tokens;
+    this.#methodsOf = methodsOf;
+  }
+
+  /** @returns the user's name; empty if the caller is not identified. */
+  nameOf(call: CallMetadata): string {
+    const shown = this.#member.auth.isEnabled ? shownBy(call) : undefined;
+    if (shown === undefined) return call.commonName?.() ?? "";
+    const caller = this.#tokens.callerOf(shown);
+    return caller === undefined || caller === "later" ? "" : caller.user;
+  }
+
+  /** The same methods, each acting for its caller. */
+  wrap({ unary, stream }: MethodTable): MethodTable {
+    const wrapped = { unary: new Map(unary), stream: new Map(stream) };
+    for (const [path, method] of unary) {
+      if (!openPaths.has(path)) wrapped.unary.set(path, this.#unary(path, method));
+    }
+    for (const [path, method] of stream) {
+      if (!openPaths.has(path)) wrapped.stream.set(path, this.#stream(path, method));
+    }
+    return wrapped;
+  }
+
+  #unary(path: string, open: UnaryMethod): UnaryMethod {
+    return (call, message) => {
+      if (this.#isForAll(call)) return open(call, message);
+      const table = this.#tableOf(call);
+      if (table !== "later") return (table?.unary.get(path) ?? open)(call, message);
+      const kept = Buffer.from(message);
+      this.#whenHeard(call, () => (this.#tableNow(call)?.unary.get(path) ?? open)(call, kept));
+    };
+  }
+
+  #stream(path: string, open: StreamMethod): StreamMethod {
+    return (call) => {
+      if (this.#isForAll(call)) return open(call);
+      const table = this.#tableOf(call);
+      if (table !== "later") return (table?.stream.get(path) ?? open)(call);
+      const early = new EarlyStream(call);
+      this.#whenHeard(call, () => early.start(this.#tableNow(call)?.stream.get(path) ?? open));
+      return early;
+    };
+  }
+
+  /**
+   * Whether the call needs no user. A valid token while authentication is disabled means that this
+   * member may not have applied its enabling yet.
+   */
+  #isForAll(call: CallMetadata): boolean {
+    if (this.#member.auth.isEnabled) return false;
+    const shown = shownBy(call);
+    return shown === undefined || this.#tokens.callerOf(shown) === undefined;
+  }
+
+  /**
+   * Calls back when a quorum round has shown that this member has applied everything that was
+   * answered before the call.
+   */
+  #whenHeard(call: UnaryCall | StreamCall, onReady: () => void): void {
+    this.#member.readIndex({ onReady, onRefused: (error) => call.fail(error) });
+  }
+
+  #tableNow(call: CallMetadata): MethodTable | undefined {
+    const table = this.#tableOf(call);
+    return table === "later" ? this.#refusingAll() : table;
+  }
+
+  /**
+   * @returns undefined for an unidentified caller; "later" if this member may not know the token
+   * yet.
+   */
+  #tableOf(call: CallMetadata): MethodTable | "later" | undefined {
+    if (call.isOwner) return this.#tableFor(memberItself);
+    const shown = shownBy(call);
+    if (shown === undefined) {
+      const name = call.commonName?.();
+      return name ? this.#tableFor({ user: name, authRevision: undefined }) : undefined;
+    }
+    const caller = this.#tokens.callerOf(shown);
+    if (caller === undefined) return this.#refusingAll();
+    // If authentication is disabled even after a quorum round, the call is allowed.
+    return caller === "later" || !this.#member.auth.isEnabled ? "later" : this.#tableFor(caller);
+  }
+
+  #refusingAll(): MethodTable {
+    this.#forImpostors ??= this.#methodsOf(this.#member.as(impostor));
+    return this.#forImpostors;
+  }
+
+  #tableFor(caller: Caller): MethodTable {
+    const known = this.#tablesOf.get(caller);
+    if (known !== undefined) return known;
+    const table = this.#tableByName(caller);
+    this.#tablesOf.set(caller, table);
+    return table;
+  }
+
+  #tableByName(caller: Caller): MethodTable {
+    const name = `${caller.authRevision ?? ""}/${caller.user}`;
+    const known = this.#tables.get(name);
+    if (known !== undefined) return known;
+    const [oldest] = this.#tables.size >= callersMax ? this.#tables.keys() : [];
+    if (oldest !== undefined) this.#tables.delete(oldest);
+    const table = this.#methodsOf(this.#member.as(caller));
+    this.#tables.set(name, table);
+    return table;
+  }
+}
+
+/** @returns the token of a call. */
+function shownBy(call: CallMetadata): string | undefined {
+  const shown = call.metadata("token") ?? call.metadata("authorization");
+  return shown?.startsWith(bearer) ? shown.slice(bearer.length) : shown;
+}
+
+const bearer = "Bearer ";
+
+/** Keeps the messages of a client until its user is known. */
+class EarlyStream implements StreamHandler {
+  readonly #call: StreamCall;
+  readonly #messages: Uint8Array[] = [];
+  #bytes = 0;
+  #isHalfClosed = false;
+  #isOver = false;
+  #handler: StreamHandler | undefined;
+
+  constructor(call: StreamCall) {
+    this.#call = call;
+  }
+
+  start(method: StreamMethod): void {
+    if (this.#isOver) return;
+    const handler = method(this.#call);
+    this.#handler = handler;
+    for (const message of this.#messages.splice(0)) handler.onMessage(message);
+    if (this.#isHalfClosed) handler.onHalfClose();
+  }
+
+  onMessage(message: Uint8Array): void {
+    if (this.#isOver) return;
+    if (this.#handler !== undefined) {
+      this.#handler.onMessage(message);
+      return;
+    }
+    this.#bytes += message.length;
+    if (this.#messages.length < earlyMessagesMax && this.#bytes <= earlyBytesMax) {
+      this.#messages.push(Buffer.from(message));
+    } else this.#refuse(errInvalidAuthToken);
+  }
+
+  onHalfClose(): void {
+    this.#isHalfClosed = true;
+    this.#handler?.onHalfClose();
+  }
+
+  onDrain(): void {
+    this.#handler?.onDrain();
+  }
+
+  onCancel(): void {
+    this.#isOver = true;
+    this.#handler?.onCancel();
+  }
+
+  #refuse(error: EtcdError): void {
+    this.#isOver = true;
+    this.#call.fail(error);
+  }
+}

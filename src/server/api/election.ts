@@ -1,0 +1,150 @@
+// etcd's Election service. The first caller in the queue is the leader, and the value of its key is
+// what it proclaims.
+import { noLease } from "../../base/brand.ts";
+import {
+  EtcdError,
+  errElectionExpired,
+  errElectionNoLeader,
+  errElectionNotLeader,
+  errLearnerRefuses,
+  errMalformed,
+  errNoLeaderKey,
+} from "../../base/errors.ts";
+import type { MemberService } from "../../member/service.ts";
+import {
+  decodeCampaignRequest,
+  decodeLeaderRequest,
+  decodeProclaimRequest,
+  decodeResignRequest,
+  encodeCampaignResponse,
+  encodeLeaderResponse,
+  type LeaderKey,
+} from "../../protocol/proto/electionCodec.ts";
+import { encodeCompactionResponse as encodeHeaderOnly } from "../../protocol/proto/encodeResponses.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import type { Writer } from "../../protocol/proto/writer.ts";
+import type { StreamHandler, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
+import type { Headers } from "./header.ts";
+import { firstOf, ObserveCall } from "./observe.ts";
+import { type KeyLife, letOut } from "./queueCommands.ts";
+import type { WaitQueue } from "./waitQueue.ts";
+
+export class ElectionService {
+  readonly #member: MemberService;
+  readonly #queue: WaitQueue;
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+
+  constructor(queue: WaitQueue, headers: Headers, writer: Writer) {
+    this.#member = queue.member;
+    this.#queue = queue;
+    this.#headers = headers;
+    this.#writer = writer;
+  }
+
+  /** Answers when the caller is the leader. */
+  readonly campaign: UnaryMethod = (call, message) => {
+    // Copy the request, since name and value are needed while the call waits.
+    const request = decodeCampaignRequest(Buffer.from(message));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    const { name } = request;
+    this.#queue.enter(
+      call,
+      { ...request, errExpired: errElectionExpired },
+      {
+        // As in etcd, the header has the revision at which the caller entered the queue.
+        onFirst: ({ key, createRevision: revision, lease, enteredRevision }) =>
+          call.respond(
+            encodeCampaignResponse(this.#writer, this.#headers.at(enteredRevision), {
+              name,
+              key,
+              revision,
+              lease,
+            }),
+          ),
+        onRefused: (error) => call.fail(error),
+      },
+    );
+  };
+
+  readonly proclaim: UnaryMethod = (call, message) => {
+    // Copy the request, since a lease may have to be granted first.
+    const request = decodeProclaimRequest(Buffer.from(message));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    const { leader, value } = request;
+    if (leader === undefined) return call.fail(errNoLeaderKey);
+    if (leader.lease !== noLease) return this.#proclaim(call, leader, value);
+    // As in etcd, a proclamation without a lease gets one that nobody renews.
+    this.#queue.commands.grant({
+      onDone: ({ id: lease }) => this.#proclaim(call, { ...leader, lease }, value),
+      onRefused: (error) => call.fail(letOut(error)),
+    });
+  };
+
+  readonly leader: UnaryMethod = (call, message) => {
+    const request = decodeLeaderRequest(Buffer.from(message));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    this.#member.readIndex({
+      onReady: () => {
+        const first = firstOf(this.#member.state, request.name);
+        if (first === undefined) call.fail(errElectionNoLeader);
+        else this.#answerLeader(call, first);
+      },
+      onRefused: (error) => call.fail(letOut(error)),
+    });
+  };
+
+  /** Succeeds even if the caller is no longer the leader. */
+  readonly resign: UnaryMethod = (call, message) => {
+    const request = decodeResignRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request.leader === undefined) return call.fail(errNoLeaderKey);
+    this.#queue.commands.stepOut(lifeOf(request.leader), {
+      onDone: ({ revision }) => this.#answerHeader(call, revision),
+      onRefused: (error) => call.fail(letOut(error)),
+    });
+  };
+
+  readonly observe: StreamMethod = (call) => {
+    if (!this.#member.isLearner) {
+      return new ObserveCall(this.#member, call, (row, revision) =>
+        encodeLeaderResponse(this.#writer, this.#headers.at(revision), row),
+      );
+    }
+    call.fail(errLearnerRefuses);
+    return deaf;
+  };
+
+  #proclaim(call: UnaryCall, leader: LeaderKey, value: Uint8Array): void {
+    const { lease } = leader;
+    this.#queue.commands.say(
+      lifeOf(leader),
+      { value, lease },
+      {
+        onDone: ({ succeeded, revision }) => {
+          if (succeeded) this.#answerHeader(call, revision);
+          else call.fail(errElectionNotLeader);
+        },
+        onRefused: (error) => call.fail(letOut(error)),
+      },
+    );
+  }
+
+  #answerLeader(call: UnaryCall, { row, revision }: { row: Uint8Array; revision: number }): void {
+    try {
+      call.respond(encodeLeaderResponse(this.#writer, this.#headers.at(revision), row));
+    } catch (error) {
+      // The answer exceeds the send limit.
+      if (!(error instanceof EtcdError)) throw error;
+      call.fail(error);
+    }
+  }
+
+  #answerHeader(call: UnaryCall, revision: number): void {
+    call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision)));
+  }
+}
+
+const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
+
+const lifeOf = ({ key, revision }: LeaderKey): KeyLife => ({ key, createRevision: revision });

@@ -1,0 +1,58 @@
+// grpc.health.v1 with one service, named "". Its status is always "serving".
+import { errMalformed, errUnknownService } from "../../base/errors.ts";
+import {
+  decodeHealthCheckRequest,
+  encodeHealthCheckResponse,
+  encodeHealthListResponse,
+  ServingStatus,
+} from "../../protocol/proto/healthCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import type { Writer } from "../../protocol/proto/writer.ts";
+import type { StreamCall, StreamMethod, UnaryMethod } from "./call.ts";
+
+const wholeServer = "";
+
+export class HealthService {
+  readonly #writer: Writer;
+
+  constructor(writer: Writer) {
+    this.#writer = writer;
+  }
+
+  readonly check: UnaryMethod = (call, message) => {
+    const request = decodeHealthCheckRequest(message);
+    if (request instanceof Malformed) call.fail(errMalformed(request.why));
+    else if (request.service !== wholeServer) call.fail(errUnknownService);
+    else call.respond(encodeHealthCheckResponse(this.#writer, ServingStatus.serving));
+  };
+
+  readonly list: UnaryMethod = (call) => {
+    call.respond(encodeHealthListResponse(this.#writer, wholeServer, ServingStatus.serving));
+  };
+
+  /** Sends the status once. It does not change while the member runs. */
+  readonly watch: StreamMethod = (call) => {
+    let answered = false;
+    return {
+      onMessage: (message) => {
+        // Accept one request. grpc-go's server also ignores further ones.
+        if (!answered) this.#watch(call, message);
+        answered = true;
+      },
+      onHalfClose: () => {},
+      onDrain: () => {},
+      onCancel: () => {},
+    };
+  };
+
+  #watch(call: StreamCall, message: Uint8Array): void {
+    const request = decodeHealthCheckRequest(message);
+    if (request instanceof Malformed) {
+      call.fail(errMalformed(request.why));
+      return;
+    }
+    const known = request.service === wholeServer;
+    const status = known ? ServingStatus.serving : ServingStatus.serviceUnknown;
+    call.write(encodeHealthCheckResponse(this.#writer, status));
+  }
+}

@@ -1,0 +1,267 @@
+// The KV service: decodes and checks requests, then passes them to the member. A write enters the
+// log with the client's original bytes. A read waits for a quorum round unless it is serializable.
+// Each call creates only one small object.
+
+import { unreachable } from "../../base/assert.ts";
+import { totalBytes } from "../../base/bytes.ts";
+import {
+  type EtcdError,
+  errAnswerTooLarge,
+  errCompacted,
+  errLearnerRefuses,
+  errMalformed,
+  errTooManyOps,
+} from "../../base/errors.ts";
+import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
+import type { MemberService, ProposalCompletion } from "../../member/service.ts";
+import {
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeRangeRequest,
+  decodeTxnRequest,
+} from "../../protocol/proto/decodeRequests.ts";
+import {
+  encodeCompactionResponse,
+  encodeDeleteRangeResponse,
+  encodePutResponse,
+  encodeTxnResponse,
+} from "../../protocol/proto/encodeResponses.ts";
+import type { RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
+import { encodeWriteParts } from "../../protocol/proto/rangeParts.ts";
+import { Malformed, nestedTooDeep } from "../../protocol/proto/reader.ts";
+import type { Writer } from "../../protocol/proto/writer.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import { mayHaveLongCompares } from "../../state/apply/longCompares.ts";
+import {
+  type DeleteRangeOutcome,
+  type Outcome,
+  type RefusedResult,
+  rowBytesOf,
+  type TxnOutcome,
+  unreadOf,
+} from "../../state/apply/outcome.ts";
+import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
+import { CheckedTxn } from "./checkedTxn.ts";
+import type { Headers } from "./header.ts";
+import { RangeRead, TxnRead } from "./kvReads.ts";
+import { RangeStream } from "./rangeStream.ts";
+import { type Reading, readNow, refusalOf } from "./read.ts";
+import { type TellRead, UnreadOutcome } from "./unreadOutcome.ts";
+import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
+
+export class KvService {
+  readonly #member: MemberService;
+  readonly #answers: Answers;
+  readonly #reading: Reading;
+  readonly #limits: RequestLimits;
+
+  constructor(
+    member: MemberService,
+    headers: Headers,
+    writer: Writer,
+    limits: RequestLimits = defaultRequestLimits,
+  ) {
+    this.#member = member;
+    this.#limits = limits;
+    this.#reading = { member, headers, writer };
+    this.#answers = new Answers(this.#reading);
+  }
+
+  readonly range: UnaryMethod = (call, message) => {
+    // Copy the request, since it may be needed after this method returns.
+    const request = decodeRangeRequest(Buffer.from(message));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    const refusal = checkRange(request);
+    if (refusal !== undefined) return call.fail(refusal);
+    const read = new RangeRead(this.#reading, call, request);
+    if (request.serializable) readNow(read, this.#reading);
+    else if (this.#member.isLearner) call.fail(errLearnerRefuses);
+    else this.#member.readIndex(read);
+  };
+
+  readonly rangeStream: StreamMethod = (call) => new RangeStream(this.#reading, call);
+
+  readonly put: UnaryMethod = (call, message) => {
+    const request = decodePutRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    this.#propose(call, CommandKind.put, message, checkPut(request));
+  };
+
+  readonly deleteRange: UnaryMethod = (call, message) => {
+    const request = decodeDeleteRangeRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    this.#propose(call, CommandKind.deleteRange, message, checkDeleteRange(request));
+  };
+
+  readonly txn: UnaryMethod = (call, message) => {
+    const request = decodeTxnRequest(message);
+    // Nesting this deep exceeds the limit of operations, so refuse it as etcd does.
+    if (request === nestedTooDeep) return call.fail(errTooManyOps);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    const refusal = checkTxn(request, this.#limits.txnOpsMax);
+    if (refusal !== undefined) return call.fail(refusal);
+    if (!isReadOnly(request)) {
+      this.#proposeTxn(call, request, message);
+    } else if (isSerializable(request)) {
+      readNow(new TxnRead(this.#reading, call, Buffer.from(message)), this.#reading);
+    } else {
+      this.#member.readIndex(new TxnRead(this.#reading, call, Buffer.from(message)));
+    }
+  };
+
+  readonly compact: UnaryMethod = (call, message) => {
+    const request = decodeCompactionRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    const refusal = checkSize(message, this.#limits.requestBytesMax);
+    if (refusal !== undefined) return call.fail(refusal);
+    const completion = request.physical
+      ? new PhysicalCompaction(this.#member, this.#answers, call)
+      : new Proposal(this.#answers, call);
+    this.#member.propose(CommandKind.compact, message, completion);
+  };
+
+  #proposeTxn(call: UnaryCall, request: TxnRequest, message: Uint8Array): void {
+    const member = this.#member;
+    const refusal = checkSize(message, this.#limits.requestBytesMax);
+    const completion = new Proposal(this.#answers, call);
+    if (refusal !== undefined) call.fail(refusal);
+    else if (mayHaveLongCompares(request) && member.state.hasLongCompares(request))
+      member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
+    else member.propose(CommandKind.txn, message, completion);
+  }
+
+  #propose(
+    call: UnaryCall,
+    kind: CommandKind,
+    message: Uint8Array,
+    refusal: EtcdError | undefined,
+  ): void {
+    const first = refusal ?? checkSize(message, this.#limits.requestBytesMax);
+    if (first !== undefined) call.fail(first);
+    else this.#member.propose(kind, message, new Proposal(this.#answers, call));
+  }
+}
+
+class Proposal implements ProposalCompletion {
+  readonly #answers: Answers;
+  readonly #call: UnaryCall;
+
+  constructor(answers: Answers, call: UnaryCall) {
+    this.#answers = answers;
+    this.#call = call;
+  }
+
+  onOutcome(outcome: Outcome): void {
+    this.#answers.outcome(this.#call, outcome);
+  }
+
+  onRefused(error: EtcdError): void {
+    this.#call.fail(error);
+  }
+}
+
+/**
+ * Answers when the store has deleted the compacted rows, even if the compaction was made earlier.
+ */
+class PhysicalCompaction implements ProposalCompletion {
+  readonly #member: MemberService;
+  readonly #answers: Answers;
+  readonly #call: UnaryCall;
+
+  constructor(member: MemberService, answers: Answers, call: UnaryCall) {
+    this.#member = member;
+    this.#answers = answers;
+    this.#call = call;
+  }
+
+  onOutcome(outcome: Outcome): void {
+    const settled = () => this.#answers.outcome(this.#call, outcome);
+    if (outcome.kind === "refused" && outcome.error !== errCompacted) settled();
+    else this.#member.compactionSettled(settled);
+  }
+
+  onRefused(error: EtcdError): void {
+    this.#call.fail(error);
+  }
+}
+
+/** Encodes the outcomes of commands as answers. */
+class Answers {
+  readonly #member: MemberService;
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+
+  constructor({ member, headers, writer }: Reading) {
+    this.#member = member;
+    this.#headers = headers;
+    this.#writer = writer;
+  }
+
+  outcome(call: UnaryCall, outcome: Outcome): void {
+    const hasRows = outcome.kind === "deleteRange" || outcome.kind === "txn";
+    if (hasRows && unreadOf(outcome) !== undefined) this.#inSteps(call, outcome);
+    else this.#whole(call, outcome);
+  }
+
+  #inSteps(call: UnaryCall, outcome: DeleteRangeOutcome | TxnOutcome): void {
+    const tell: TellRead = (rows) => {
+      const parts = encodeWriteParts(
+        this.#writer,
+        this.#headers.at(outcome.revision),
+        outcome,
+        rows,
+      );
+      const bytes = totalBytes(parts);
+      if (bytes > call.answerBytesMax) throw errAnswerTooLarge(bytes, call.answerBytesMax);
+      call.respondInParts(parts);
+    };
+    this.#member.readOn(new UnreadOutcome(call, outcome, tell));
+  }
+
+  #whole(call: UnaryCall, outcome: Outcome): void {
+    try {
+      if (outcome.kind === "refused") {
+        call.fail(outcome.error);
+        return;
+      }
+      // The command is already executed, since the log does not know the door's limit.
+      const rowBytes = outcome.kind === "txn" ? rowBytesOf(outcome) : 0;
+      const { answerBytesMax } = call;
+      if (rowBytes > answerBytesMax) call.fail(errAnswerTooLarge(rowBytes, answerBytesMax));
+      else call.respond(this.#encode(outcome));
+    } catch (error) {
+      call.fail(refusalOf(error));
+    }
+  }
+
+  #encode(outcome: Exclude<Outcome, RefusedResult>): Uint8Array {
+    const writer = this.#writer;
+    switch (outcome.kind) {
+      case "put":
+        return encodePutResponse(writer, this.#headers.at(outcome.revision), outcome);
+      case "deleteRange":
+        return encodeDeleteRangeResponse(writer, this.#headers.at(outcome.revision), outcome);
+      case "txn":
+        return encodeTxnResponse(writer, this.#headers.at(outcome.revision), outcome);
+      case "compact":
+        // The store may have changed while old rows were removed. etcd returns the latest revision.
+        return encodeCompactionResponse(writer, this.#headers.current());
+      default:
+        return unreachable(`${outcome.kind} is no answer of the KV service`);
+    }
+  }
+}
+
+function isReadOnly(request: TxnRequest): boolean {
+  return request.success.every(isRange) && request.failure.every(isRange);
+}
+
+/** Whether all ranges are serializable. Also true for a transaction that only compares. */
+function isSerializable(request: TxnRequest): boolean {
+  return request.success.every(isSerializableRange) && request.failure.every(isSerializableRange);
+}
+
+const isRange = (op: RequestOp): boolean => op.kind === "range";
+const isSerializableRange = (op: RequestOp): boolean =>
+  op.kind === "range" && op.request.serializable;

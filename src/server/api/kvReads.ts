@@ -1,0 +1,115 @@
+// Reads of the KV service, from the request to the encoded answer.
+
+import { unreachable } from "../../base/assert.ts";
+import { totalBytes } from "../../base/bytes.ts";
+import type { RequestFacts } from "../../member/service.ts";
+import { decodeTxnRequest } from "../../protocol/proto/decodeRequests.ts";
+import { encodeRangeResponse, encodeTxnResponse } from "../../protocol/proto/encodeResponses.ts";
+import type { RangeRequest, TxnRequest } from "../../protocol/proto/kv.ts";
+import {
+  encodeRangeParts,
+  encodeTxnParts,
+  sharedRowBytesMin,
+  shareRows,
+} from "../../protocol/proto/rangeParts.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import { rangeText, txnText } from "../../protocol/proto/requestText.ts";
+import type { OpOutcome, RangeOutcome, TxnOutcome } from "../../state/apply/outcome.ts";
+import type { UnaryCall } from "./call.ts";
+import { type Answer, type LongRead, Read, type Reading } from "./read.ts";
+
+export class RangeRead extends Read {
+  readonly #request: RangeRequest;
+
+  constructor(reading: Reading, call: UnaryCall, request: RangeRequest) {
+    super(reading, call);
+    this.#request = request;
+  }
+
+  protected override begin(): Answer | LongRead {
+    const { headers, writer, member } = this.reading;
+    const begun = member.state.beginRange(this.#request, this.call.answerBytesMax);
+    if ("kind" in begun) return this.#encode(begun);
+    const step = (): Answer | undefined => {
+      const result = member.state.stepRange(begun);
+      if (result === undefined) return undefined;
+      const parts = encodeRangeParts(writer, headers.at(result.revision), result);
+      return { parts, counts: () => countText(result.rowCount) };
+    };
+    return { step, end: () => begun.end() };
+  }
+
+  protected override count(isDone: boolean, tookMs: number, readMs: number | undefined): void {
+    const { ranges, rangeReads } = this.reading.member.times.requests;
+    ranges.observe(tookMs, isDone);
+    if (readMs !== undefined) rangeReads.observe(readMs, isDone);
+  }
+
+  protected override text(): Pick<RequestFacts, "prefix" | "request"> {
+    return { prefix: "read-only range ", request: rangeText(this.#request) };
+  }
+
+  #encode(outcome: RangeOutcome): Answer {
+    const { headers, writer } = this.reading;
+    const { rows, revision } = outcome;
+    const header = headers.at(revision);
+    const counts = (): string => countText(rows.length);
+    const areRowsLarge = totalBytes(rows) > rows.length * sharedRowBytesMin;
+    if (!areRowsLarge || this.call.takesSharedParts !== true)
+      return { bytes: encodeRangeResponse(writer, header, outcome), counts };
+    const shared = { ...outcome, parts: shareRows(writer, rows) };
+    return { parts: encodeRangeParts(writer, header, shared), counts };
+  }
+}
+
+export class TxnRead extends Read {
+  readonly #message: Uint8Array;
+
+  /** @param message the valid request. The read must own the bytes, since it may have to wait. */
+  constructor(reading: Reading, call: UnaryCall, message: Uint8Array) {
+    super(reading, call);
+    this.#message = message;
+  }
+
+  protected override begin(): Answer | LongRead {
+    const { member, headers, writer } = this.reading;
+    const begun = member.state.beginTxn(this.#decoded(), this.call.answerBytesMax);
+    if ("kind" in begun) {
+      const bytes = encodeTxnResponse(writer, headers.at(begun.revision), begun);
+      return { bytes, counts: () => countsText(txnCounts(begun)) };
+    }
+    const step = (): Answer | undefined => {
+      const result = member.state.stepTxn(begun);
+      if (result === undefined) return undefined;
+      const parts = encodeTxnParts(writer, headers.at(result.revision), result);
+      return { parts, counts: () => countsText(result.results.map(({ rowCount }) => rowCount)) };
+    };
+    return { step, end: () => begun.end() };
+  }
+
+  protected override text(): Pick<RequestFacts, "prefix" | "request"> {
+    return { prefix: "read-only txn ", request: txnText(this.#decoded()) };
+  }
+
+  protected override count(isDone: boolean, tookMs: number): void {
+    this.reading.member.times.requests.readOnlyTxns.observe(tookMs, isDone);
+  }
+
+  #decoded(): TxnRequest {
+    const request = decodeTxnRequest(this.#message);
+    return request instanceof Malformed ? unreachable("it was checked") : request;
+  }
+}
+
+const countText = (rows: number): string => `range_response_count:${rows}`;
+
+const countsText = (counts: readonly number[]): string =>
+  `responses:<${counts.map(countText).join(" ")}>`;
+
+/** The number of ranges is limited by the operations in a transaction. */
+function txnCounts({ results }: TxnOutcome): readonly number[] {
+  return results.filter(isRange).map(({ rows }) => rows.length);
+}
+
+const isRange = (result: OpOutcome): result is Extract<OpOutcome, { readonly kind: "range" }> =>
+  result.kind === "range";

@@ -1,0 +1,217 @@
+// The Lease service. Grants and revocations enter the log. Renewals and questions about the
+// remaining time go to the leader, which alone counts it.
+
+import { unreachable } from "../../base/assert.ts";
+import { type LeaseId, noLease, type Revision } from "../../base/brand.ts";
+import { EtcdError, errLearnerRefuses, errMalformed } from "../../base/errors.ts";
+import type { LeaseTimeToLive, RenewSink } from "../../member/leases/leaseRequests.ts";
+import type { MemberService } from "../../member/service.ts";
+import { encodeCompactionResponse as encodeHeaderOnly } from "../../protocol/proto/encodeResponses.ts";
+import {
+  decodeLeaseGrantRequest,
+  decodeLeaseIdRequest,
+  decodeLeaseTimeToLiveRequest,
+  encodeLeaseGrantRequest,
+  encodeLeaseIdRequest,
+  encodeLeaseLeasesResponse,
+  encodeLeaseTimeToLiveResponse,
+  encodeLeaseTtlResponse,
+} from "../../protocol/proto/leaseCodec.ts";
+import { decodeEmptyRequest } from "../../protocol/proto/maintenanceCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import type { Writer } from "../../protocol/proto/writer.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import type { Outcome } from "../../state/apply/outcome.ts";
+import type { StreamCall, StreamHandler, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
+import type { Headers } from "./header.ts";
+import { LeaseKeysRead, LeaseListRead, refuseUnread } from "./leaseReads.ts";
+import { type Reading, readNow } from "./read.ts";
+
+export class LeaseService {
+  readonly #member: MemberService;
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+  readonly #reading: Reading;
+
+  constructor(member: MemberService, headers: Headers, writer: Writer) {
+    this.#member = member;
+    this.#headers = headers;
+    this.#writer = writer;
+    this.#reading = { member, headers, writer };
+  }
+
+  readonly grant: UnaryMethod = (call, message) => {
+    const request = decodeLeaseGrantRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    const { leases } = this.#member;
+    // Record the chosen id and the raised TTL in the log, so that all members use the same ones.
+    const id = request.id === noLease ? leases.pickId() : request.id;
+    const ttlSec = Math.max(request.ttlSec, leases.ttlSecMin);
+    const body = encodeLeaseGrantRequest(this.#writer, { id, ttlSec });
+    this.#propose(call, CommandKind.leaseGrant, body);
+  };
+
+  readonly revoke: UnaryMethod = (call, message) => {
+    const request = decodeLeaseIdRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    this.#propose(call, CommandKind.leaseRevoke, encodeLeaseIdRequest(this.#writer, request));
+  };
+
+  readonly timeToLive: UnaryMethod = (call, message) => {
+    const request = decodeLeaseTimeToLiveRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    const { id, keys } = request;
+    const { access, leases } = this.#reading.member;
+    const onRefused = (error: EtcdError): void => call.fail(error);
+    const onAnswer = ({ manyKeys, ...times }: LeaseTimeToLive): void => {
+      if (manyKeys !== undefined) {
+        const answer = { id, ...times };
+        readNow(new LeaseKeysRead(this.#reading, call, { answer, keys: manyKeys }), this.#reading);
+        return;
+      }
+      // Check again: keys may have been attached or permissions revoked in the meantime.
+      const refusal = keys ? access.readLease(id) : undefined;
+      if (refusal !== undefined) call.fail(refusal);
+      else {
+        respond(call, () =>
+          encodeLeaseTimeToLiveResponse(this.#writer, this.#headers.current(), { id, ...times }),
+        );
+      }
+    };
+    // If there are many keys, permissions are checked while they are listed.
+    const denied = keys && !leases.hasManyKeys(id) ? access.readLease(id) : undefined;
+    if (denied !== undefined) call.fail(denied);
+    else leases.timeToLive(id, { keys }, { onAnswer, onRefused });
+  };
+
+  /** Answers from the local state even without a leader, as etcd does. */
+  readonly leases: UnaryMethod = (call, message) => {
+    const fault = decodeEmptyRequest(message);
+    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    const { access, leases } = this.#reading.member;
+    const many = leases.longList();
+    if (many !== undefined) {
+      readNow(new LeaseListRead(this.#reading, call, () => many), this.#reading);
+      return;
+    }
+    respond(call, () => {
+      const ids = leases.list();
+      refuseUnread(access, ids);
+      return encodeLeaseLeasesResponse(this.#writer, this.#headers.current(), ids);
+    });
+  };
+
+  readonly keepAlive: StreamMethod = (call) => {
+    if (!this.#member.isLearner) return new KeepAliveCall(call, this.#member, this.#answerRenewal);
+    call.fail(errLearnerRefuses);
+    return deaf;
+  };
+
+  readonly #answerRenewal: EncodeRenewal = (id, { ttlSec, revision }) =>
+    encodeLeaseTtlResponse(this.#writer, this.#headers.at(revision), { id, ttlSec });
+
+  #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array): void {
+    this.#member.propose(kind, body, {
+      onOutcome: (outcome) => {
+        if (outcome.kind === "refused") call.fail(outcome.error);
+        else call.respond(this.#encode(outcome));
+      },
+      onRefused: (error) => call.fail(error),
+    });
+  }
+
+  #encode(outcome: Outcome): Uint8Array {
+    if (outcome.kind === "leaseRevoke") {
+      return encodeHeaderOnly(this.#writer, this.#headers.at(outcome.revision));
+    }
+    if (outcome.kind !== "leaseGrant") return unreachable("the outcome of another command");
+    return encodeLeaseTtlResponse(this.#writer, this.#headers.at(outcome.revision), outcome);
+  }
+}
+
+type Renewal = Parameters<RenewSink["onRenewed"]>[1];
+/** The bytes are valid until the next call. */
+type EncodeRenewal = (id: LeaseId, renewal: Renewal) => Uint8Array;
+
+/** Sends an answer, or refuses the call if the answer exceeds the send limit. */
+function respond(call: UnaryCall, encode: () => Uint8Array): void {
+  try {
+    call.respond(encode());
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    call.fail(error);
+  }
+}
+
+const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
+
+/**
+ * Renewals of one stream. The answers keep the order of the requests, except for leases that are
+ * about to end.
+ */
+class KeepAliveCall implements StreamHandler, RenewSink {
+  readonly #call: StreamCall;
+  readonly #member: MemberService;
+  readonly #encode: EncodeRenewal;
+  #unanswered = 0;
+  #isHalfClosed = false;
+  #isOver = false;
+
+  constructor(call: StreamCall, member: MemberService, encode: EncodeRenewal) {
+    this.#call = call;
+    this.#member = member;
+    this.#encode = encode;
+  }
+
+  onMessage(message: Uint8Array): void {
+    if (this.#isOver) return;
+    const request = decodeLeaseIdRequest(message);
+    if (request instanceof Malformed) {
+      this.#end(errMalformed(request.why));
+      return;
+    }
+    const denied = this.#member.access.anyUser() ?? this.#member.access.writeLease(request.id);
+    if (denied !== undefined) {
+      this.#end(denied);
+      return;
+    }
+    this.#unanswered++;
+    this.#member.leases.renew(request.id, this);
+  }
+
+  /** Ends the call after the last answer. */
+  onHalfClose(): void {
+    this.#isHalfClosed = true;
+    this.#endIfDone();
+  }
+
+  /** Nothing to do: a client that does not read its answers is not read from either. */
+  onDrain(): void {}
+
+  onCancel(): void {
+    this.#isOver = true;
+  }
+
+  onRenewed(id: LeaseId, renewal: { readonly ttlSec: number; readonly revision: Revision }): void {
+    this.#unanswered--;
+    if (this.#isOver) return;
+    this.#call.write(this.#encode(id, renewal));
+    this.#endIfDone();
+  }
+
+  onRefused(error: EtcdError): void {
+    this.#unanswered--;
+    if (!this.#isOver) this.#end(error);
+  }
+
+  #endIfDone(): void {
+    if (this.#isOver || !this.#isHalfClosed || this.#unanswered > 0) return;
+    this.#isOver = true;
+    this.#call.end();
+  }
+
+  #end(error: EtcdError): void {
+    this.#isOver = true;
+    this.#call.fail(error);
+  }
+}

@@ -1,0 +1,192 @@
+// Wrappers that report the outcome of calls to the access log. The methods use them like the
+// original calls.
+import { type EtcdError, errCanceled, StatusCode } from "../../base/errors.ts";
+import { Reader } from "../../protocol/proto/reader.ts";
+import {
+  type CallMetadata,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  type UnaryCall,
+  writeParts,
+} from "./call.ts";
+
+/** A logged request. Only the first result counts. */
+export interface Asked {
+  answered(message?: Uint8Array): void;
+  failed(error: Pick<EtcdError, "code" | "message">): void;
+}
+
+class Told<Call extends CallMetadata> implements CallMetadata {
+  protected readonly call: Call;
+
+  constructor(call: Call) {
+    this.call = call;
+  }
+
+  metadata(name: string): string | undefined {
+    return this.call.metadata(name);
+  }
+
+  commonName(): string | undefined {
+    return this.call.commonName?.();
+  }
+
+  get isOwner(): boolean {
+    return this.call.isOwner === true;
+  }
+
+  get address(): string {
+    return this.call.address ?? "";
+  }
+}
+
+export class ToldCall extends Told<UnaryCall> implements UnaryCall {
+  readonly #asked: Asked;
+
+  constructor(call: UnaryCall, asked: Asked) {
+    super(call);
+    this.#asked = asked;
+  }
+
+  get answerBytesMax(): number {
+    return this.call.answerBytesMax;
+  }
+
+  get cancelled(): boolean {
+    return this.call.cancelled;
+  }
+
+  mustWait(isLong: boolean, read: { onRoom(): void }): boolean {
+    return this.call.mustWait(isLong, read);
+  }
+
+  onCancel(listener: () => void): void {
+    this.call.onCancel(listener);
+  }
+
+  /** Logs the outcome even if the call is cancelled, since the change remains. */
+  respond(message: Uint8Array): void {
+    this.#asked.answered(message);
+    this.call.respond(message);
+  }
+
+  respondInParts(parts: readonly Uint8Array[]): void {
+    this.#asked.answered(parts[0]);
+    this.call.respondInParts(parts);
+  }
+
+  fail(error: EtcdError): void {
+    this.#asked.failed(error);
+    this.call.fail(error);
+  }
+}
+
+/** Most unanswered requests of one stream. Above this, the oldest is logged without its answer. */
+const askedMax = 1_000;
+
+/** undefined if the message does not answer a request. */
+export type Verdict = "OK" | Pick<EtcdError, "code" | "message"> | undefined;
+
+export interface StreamTelling {
+  /** @returns undefined if the request is not logged. */
+  ask(message: Uint8Array): Asked | undefined;
+  verdictOf(answer: Uint8Array): Verdict;
+}
+
+export class ToldStream extends Told<StreamCall> implements StreamCall {
+  readonly #telling: StreamTelling;
+  readonly #asked: Asked[] = [];
+
+  constructor(call: StreamCall, telling: StreamTelling) {
+    super(call);
+    this.#telling = telling;
+  }
+
+  start(method: StreamMethod): StreamHandler {
+    const handler = method(this);
+    return {
+      onMessage: (message) => {
+        if (this.#asked.length >= askedMax) this.#asked.shift()?.answered();
+        const asked = this.#telling.ask(message);
+        if (asked !== undefined) this.#asked.push(asked);
+        handler.onMessage(message);
+      },
+      onHalfClose: () => handler.onHalfClose(),
+      onDrain: () => handler.onDrain(),
+      onCancel: () => {
+        this.#endAll(errCanceled);
+        handler.onCancel();
+      },
+    };
+  }
+
+  get cancelled(): boolean {
+    return this.call.cancelled;
+  }
+
+  get backlogBytes(): number {
+    return this.call.backlogBytes;
+  }
+
+  write(message: Uint8Array): boolean {
+    if (this.#asked.length > 0) this.#onAnswer(message);
+    return this.call.write(message);
+  }
+
+  /** Only events come in parts, and they answer no request. */
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    return writeParts(this.call, parts);
+  }
+
+  end(): void {
+    for (const asked of this.#asked.splice(0)) asked.answered();
+    this.call.end();
+  }
+
+  fail(error: EtcdError): void {
+    this.#endAll(error);
+    this.call.fail(error);
+  }
+
+  #onAnswer(message: Uint8Array): void {
+    const verdict = this.#telling.verdictOf(message);
+    if (verdict === undefined) return;
+    const asked = this.#asked.shift();
+    if (verdict === "OK") asked?.answered(message);
+    else asked?.failed(verdict);
+  }
+
+  #endAll(error: EtcdError): void {
+    for (const asked of this.#asked.splice(0)) asked.failed(error);
+  }
+}
+
+/** For streams whose first message answers the first request. */
+export const plainTelling = (ask: (message: Uint8Array) => Asked): StreamTelling => ({
+  ask,
+  verdictOf: () => "OK",
+});
+
+/** For watches: each request to create one has its own answer, and events may come in between. */
+export const watchTelling = (ask: (message: Uint8Array) => Asked): StreamTelling => ({
+  ask: (message) => (message[0] === createTag ? ask(message) : undefined),
+  verdictOf: watchVerdict,
+});
+
+const createTag = 0x0a;
+
+function watchVerdict(answer: Uint8Array): Verdict {
+  const reader = new Reader(answer);
+  let [isCreated, isCanceled, reason] = [false, false, ""];
+  for (let tag = reader.tag(); tag !== 0 && tag !== eventsTag; tag = reader.tag()) {
+    if (tag === 0x18) isCreated = reader.bool();
+    else if (tag === 0x20) isCanceled = reader.bool();
+    else if (tag === 0x32) reason = reader.string();
+    else reader.skip(tag, 0);
+  }
+  if (!isCreated) return undefined;
+  return isCanceled ? { code: StatusCode.canceled, message: reason } : "OK";
+}
+
+const eventsTag = 0x5a;

@@ -1,0 +1,190 @@
+// The Maintenance service: status, hashes, alarms, defragmentation, backups and downgrades.
+
+import { assert } from "../../base/assert.ts";
+import { MemberId, noMember } from "../../base/brand.ts";
+import { emptyBytes } from "../../base/bytes.ts";
+import {
+  type EtcdError,
+  errDowngradeAction,
+  errDowngradeTarget,
+  errDowngradeVersionFormat,
+  errMalformed,
+  errNoLeader,
+  errUnknownAlarm,
+} from "../../base/errors.ts";
+import { etcdVersion, storageVersion } from "../../base/etcdVersion.ts";
+import type { KeySpaceHash, MemberService, MemberStatus } from "../../member/service.ts";
+import {
+  type AlarmAnswer,
+  AlarmKind,
+  DowngradeAction,
+  type DowngradeRequest,
+  decodeAlarmRequest,
+  decodeDowngradeRequest,
+  decodeEmptyRequest,
+  decodeHashKvRequest,
+  decodeMoveLeaderRequest,
+  encodeAlarmResponse,
+  encodeDowngradeResponse,
+  encodeHashKvResponse,
+  encodeStatusResponse,
+  type HashKvAnswer,
+  isKnownAlarm,
+} from "../../protocol/proto/maintenanceCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import type { Writer } from "../../protocol/proto/writer.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
+import type { Headers } from "./header.ts";
+import { SnapshotCall } from "./snapshot.ts";
+
+/** The only version to which a cluster of this release could be downgraded. */
+const downgradeTarget = "3.4";
+/** As in etcd, without the patch number. */
+const clusterVersion = etcdVersion.replace(/\d+$/, "0");
+
+export class MaintenanceService {
+  readonly #member: MemberService;
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+
+  constructor(member: MemberService, headers: Headers, writer: Writer) {
+    this.#member = member;
+    this.#headers = headers;
+    this.#writer = writer;
+  }
+
+  /** Answers from the local state, even without a leader. */
+  readonly status: UnaryMethod = (call, message) => {
+    const fault = decodeEmptyRequest(message);
+    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    const status = this.#member.status();
+    const answer = {
+      version: etcdVersion,
+      dbSizeBytes: status.dbSizeBytes,
+      leader: status.leader,
+      raftIndex: status.commit,
+      raftTerm: status.term,
+      raftAppliedIndex: status.applied,
+      errors: [...errorsOf(status), ...this.#member.alarms().map(alarmText)],
+      dbSizeInUseBytes: status.dbSizeInUseBytes,
+      isLearner: status.isLearner,
+      storageVersion,
+      dbQuotaBytes: status.dbQuotaBytes,
+      downgradeTarget: undefined,
+    };
+    call.respond(encodeStatusResponse(this.#writer, this.#headers.current(), answer));
+  };
+
+  /**
+   * Queries for alarms also enter the log, as in etcd, so the answer reflects that position of the
+   * log.
+   */
+  readonly alarm: UnaryMethod = (call, message) => {
+    const request = decodeAlarmRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (!isKnownAlarm(request)) return call.fail(errUnknownAlarm);
+    this.#member.propose(CommandKind.alarm, message, {
+      onOutcome: (outcome) => {
+        if (outcome.kind === "refused") return call.fail(outcome.error);
+        assert(outcome.kind === "alarm", "the outcome of another command");
+        const header = this.#headers.at(outcome.revision);
+        call.respond(encodeAlarmResponse(this.#writer, header, outcome.alarms));
+      },
+      onRefused: (error) => call.fail(error),
+    });
+  };
+
+  /** Works only on the leader. As in etcd, the answer is empty and has no header. */
+  readonly moveLeader: UnaryMethod = (call, message) => {
+    const target = decodeMoveLeaderRequest(message);
+    if (target instanceof Malformed) return call.fail(errMalformed(target.why));
+    this.#member.transferLeadership(MemberId(target), {
+      onMoved: () => call.respond(emptyBytes),
+      onRefused: (error: EtcdError) => call.fail(error),
+    });
+  };
+
+  /** Affects only this member. As in etcd, the answer is empty and has no header. */
+  readonly defragment: UnaryMethod = (call, message) => {
+    const fault = decodeEmptyRequest(message);
+    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    this.#member.defragment({
+      onDone: () => call.respond(emptyBytes),
+      onRefused: (error: EtcdError) => call.fail(error),
+    });
+  };
+
+  readonly hashKv: UnaryMethod = (call, message) => {
+    const request = decodeHashKvRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    // As in etcd, a negative revision means the current one.
+    this.#hash(call, Math.max(0, request.revision), (result) => result);
+  };
+
+  /**
+   * Hashes all keys and their history. etcd hashes its database file, which differs between
+   * members.
+   */
+  readonly hash: UnaryMethod = (call, message) => {
+    const fault = decodeEmptyRequest(message);
+    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    this.#hash(call, 0, ({ hash }) => ({ hash, compactRevision: 0, hashRevision: 0 }));
+  };
+
+  /** Answers from the local state, even without a leader or on a learner. */
+  readonly snapshot: StreamMethod = (call) =>
+    new SnapshotCall(this.#member.backups, call, this.#writer);
+
+  /** Queries for downgrades also enter the log, so the answer reflects that position of the log. */
+  readonly downgrade: UnaryMethod = (call, message) => {
+    const request = decodeDowngradeRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    const refusal = refusalOf(request);
+    if (refusal !== undefined) return call.fail(refusal);
+    this.#member.propose(CommandKind.downgrade, message, {
+      onOutcome: (outcome) => {
+        if (outcome.kind === "refused") return call.fail(outcome.error);
+        const header = this.#headers.at(this.#member.state.revision);
+        call.respond(encodeDowngradeResponse(this.#writer, header, clusterVersion));
+      },
+      onRefused: (error) => call.fail(error),
+    });
+  };
+
+  #hash(call: UnaryCall, revision: number, answerOf: (result: KeySpaceHash) => HashKvAnswer): void {
+    this.#member.hashKv(revision, {
+      onHash: (result: KeySpaceHash) => {
+        const header = this.#headers.at(result.revision);
+        call.respond(encodeHashKvResponse(this.#writer, header, answerOf(result)));
+      },
+      onRefused: (error: EtcdError) => call.fail(error),
+    });
+  }
+}
+
+function refusalOf({ action, version }: DowngradeRequest): EtcdError | undefined {
+  if (action === DowngradeAction.cancel) return undefined;
+  if (action !== DowngradeAction.validate && action !== DowngradeAction.enable) {
+    return errDowngradeAction;
+  }
+  const [, major, minor] = versionText.exec(version) ?? [];
+  if (major === undefined) return errDowngradeVersionFormat;
+  const isTarget = `${Number(major)}.${Number(minor)}` === downgradeTarget;
+  return isTarget ? undefined : errDowngradeTarget;
+}
+
+/** Matches major and minor version; the rest is ignored. */
+const versionText = /^(\d+)\.(\d+)(?:\.\d+(?:[-+].*)?)?$/;
+
+/** Formats an alarm as protobuf's text format does, including the trailing space. */
+function alarmText({ memberId, kind }: AlarmAnswer): string {
+  const member = memberId === 0n ? "" : `memberID:${memberId} `;
+  return `${member}alarm:${kind === AlarmKind.corrupt ? "CORRUPT" : "NOSPACE"} `;
+}
+
+function errorsOf({ leader, isRefilling }: MemberStatus): readonly string[] {
+  const errors = leader === noMember ? [errNoLeader.message] : [];
+  if (isRefilling) errors.push("the log was damaged and is being refilled: no vote, no service");
+  return errors;
+}

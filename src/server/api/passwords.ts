@@ -1,0 +1,28 @@
+// Hashing of passwords. It takes tens of milliseconds, so another thread does it.
+import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
+
+/** The client that waits for the result. Work for a client that has gone is skipped. */
+export interface Asker {
+  readonly cancelled: boolean;
+}
+
+export interface PasswordCheck {
+  readonly password: string;
+  /** undefined if the user does not exist. The check then takes as long as for an existing one. */
+  readonly hash: string | undefined;
+}
+
+export interface Passwords {
+  /**
+   * @param done may be called within the call. Receives an error if too many hashes are waiting or
+   * the client has gone.
+   */
+  hash(password: string, by: Asker, done: (hash: string | EtcdError) => void): void;
+  check(asked: PasswordCheck, by: Asker, done: (isRight: boolean | EtcdError) => void): void;
+}
+
+/** For a server without a thread for hashing. */
+export const noPasswords: Passwords = {
+  hash: (_password, _by, done) => done(errTooManyRequests),
+  check: (_asked, _by, done) => done(errTooManyRequests),
+};

@@ -1,0 +1,114 @@
+// KV.RangeStream of etcd 3.7: sends the answer to a range in several messages. Each is read when
+// the client has received the previous ones.
+
+import {
+  type EtcdError,
+  errInvalidSortOption,
+  errLearnerRefusesStream,
+  errMalformed,
+  errStreamFilter,
+  errStreamOrder,
+} from "../../base/errors.ts";
+import type { ReadCompletion } from "../../member/service.ts";
+import { decodeRangeRequest } from "../../protocol/proto/decodeRequests.ts";
+import { encodeRangeStreamResponse } from "../../protocol/proto/encodeResponses.ts";
+import { type RangeRequest, SortOrder, SortTarget } from "../../protocol/proto/kv.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import type { RangePart } from "../../state/apply/outcome.ts";
+import type { StreamCall, StreamHandler } from "./call.ts";
+import { type Reading, refusalOf } from "./read.ts";
+import { checkRange } from "./validate.ts";
+
+export class RangeStream implements StreamHandler, ReadCompletion {
+  readonly #reading: Reading;
+  readonly #call: StreamCall;
+  /** undefined until the request has arrived. */
+  #next: (() => RangePart) | undefined;
+  #isOver = false;
+  #isWaiting = false;
+  hasMore = false;
+
+  constructor(reading: Reading, call: StreamCall) {
+    this.#reading = reading;
+    this.#call = call;
+  }
+
+  onMessage(message: Uint8Array): void {
+    // Accept one request. grpc-go's server also ignores further ones.
+    if (this.#next !== undefined || this.#isOver) return;
+    const { member } = this.#reading;
+    const request = decodeRangeRequest(Buffer.from(message));
+    const refusal = member.isLearner ? errLearnerRefusesStream : refusalOfStream(request);
+    if (refusal !== undefined) this.onRefused(refusal);
+    else if (!(request instanceof Malformed)) {
+      const range = member.state.beginStream(request);
+      this.#next = () => member.state.stepStream(range);
+      if (request.serializable) member.readOn(this);
+      else member.readIndex(this);
+    }
+  }
+
+  onReady(): void {
+    this.hasMore = false;
+    if (this.#isOver || this.#next === undefined) return;
+    const { times } = this.#reading.member;
+    const sinceMs = times.nowMs();
+    try {
+      this.#tell(this.#next());
+      times.requests.rangeReads.observe(times.nowMs() - sinceMs, true);
+    } catch (error) {
+      times.requests.rangeReads.observe(times.nowMs() - sinceMs, false);
+      this.onRefused(refusalOf(error));
+    }
+  }
+
+  onDrain(): void {
+    if (!this.#isWaiting || this.#isOver) return;
+    this.#isWaiting = false;
+    this.#reading.member.readOn(this);
+  }
+
+  onHalfClose(): void {}
+
+  onCancel(): void {
+    this.#isOver = true;
+  }
+
+  onRefused(error: EtcdError): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#call.fail(error);
+  }
+
+  #tell({ rows, end }: RangePart): void {
+    const { writer, headers } = this.#reading;
+    const last = end && { ...end, header: headers.at(end.revision) };
+    // Do not send a message for a step that has only counted.
+    const isEmpty = rows.length === 0 && last === undefined;
+    const hasRoom = isEmpty || this.#call.write(encodeRangeStreamResponse(writer, rows, last));
+    if (last !== undefined) {
+      this.#isOver = true;
+      this.#call.end();
+    } else if (hasRoom) this.hasMore = true;
+    else this.#isWaiting = true;
+  }
+}
+
+/** Checks the request in etcd's order. */
+function refusalOfStream(request: RangeRequest | Malformed): EtcdError | undefined {
+  if (request instanceof Malformed) return errMalformed(request.why);
+  const { sortOrder, sortTarget } = request;
+  const refusal = checkRange(request);
+  if (refusal !== undefined) return refusal;
+  // etcd refuses an unknown order since 3.6. Range still accepts it, for clients of 3.5.
+  if (sortOrder < SortOrder.none || sortOrder > SortOrder.descend) return errInvalidSortOption;
+  const isByKey = sortOrder === SortOrder.ascend && sortTarget === SortTarget.key;
+  if (sortOrder !== SortOrder.none && !isByKey) return errStreamOrder;
+  const filters = [
+    request.minModRevision,
+    request.maxModRevision,
+    request.minCreateRevision,
+    request.maxCreateRevision,
+  ];
+  return filters.some((revision) => revision !== 0) ? errStreamFilter : undefined;
+}

@@ -1,0 +1,140 @@
+// The common part of all reads. A read is answered at once or in steps, between which others are
+// served. Slow reads are logged; the duration includes the wait.
+import { totalBytes } from "../../base/bytes.ts";
+import { EtcdError, errCanceled } from "../../base/errors.ts";
+import type { MemberService, ReadCompletion, RequestFacts } from "../../member/service.ts";
+import type { Writer } from "../../protocol/proto/writer.ts";
+import type { UnaryCall } from "./call.ts";
+import type { Headers } from "./header.ts";
+
+export interface Reading {
+  readonly member: MemberService;
+  readonly headers: Headers;
+  readonly writer: Writer;
+}
+
+/** A read. Subclasses find the answer and describe the request for the log. */
+export abstract class Read implements ReadCompletion {
+  protected readonly reading: Reading;
+  protected readonly call: UnaryCall;
+  readonly #sinceMs: number;
+  /** When the waiting was over. */
+  #begunMs: number | undefined;
+  hasMore = false;
+  /**
+   * The state of a long read. Long reads run one after the other, so that at most one holds partial
+   * results.
+   */
+  #long: LongRead | undefined;
+  #hasBegun = false;
+
+  constructor(reading: Reading, call: UnaryCall) {
+    this.reading = reading;
+    this.call = call;
+    this.#sinceMs = reading.member.times.nowMs();
+  }
+
+  /** @throws {EtcdError} */
+  protected abstract begin(): Answer | LongRead;
+  /**
+   * Description of the request, without values; undefined if slow reads of this kind are not
+   * logged.
+   */
+  protected text(): Pick<RequestFacts, "prefix" | "request"> | undefined {
+    return undefined;
+  }
+
+  /**
+   * Adds the read to the metrics, if they have its kind.
+   * @param _readMs the part of `_tookMs` after the waiting; undefined if nothing was read.
+   */
+  protected count(_isDone: boolean, _tookMs: number, _readMs: number | undefined): void {}
+
+  onReady(): void {
+    this.hasMore = false;
+    // Do not read if the caller has cancelled.
+    if (this.call.cancelled) {
+      this.#long?.end();
+      this.call.fail(errCanceled);
+      return;
+    }
+    if (!this.#hasBegun && this.call.mustWait(this.#long !== undefined, this)) return;
+    this.#begunMs ??= this.reading.member.times.nowMs();
+    try {
+      const answer = this.#answer();
+      if (answer === undefined) {
+        this.hasMore = true;
+        return;
+      }
+      const { parts, counts } = answer;
+      const size = parts === undefined ? answer.bytes.length : totalBytes(parts);
+      if (parts === undefined) this.call.respond(answer.bytes);
+      else this.call.respondInParts(parts);
+      this.#finish(true, () => ({ response: `${counts()} size:${size}` }));
+    } catch (error) {
+      this.onRefused(refusalOf(error));
+    }
+  }
+
+  onRoom(): void {
+    if (this.#long === undefined) this.onReady();
+    if (this.#long !== undefined) this.reading.member.readOn(this);
+  }
+
+  onRefused(error: EtcdError): void {
+    this.#long?.end();
+    this.call.fail(error);
+    this.#finish(false, () => ({ response: "", error: error.message }));
+  }
+
+  /** @returns undefined if not everything is read yet. */
+  #answer(): Answer | undefined {
+    if (this.#long === undefined) {
+      const begun = this.begin();
+      if (!("step" in begun)) return begun;
+      this.#long = begun;
+      return undefined;
+    }
+    this.#hasBegun = true;
+    const answer = this.#long.step();
+    if (answer !== undefined) this.#long.end();
+    return answer;
+  }
+
+  #finish(isDone: boolean, more: () => Pick<RequestFacts, "response" | "error">): void {
+    const { times } = this.reading.member;
+    const nowMs = times.nowMs();
+    const tookMs = nowMs - this.#sinceMs;
+    this.count(isDone, tookMs, this.#begunMs === undefined ? undefined : nowMs - this.#begunMs);
+    const text = tookMs > times.slowMsMin ? this.text() : undefined;
+    if (text !== undefined) times.tell(tookMs, () => ({ ...text, ...more() }));
+  }
+}
+
+/** Starts a read that needs no quorum round. */
+export function readNow(read: Read, { member }: Reading): void {
+  read.onReady();
+  if (read.hasMore) member.readOn(read);
+}
+
+/** `counts` describes the answer for the log. */
+export type Answer = { readonly counts: () => string } & (
+  | { readonly bytes: Uint8Array; readonly parts?: undefined }
+  | { readonly parts: readonly Uint8Array[] }
+);
+
+export interface LongRead {
+  /** @throws {EtcdError} */
+  step(): Answer | undefined;
+  /** Releases the memory of the read. Also called if it is cancelled. */
+  end(): void;
+}
+
+/**
+ * @returns the error if it refuses a read, for example because the answer is too large. Rethrows
+ * all others.
+ */
+export function refusalOf(error: unknown): EtcdError {
+  if (error instanceof EtcdError) return error;
+  throw error;
+}

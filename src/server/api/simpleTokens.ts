@@ -1,0 +1,94 @@
+// Tokens like etcd's "simple" ones: 16 letters, and the index of the log entry that created the
+// token.
+//
+// The log contains their hashes, so that every member knows them after it has applied the entry,
+// even
+// after a restart. A token in use is renewed at most twice in the time for which it is valid.
+import { createHash, randomInt } from "node:crypto";
+import { assert } from "../../base/assert.ts";
+import { toLatin1 } from "../../base/bytes.ts";
+import type { MemberService } from "../../member/service.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import { encodeTokenChange, type TokenRecord } from "../../state/auth/changes.ts";
+import type { Shown, TokenCompletion, Tokens } from "./tokens.ts";
+
+export const tokenTtlSecDefault = 300;
+const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+const secretLetters = 16;
+/** Most cached hashes, which avoid computing one for each call. */
+const hashesMax = 10_000;
+const tokenText = /^([A-Za-z]{16})\.(\d{1,16})$/;
+
+export interface SimpleTokenOptions {
+  readonly ttlSec?: number;
+  /** Current time since the epoch. */
+  readonly nowMs?: () => number;
+}
+
+export class SimpleTokens implements Tokens {
+  readonly #member: MemberService;
+  readonly #ttlMs: number;
+  readonly #nowMs: () => number;
+  /** Hashes in latin1, by token. */
+  readonly #hashes = new Map<string, string>();
+
+  constructor(member: MemberService, options: SimpleTokenOptions = {}) {
+    const { ttlSec = tokenTtlSecDefault, nowMs = Date.now } = options;
+    this.#member = member;
+    this.#ttlMs = ttlSec * 1000;
+    this.#nowMs = nowMs;
+  }
+
+  issue(user: string, authRevision: number, completion: TokenCompletion): void {
+    const secret = Array.from({ length: secretLetters }, () => letters[randomInt(letters.length)]);
+    const text = secret.join("");
+    const nowMs = this.#nowMs();
+    const token = { user, hash: hashOf(text), endsMs: nowMs + this.#ttlMs };
+    const body = encodeTokenChange({ kind: "logIn", token, nowMs, authRevision });
+    this.#member.propose(CommandKind.auth, body, {
+      onOutcome: (outcome) => {
+        if (outcome.kind === "refused") return completion.onRefused(outcome.error);
+        assert(outcome.kind === "auth", "the outcome of another command");
+        completion.onToken(`${text}.${outcome.index}`);
+      },
+      onRefused: (error) => completion.onRefused(error),
+    });
+  }
+
+  callerOf(text: string): Shown {
+    const known = this.#hashes.get(text);
+    const [, secret, index] = known === undefined ? (tokenText.exec(text) ?? []) : [];
+    if (known === undefined && secret === undefined) return undefined;
+    const hash = known ?? toLatin1(hashOf(secret ?? ""));
+    const token = this.#member.auth.tokens.get(hash);
+    if (token === undefined) {
+      return Number(index) > this.#member.status().applied ? "later" : undefined;
+    }
+    if (known === undefined) this.#remember(text, hash);
+    const leftMs = token.endsMs - this.#nowMs();
+    if (leftMs <= 0) return undefined;
+    if (leftMs < this.#ttlMs / 2 && !token.isRenewing) this.#renew(token);
+    return token.caller;
+  }
+
+  #renew(token: TokenRecord & { isRenewing: boolean }): void {
+    token.isRenewing = true;
+    const nowMs = this.#nowMs();
+    const renewed = { user: token.user, hash: token.hash, endsMs: nowMs + this.#ttlMs };
+    const change = { kind: "renew", token: renewed, nowMs, authRevision: 0 } as const;
+    const onRefused = (): void => {
+      token.isRenewing = false;
+    };
+    this.#member.propose(CommandKind.auth, encodeTokenChange(change), {
+      onOutcome: () => {},
+      onRefused,
+    });
+  }
+
+  #remember(text: string, hash: string): void {
+    if (this.#hashes.size >= hashesMax) this.#hashes.clear();
+    this.#hashes.set(text, hash);
+  }
+}
+
+const hashOf = (secret: string): Uint8Array => createHash("sha256").update(secret).digest();

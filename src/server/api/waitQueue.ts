@@ -1,0 +1,463 @@
+// The queue for a lock or an election. Each waiting call has a key, and the lowest create revision
+// is the
+// first. The keys have etcd's own layout, so that clients that create their keys themselves and
+// callers of
+// the services wait for each other.
+//
+//   lease ─► step in ─► look ──────────► someone is before us: join the view of the queue ─► look again
+//                        ├─ nobody, at the first look ─────────────────────────────────► ours
+//                        └─ nobody, after a wait ─► read round ─► our key is still there ─► ours
+//
+// The queue is read locally: this member has applied our own key, so it knows all keys before it,
+// and a
+// deleted key cannot return with its old revision. Only a quorum round can confirm that our lease
+// has not
+// ended in the meantime. All calls in one queue share a view of it; see queueView.ts.
+
+import { unreachable } from "../../base/assert.ts";
+import { type LeaseId, noLease } from "../../base/brand.ts";
+import { emptyBytes, equalBytes, toLatin1 } from "../../base/bytes.ts";
+import {
+  EtcdError,
+  errElectionNotLeader,
+  errLeaderChanged,
+  errNoLeader,
+  errStopped,
+  errTimeout,
+  errTimeoutConnectionLost,
+  errTimeoutLeaderFail,
+  errTooManyRequests,
+} from "../../base/errors.ts";
+import { placeKey, queueEnd, queuePrefix } from "../../base/queueKeys.ts";
+import type { MemberService } from "../../member/service.ts";
+import type { WatchCalls } from "../../member/watches.ts";
+import { SortOrder, SortTarget } from "../../protocol/proto/kv.ts";
+import { rowCreateRevision, rowKey, rowModRevision, rowValue } from "../../protocol/proto/row.ts";
+import type { WatchId } from "../../protocol/proto/watch.ts";
+import { eventRow } from "../../protocol/proto/watchCodec.ts";
+import type { TxnOutcome } from "../../state/apply/outcome.ts";
+import type { EventMessage } from "../../state/watch/message.ts";
+import type { WatchSink } from "../../state/watch/stream.ts";
+import type { UnaryCall } from "./call.ts";
+import { type KeyLife, letOut, plainRange, type QueueCommands } from "./queueCommands.ts";
+import { type QueueStanding, QueueView } from "./queueView.ts";
+
+/** Most waiting calls on one member; further ones are refused. */
+export const waitingCallsMax = 100_000;
+
+const changes = {
+  prevKv: false,
+  noPut: false,
+  noDelete: false,
+  fragment: false,
+  progress: false,
+};
+
+export interface QueueOptions {
+  readonly waitingMax?: number;
+  /** Runs a function after the member has finished its current work. */
+  readonly soon?: (run: () => void) => void;
+}
+
+export interface QueueSpec {
+  readonly name: Uint8Array;
+  /** If it is `noLease`, a lease is granted, and revoked if the call fails. */
+  readonly lease: LeaseId;
+  /** If undefined, the key has an empty value, and an existing value is kept. */
+  readonly value: Uint8Array | undefined;
+  /** The error for a caller whose key was deleted with its lease. */
+  readonly errExpired: EtcdError;
+}
+
+export interface QueuePlace extends KeyLife {
+  readonly lease: LeaseId;
+  /** Revision of the command that created or found the key. */
+  readonly enteredRevision: number;
+}
+
+/**
+ * At most one of the two methods is called, once. Neither is called after the call was cancelled.
+ */
+export interface WaiterCompletion {
+  /**
+   * @param revision a revision at which this key existed and was the first. It increases from
+   * holder to holder.
+   */
+  onFirst(place: QueuePlace, revision: number): void;
+  onRefused(error: EtcdError): void;
+}
+
+export class WaitQueue implements WatchSink {
+  readonly member: MemberService;
+  readonly commands: QueueCommands;
+  readonly #waitingMax: number;
+  readonly #soon: (run: () => void) => void;
+  readonly #waiters = new Set<Waiter>();
+  /** Calls that have ended but whose keys are not deleted yet. */
+  #leaving = 0;
+  /** Views of the queues in which calls are waiting on this member, by name. */
+  readonly #views = new Map<string, WatchedView>();
+  readonly #watched = new Map<WatchId, WatchedView>();
+  #stream: WatchCalls | undefined;
+  #due: Waiter[] = [];
+
+  constructor(member: MemberService, commands: QueueCommands, options: QueueOptions = {}) {
+    const { waitingMax = waitingCallsMax, soon = queueMicrotask } = options;
+    this.member = member;
+    this.commands = commands;
+    this.#waitingMax = waitingMax;
+    this.#soon = soon;
+  }
+
+  /** Calls that are waiting, entering or leaving. */
+  get waitingCalls(): number {
+    return this.#waiters.size + this.#leaving;
+  }
+
+  /** @param spec is kept, so it must own its bytes. */
+  enter(call: Pick<UnaryCall, "onCancel">, spec: QueueSpec, completion: WaiterCompletion): void {
+    if (this.waitingCalls >= this.#waitingMax) {
+      completion.onRefused(errTooManyRequests);
+      return;
+    }
+    const waiter = new Waiter(this, spec, completion);
+    this.#waiters.add(waiter);
+    call.onCancel(() => waiter.cancel());
+    waiter.start();
+  }
+
+  /** Checks the queue for this call after the member has finished its current work. */
+  lookSoon(waiter: Waiter): void {
+    this.#due.push(waiter);
+    if (this.#due.length === 1) this.#soon(() => this.#lookAll());
+  }
+
+  /** @returns the place of a key in its queue; undefined if there are too many watchers. */
+  standing(waiter: Waiter, place: QueuePlace): QueueStanding | undefined {
+    const name = toLatin1(waiter.name);
+    let found = this.#views.get(name);
+    if (found === undefined) {
+      const { rows, revision } = this.#rowsOf(waiter.name);
+      const at = rows.findIndex((row) => isPlace(row, place));
+      // The usual case: the caller does not have to wait, so it needs no view.
+      if (at <= 0) return at === 0 ? "first" : "gone";
+      found = this.#open(waiter.name, { rows, revision });
+      if (found === undefined) return undefined;
+    }
+    found.view.join(place.key, waiter);
+    return found.view.standing(place);
+  }
+
+  /** Called when a call has ended. The last one of a queue also removes its view. */
+  leave(waiter: Waiter, place: QueuePlace): void {
+    const name = toLatin1(waiter.name);
+    const found = this.#views.get(name);
+    if (found === undefined) return;
+    found.view.leave(place.key, waiter);
+    if (!found.view.isIdle) return;
+    this.#views.delete(name);
+    this.#watched.delete(found.id);
+    this.#stream?.cancel(found.id);
+  }
+
+  forget(waiter: Waiter): void {
+    this.#waiters.delete(waiter);
+  }
+
+  /**
+   * Repeats a command until it is written or permanently refused. An abandoned key must not block
+   * the queue, and its lease may last long. Each attempt takes at most as long as a request may.
+   */
+  insist(attempt: (completion: Attempt) => void): void {
+    this.#leaving++;
+    const onDone = (): void => void this.#leaving--;
+    const again = (): void => attempt({ onDone, onRefused });
+    const onRefused = (error: EtcdError): void => {
+      if (isPassing(error)) again();
+      else if (error !== errTooManyRequests && error !== errNoLeader) onDone();
+      // The member is overloaded or has no connection. Try again after a quorum round.
+      else this.member.readIndex({ isPatient: true, onReady: again, onRefused: onUnheard });
+    };
+    const onUnheard = (error: EtcdError): void => (isPassing(error) ? again() : onDone());
+    again();
+  }
+
+  onEvents(id: WatchId, { events, last }: EventMessage): boolean {
+    const found = this.#watched.get(id);
+    if (found === undefined) return true;
+    for (const event of events) {
+      const { isDelete, row } = eventRow(event);
+      if (isDelete) found.view.remove(rowKey(row));
+      else if (rowCreateRevision(row) === rowModRevision(row)) {
+        found.view.add(rowKey(row), rowCreateRevision(row));
+      }
+    }
+    found.view.heardUpTo(last);
+    return true;
+  }
+
+  /** Events may be among the compacted revisions, so all waiting calls read the queue again. */
+  onCompacted(id: WatchId): boolean {
+    const found = this.#watched.get(id);
+    if (found === undefined) return true;
+    this.#views.delete(found.name);
+    this.#watched.delete(id);
+    this.#soon(() => this.#stream?.cancel(id));
+    for (const waiter of found.view.waiters) this.lookSoon(waiter);
+    return true;
+  }
+
+  /** All waiting calls read the queue again, and are refused then. */
+  onDenied(id: WatchId): void {
+    this.onCompacted(id);
+  }
+
+  onProgress(): boolean {
+    return true;
+  }
+
+  onStopped(): void {
+    this.#stream = undefined;
+    this.#views.clear();
+    this.#watched.clear();
+    for (const waiter of [...this.#waiters]) waiter.stop();
+  }
+
+  /** The keys of a queue in the order of their create revisions. */
+  #rowsOf(name: Uint8Array): QueueRows {
+    return this.member.state.range({
+      ...plainRange,
+      key: queuePrefix(name),
+      rangeEnd: queueEnd(name),
+      sortTarget: SortTarget.create,
+      sortOrder: SortOrder.ascend,
+      keysOnly: true,
+    });
+  }
+
+  #open(name: Uint8Array, { rows, revision }: QueueRows): WatchedView | undefined {
+    this.#stream ??= this.member.watches.open(this);
+    const range = { key: queuePrefix(name), rangeEnd: queueEnd(name) };
+    const id = this.#stream.create({ ...range, start: revision + 1, wants: changes, id: 0 });
+    if (typeof id === "string") return undefined;
+    const view = new QueueView<Waiter>(revision, (waiter) => this.lookSoon(waiter));
+    for (const row of rows) view.add(rowKey(row), rowCreateRevision(row));
+    const found = { name: toLatin1(name), view, id };
+    this.#views.set(found.name, found);
+    this.#watched.set(id, found);
+    return found;
+  }
+
+  #lookAll(): void {
+    const waiters = this.#due;
+    this.#due = [];
+    for (const waiter of waiters) waiter.look();
+  }
+}
+
+interface Attempt {
+  onDone(): void;
+  onRefused(error: EtcdError): void;
+}
+
+interface QueueRows {
+  readonly rows: readonly Uint8Array[];
+  readonly revision: number;
+}
+
+interface WatchedView {
+  readonly name: string;
+  readonly view: QueueView<Waiter>;
+  readonly id: WatchId;
+}
+
+const isPlace = (row: Uint8Array, { key, createRevision }: QueuePlace): boolean =>
+  rowCreateRevision(row) === createRevision && equalBytes(rowKey(row), key);
+
+/** One call that waits to become the first. */
+class Waiter {
+  readonly #queue: WaitQueue;
+  readonly #spec: QueueSpec;
+  readonly #completion: WaiterCompletion;
+  #lease: LeaseId;
+  #place: QueuePlace | undefined;
+  #hasWaited = false;
+  #isConfirming = false;
+  #isOver = false;
+
+  constructor(queue: WaitQueue, spec: QueueSpec, completion: WaiterCompletion) {
+    this.#queue = queue;
+    this.#spec = spec;
+    this.#completion = completion;
+    this.#lease = spec.lease;
+  }
+
+  get name(): Uint8Array {
+    return this.#spec.name;
+  }
+
+  start(): void {
+    if (this.#lease !== noLease) this.#stepIn();
+    else {
+      this.#queue.commands.grant({
+        onDone: ({ id }) => this.#onGranted(id),
+        onRefused: (error) => this.#refuse(error),
+      });
+    }
+  }
+
+  /** Called when the caller has cancelled. Deletes its key or revokes its lease. */
+  cancel(): void {
+    if (this.#finish()) this.#leave();
+  }
+
+  /** Called when the member stops and can no longer write. */
+  stop(): void {
+    if (this.#finish()) this.#completion.onRefused(errStopped);
+  }
+
+  look(): void {
+    const place = this.#place;
+    if (this.#isOver || place === undefined) return;
+    try {
+      this.#lookAt(place);
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      this.#refuse(error);
+    }
+  }
+
+  /** @throws {EtcdError} if the caller may not read the queue's keys. */
+  #lookAt(place: QueuePlace): void {
+    const standing = this.#queue.standing(this, place);
+    if (standing === undefined) this.#refuse(errTooManyRequests);
+    else if (standing === "gone") this.#refuse(this.#spec.errExpired);
+    else if (standing !== "first") this.#hasWaited = true;
+    else if (this.#hasWaited) this.#confirm(place);
+    else this.#take(place);
+  }
+
+  #onGranted(id: LeaseId): void {
+    this.#lease = id;
+    if (this.#isOver) this.#leave();
+    else this.#stepIn();
+  }
+
+  #stepIn(): void {
+    const { name, value = emptyBytes } = this.#spec;
+    const key = placeKey(name, this.#lease);
+    this.#queue.commands.stepIn(
+      { key, value, lease: this.#lease },
+      {
+        onDone: (result) => this.#onSteppedIn(key, result),
+        onRefused: (error) => this.#refuse(error),
+      },
+    );
+  }
+
+  #onSteppedIn(key: Uint8Array, result: TxnOutcome): void {
+    const found = result.succeeded ? undefined : foundRow(result);
+    const createRevision = found === undefined ? result.revision : rowCreateRevision(found);
+    const place = { key, createRevision, lease: this.#lease, enteredRevision: result.revision };
+    if (this.#isOver) {
+      // Keep a key that existed before this call, since it may be a lock that is held. A lease that
+      // we granted is already revoked.
+      if (found === undefined && this.#spec.lease !== noLease) this.#stepOut(place);
+      return;
+    }
+    this.#place = place;
+    const { value } = this.#spec;
+    if (found === undefined || value === undefined || equalBytes(rowValue(found), value)) {
+      this.#queue.lookSoon(this);
+    } else this.#say(place, value);
+  }
+
+  /** Updates the value if the same caller enters again with a different one. */
+  #say(place: QueuePlace, value: Uint8Array): void {
+    this.#queue.commands.say(
+      place,
+      { value, lease: this.#lease },
+      {
+        onDone: ({ succeeded }) => {
+          if (succeeded) this.#queue.lookSoon(this);
+          else this.#refuse(errElectionNotLeader);
+        },
+        onRefused: (error) => this.#refuse(error),
+      },
+    );
+  }
+
+  /** Whether the key still exists, and thus its lease. */
+  #isThere({ key, createRevision }: QueuePlace): boolean {
+    const { rows } = this.#queue.member.state.range({ ...plainRange, key, keysOnly: true });
+    const [row] = rows;
+    return row !== undefined && rowCreateRevision(row) === createRevision;
+  }
+
+  #confirm(place: QueuePlace): void {
+    if (this.#isConfirming) return;
+    this.#isConfirming = true;
+    this.#queue.member.readIndex({
+      isPatient: true,
+      onReady: () => {
+        if (this.#isOver) return;
+        if (this.#isThere(place)) this.#take(place);
+        else this.#refuse(this.#spec.errExpired);
+      },
+      onRefused: (error) => {
+        if (this.#isOver) return;
+        this.#isConfirming = false;
+        // Continue to wait after a change of leader, as long as the caller does.
+        if (isPassing(error)) this.#confirm(place);
+        else this.#refuse(error);
+      },
+    });
+  }
+
+  #take(place: QueuePlace): void {
+    if (this.#finish()) this.#completion.onFirst(place, this.#queue.member.state.revision);
+  }
+
+  #refuse(error: EtcdError): void {
+    if (!this.#finish()) return;
+    this.#leave();
+    this.#completion.onRefused(letOut(error));
+  }
+
+  #finish(): boolean {
+    if (this.#isOver) return false;
+    this.#isOver = true;
+    if (this.#place !== undefined) this.#queue.leave(this, this.#place);
+    this.#queue.forget(this);
+    return true;
+  }
+
+  /** Deletes what this call has written, so that the next one in the queue can continue. */
+  #leave(): void {
+    const { commands } = this.#queue;
+    const lease = this.#lease;
+    if (this.#spec.lease === noLease) {
+      if (lease !== noLease) this.#queue.insist((done) => commands.revoke(lease, done));
+    } else if (this.#place !== undefined) this.#stepOut(this.#place);
+  }
+
+  #stepOut(place: QueuePlace): void {
+    this.#queue.insist((done) => this.#queue.commands.stepOut(place, done));
+  }
+}
+
+function foundRow({ results }: TxnOutcome): Uint8Array {
+  const [first] = results;
+  const row = first?.kind === "range" ? first.rows[0] : undefined;
+  return row ?? unreachable("a key that has a create revision is there");
+}
+
+const passing: ReadonlySet<EtcdError> = new Set([
+  errLeaderChanged,
+  errTimeout,
+  errTimeoutConnectionLost,
+  errTimeoutLeaderFail,
+]);
+
+/** Only errors that come after a delay, so that repeating the request cannot loop. */
+const isPassing = (error: EtcdError): boolean => passing.has(error);

@@ -1,0 +1,284 @@
+// The Watch service. It passes the requests of a stream to the hub, and sends the hub's events as
+// messages. Watchers that get the same events share their encoded bytes; only the head of the
+// message differs.
+
+import { copyBytes } from "../../base/bytes.ts";
+import {
+  EtcdError,
+  errCompacted,
+  errLearnerRefuses,
+  errMalformed,
+  errStopped,
+  reasonDuplicateId,
+  reasonEmptyRange,
+  reasonTooManyWatchers,
+  statusNames,
+} from "../../base/errors.ts";
+import type { MemberService, ReadTimes } from "../../member/service.ts";
+import type { WatchCalls } from "../../member/watches.ts";
+import { withinSendLimit } from "../../protocol/proto/rangeParts.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import {
+  type WatchCreateRequest,
+  WatchFilter,
+  type WatchHead,
+  type WatchId,
+} from "../../protocol/proto/watch.ts";
+import {
+  decodeWatchRequest,
+  encodeWatchResponse,
+  writeWatchHead,
+} from "../../protocol/proto/watchCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import type { Access } from "../../state/auth/access.ts";
+import type { EventMessage } from "../../state/watch/message.ts";
+import type { CreateRefusal, WatchSink } from "../../state/watch/stream.ts";
+import type { WatchWants } from "../../state/watch/wants.ts";
+import {
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  wholeBytesMax,
+  writeParts,
+} from "./call.ts";
+import type { Headers } from "./header.ts";
+
+/** Watch id for messages about the whole stream. */
+const wholeStream = -1;
+
+const cancelReasons: Readonly<Record<CreateRefusal, string>> = {
+  emptyRange: reasonEmptyRange,
+  duplicateId: reasonDuplicateId,
+  tooMany: reasonTooManyWatchers,
+};
+
+const firstKey = new Uint8Array(1);
+const plainHead: WatchHead = {
+  watchId: 0,
+  created: false,
+  canceled: false,
+  compactRevision: 0,
+  cancelReason: "",
+  fragment: false,
+};
+
+export class WatchService {
+  readonly #member: MemberService;
+  readonly #answers: WatchAnswers;
+
+  constructor(member: MemberService, headers: Headers, writer: Writer) {
+    this.#member = member;
+    this.#answers = new WatchAnswers(headers, writer);
+  }
+
+  readonly watch: StreamMethod = (call) => {
+    if (!this.#member.isLearner) return new WatchCall(this.#member, this.#answers, call);
+    call.fail(errLearnerRefuses);
+    return deaf;
+  };
+}
+
+const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
+
+class WatchCall implements StreamHandler, WatchSink {
+  readonly #answers: WatchAnswers;
+  readonly #call: StreamCall;
+  readonly #access: Access;
+  readonly #times: ReadTimes;
+  readonly #stream: WatchCalls;
+  #over = false;
+
+  constructor(member: MemberService, answers: WatchAnswers, call: StreamCall) {
+    this.#answers = answers;
+    this.#call = call;
+    this.#times = member.times;
+    this.#access = member.access;
+    this.#stream = member.watches.open(this);
+  }
+
+  get address(): string | undefined {
+    return this.#call.address;
+  }
+
+  onMessage(message: Uint8Array): void {
+    if (this.#over) return;
+    const request = decodeWatchRequest(message);
+    if (request instanceof Malformed) {
+      this.#end(errMalformed(request.why));
+      return;
+    }
+    switch (request.kind) {
+      case "create":
+        this.#create(request.create);
+        break;
+      case "cancel":
+        if (this.#stream.cancel(request.watchId)) {
+          this.#say({ ...plainHead, watchId: request.watchId, canceled: true });
+        }
+        break;
+      case "progress":
+        this.#stream.requestProgress();
+        break;
+      case "none":
+        // etcd ignores unknown requests.
+        break;
+    }
+  }
+
+  /** Keep sending events: the client may still listen. */
+  onHalfClose(): void {}
+
+  onDrain(): void {
+    if (!this.#over) this.#stream.drained();
+  }
+
+  onCancel(): void {
+    this.#over = true;
+    this.#stream.close();
+  }
+
+  onEvents(watchId: WatchId, message: EventMessage): boolean {
+    try {
+      const isPacked = message.bytes > wholeBytesMax && message.parts !== message.events;
+      if (isPacked) return writeParts(this.#call, this.#answers.eventParts(watchId, message));
+      return this.#call.write(this.#answers.events(watchId, message));
+    } catch (error) {
+      // The answer exceeds the send limit. End the call later, since the hub is still running.
+      if (!(error instanceof EtcdError)) throw error;
+      queueMicrotask(() => this.#end(error));
+      return false;
+    }
+  }
+
+  onCompacted(watchId: WatchId, compactRevision: number): boolean {
+    const head = { ...plainHead, watchId, canceled: true, compactRevision };
+    return this.#call.write(this.#answers.withoutRevision(head));
+  }
+
+  onProgress(watchId: WatchId | undefined, revision: number): boolean {
+    const head = { ...plainHead, watchId: watchId ?? wholeStream };
+    return this.#writeTimed("progress", this.#answers.at(revision, head));
+  }
+
+  onDenied(watchId: WatchId, error: EtcdError): void {
+    this.#say({ ...plainHead, watchId, canceled: true, cancelReason: statusText(error) });
+  }
+
+  onStopped(): void {
+    this.#over = true;
+    this.#call.fail(errStopped);
+  }
+
+  #create(create: WatchCreateRequest): void {
+    if (create.startRevision < 0) {
+      this.#refuse(errCompacted.message);
+      return;
+    }
+    const key = create.key.length === 0 ? firstKey : create.key;
+    const denied = this.#access.read({ key, rangeEnd: create.rangeEnd });
+    if (denied !== undefined) {
+      this.#refuse(statusText(denied));
+      return;
+    }
+    const id = this.#stream.create({
+      key,
+      rangeEnd: create.rangeEnd,
+      start: create.startRevision,
+      wants: wantsOf(create),
+      id: create.watchId,
+    });
+    if (typeof id === "string") this.#refuse(cancelReasons[id]);
+    else this.#say({ ...plainHead, watchId: id, created: true });
+  }
+
+  #refuse(cancelReason: string): void {
+    this.#say({ ...plainHead, watchId: wholeStream, created: true, canceled: true, cancelReason });
+  }
+
+  #say(head: WatchHead): void {
+    if (!this.#writeTimed("control", this.#answers.now(head))) this.#stream.stall();
+  }
+
+  #writeTimed(kind: "control" | "progress", message: Uint8Array): boolean {
+    const sinceMs = this.#times.nowMs();
+    const hasRoom = this.#call.write(message);
+    this.#times.requests.watchSec[kind].observe((this.#times.nowMs() - sinceMs) / 1_000);
+    return hasRoom;
+  }
+
+  #end(error: EtcdError): void {
+    this.#over = true;
+    this.#stream.close();
+    this.#call.fail(error);
+  }
+}
+
+/** Formats an error as Go's gRPC does. etcd uses this as the reason why a watch was refused. */
+const statusText = ({ code, message }: EtcdError): string =>
+  `rpc error: code = ${statusNames[code]} desc = ${message}`;
+
+function wantsOf(create: WatchCreateRequest): WatchWants {
+  const { prevKv, filters, fragment } = create;
+  return {
+    prevKv,
+    noPut: filters.includes(WatchFilter.noPut),
+    noDelete: filters.includes(WatchFilter.noDelete),
+    fragment,
+    progress: create.progressNotify,
+  };
+}
+
+/** Encodes answers. Each is valid until the next one is encoded. */
+class WatchAnswers {
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+  /** Contains the events of `#message`. The head of each watcher is written before them. */
+  readonly #eventWriter = new Writer();
+  #message: EventMessage | undefined;
+  #eventsMark = 0;
+
+  constructor(headers: Headers, writer: Writer) {
+    this.#headers = headers;
+    this.#writer = writer;
+  }
+
+  now(head: WatchHead): Uint8Array {
+    return encodeWatchResponse(this.#writer, this.#headers.current(), head);
+  }
+
+  at(revision: number, head: WatchHead): Uint8Array {
+    return encodeWatchResponse(this.#writer, this.#headers.at(revision), head);
+  }
+
+  withoutRevision(head: WatchHead): Uint8Array {
+    return encodeWatchResponse(this.#writer, this.#headers.withoutRevision(), head);
+  }
+
+  /** @throws {EtcdError} if the message exceeds the send limit. */
+  events(watchId: WatchId, message: EventMessage): Uint8Array {
+    if (message !== this.#message) this.#writeEvents(message);
+    this.#eventWriter.rewind(this.#eventsMark);
+    const { fragment } = message;
+    const head = fragment ? { ...plainHead, watchId, fragment } : { ...plainHead, watchId };
+    writeWatchHead(this.#eventWriter, this.#headers.at(message.revision), head);
+    return this.#eventWriter.view();
+  }
+
+  /** The same for a long message. These parts stay valid. */
+  eventParts(watchId: WatchId, { revision, fragment, parts }: EventMessage): readonly Uint8Array[] {
+    const head = this.at(revision, { ...plainHead, watchId, fragment });
+    return withinSendLimit([copyBytes(head), ...parts]);
+  }
+
+  #writeEvents(message: EventMessage): void {
+    // If this throws, the next watcher starts the message again.
+    this.#message = undefined;
+    this.#eventWriter.finish();
+    for (let i = message.parts.length - 1; i >= 0; i--) {
+      const part = message.parts[i];
+      if (part !== undefined) this.#eventWriter.raw(part);
+    }
+    this.#eventsMark = this.#eventWriter.mark();
+    this.#message = message;
+  }
+}

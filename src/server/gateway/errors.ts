@@ -1,0 +1,78 @@
+// Refusals over HTTP: etcd's status codes, and a body that all generations of clients can read.
+import { STATUS_CODES } from "node:http";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { type Fields, type HttpReply, jsonType } from "./exchange.ts";
+
+const httpStatuses: Readonly<Record<StatusCode, number>> = {
+  [StatusCode.ok]: 200,
+  [StatusCode.canceled]: 499,
+  [StatusCode.unknown]: 500,
+  [StatusCode.invalidArgument]: 400,
+  [StatusCode.deadlineExceeded]: 504,
+  [StatusCode.notFound]: 404,
+  [StatusCode.alreadyExists]: 409,
+  [StatusCode.permissionDenied]: 403,
+  [StatusCode.resourceExhausted]: 429,
+  [StatusCode.failedPrecondition]: 400,
+  [StatusCode.aborted]: 409,
+  [StatusCode.outOfRange]: 400,
+  [StatusCode.unimplemented]: 501,
+  [StatusCode.internal]: 500,
+  [StatusCode.unavailable]: 503,
+  [StatusCode.dataLoss]: 500,
+  [StatusCode.unauthenticated]: 401,
+};
+
+export const errContextCanceled = new EtcdError(StatusCode.canceled, "context canceled");
+export const errNotFound = new EtcdError(StatusCode.notFound, "Not Found");
+export const errMethodNotAllowed = new EtcdError(StatusCode.unimplemented, "Method Not Allowed");
+/** Not in etcd: too many incomplete bodies at once. */
+export const errBodyBacklog = new EtcdError(
+  StatusCode.resourceExhausted,
+  "too many bytes of unfinished requests",
+);
+/** Complete answer to data that is not HTTP/1.1, or to a request that is not complete in time. */
+export const badRequest =
+  "HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
+export const errBadTimeout = (text: string): EtcdError =>
+  new EtcdError(StatusCode.invalidArgument, `invalid grpc-timeout: ${text}`);
+
+export function httpStatusOf(error: EtcdError): number {
+  return httpStatuses[error.code];
+}
+
+/** Clients of 3.4 read `error`, later ones `message`. */
+export function refusalBody({ code, message }: EtcdError): string {
+  return JSON.stringify({ error: message, message, code });
+}
+
+/**
+ * The last line of a stream. Official builds up to 3.5 send more fields; later ones send only
+ * `code`.
+ */
+export function streamRefusal(error: EtcdError): string {
+  const { code, message } = error;
+  const status = httpStatusOf(error);
+  const told = {
+    grpc_code: code,
+    http_code: status,
+    message,
+    http_status: STATUS_CODES[status] ?? "Client Closed Request",
+    code,
+  };
+  return `${JSON.stringify({ error: told })}\n`;
+}
+
+export function refuseRequest(reply: HttpReply, error: EtcdError): void {
+  reply.whole(httpStatusOf(error), refusalFields(error), refusalBody(error));
+}
+
+/** For a stream that has not sent anything yet. */
+export function refuseStream(reply: HttpReply, error: EtcdError): void {
+  reply.whole(httpStatusOf(error), refusalFields(error), streamRefusal(error));
+}
+
+function refusalFields({ code, message }: EtcdError): Fields {
+  const isUnknown = code === StatusCode.unauthenticated;
+  return isUnknown ? [jsonType, ["WWW-Authenticate", message]] : [jsonType];
+}

@@ -1,0 +1,400 @@
+// HTTP/1.1 for the gateway, on sockets whose protocol the door has detected. Plain calls use our
+// own reader, everything else Node's.
+
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { Socket } from "node:net";
+import { Duplex, Readable } from "node:stream";
+import { addressOf } from "../../base/addressOf.ts";
+import { errMessageTooLarge } from "../../base/errors.ts";
+import { ByteBudget } from "../../protocol/http2/limits.ts";
+import { badRequest, errBodyBacklog, refuseRequest } from "./errors.ts";
+import type { Fields, HttpReply, HttpRequest, ReplyEvents } from "./exchange.ts";
+import { JsonSockets } from "./jsonSockets.ts";
+import { QuickConnections } from "./quickConnections.ts";
+import { readTarget } from "./requestTarget.ts";
+import { sound } from "./responseHead.ts";
+import type { Gateway } from "./server.ts";
+
+export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
+
+export interface Http1Options {
+  readonly gateway: Gateway;
+  /**
+   * Handlers of WebSocket upgrades by path, besides the calls. Other upgrade requests are ignored
+   * (RFC 9110, 7.8).
+   */
+  readonly upgrades: ReadonlyMap<string, UpgradeHandler>;
+  /** Asks the owner to call `flush` once, at the end of the turn; by default setImmediate does. */
+  readonly requestFlush?: () => void;
+  /** Use Node's reader for everything. */
+  readonly isSlow?: boolean;
+}
+
+const tunnelRefusal =
+  "HTTP/1.1 404 Not Found\r\nconnection: close\r\n" +
+  "content-type: text/plain; charset=utf-8\r\ncontent-length: 19\r\n\r\n404 page not found\n";
+
+export class Http1Server {
+  readonly #gateway: Gateway;
+  readonly #upgrades: ReadonlyMap<string, UpgradeHandler>;
+  readonly #jsonSockets: JsonSockets;
+  readonly #server: Server;
+  readonly #held: ByteBudget;
+  readonly #sockets = new Set<Duplex>();
+  readonly #quick: QuickConnections;
+  readonly #isSlow: boolean;
+  /** The last request's reply on each socket, until it is complete. */
+  readonly #lastReplies = new WeakMap<Duplex, ServerResponse>();
+  /** Sockets that serve only metrics and health. */
+  readonly #pagesOnly = new WeakSet<Duplex>();
+  #onEmpty: (() => void) | undefined;
+
+  constructor({ gateway, upgrades, requestFlush, isSlow = false }: Http1Options) {
+    const { limits } = gateway;
+    this.#isSlow = isSlow;
+    this.#gateway = gateway;
+    this.#upgrades = upgrades;
+    this.#jsonSockets = new JsonSockets(gateway);
+    this.#held = new ByteBudget(limits.heldBytesMax);
+    this.#quick = new QuickConnections({
+      gateway,
+      held: this.#held,
+      requestFlush: requestFlush ?? (() => setImmediate(() => this.flush())),
+      onLeave: (socket, rest) => this.#giveToNode(socket, rest),
+    });
+    this.#server = createServer({
+      headersTimeout: limits.headersMsMax,
+      // The client of a stream may send requests for as long as the stream lives.
+      requestTimeout: 0,
+      keepAliveTimeout: limits.idleMsMax,
+      connectionsCheckingInterval: limits.checkEveryMs,
+      maxHeaderSize: limits.headerBytesMax,
+      noDelay: true,
+    });
+    // A client that has sent everything may still wait for its answer.
+    Object.assign(this.#server, { httpAllowHalfOpen: true });
+    this.#server.on("request", (request, response) => this.#onRequest(request, response));
+    this.#server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) =>
+      this.#onUpgrade(request, socket, head),
+    );
+    this.#server.on("connect", (_request: IncomingMessage, socket: Duplex) => {
+      socket.on("error", () => socket.destroy());
+      socket.end(tunnelRefusal, () => socket.destroy());
+    });
+    this.#server.on("clientError", (_error, socket) => this.#onBadRequest(socket));
+    // The server never listens itself; this event starts its checks of time limits.
+    this.#server.emit("listening");
+  }
+
+  get connectionCount(): number {
+    return this.#sockets.size;
+  }
+
+  /** Writes the answers of the turn. */
+  flush(): void {
+    this.#quick.flush();
+  }
+
+  /**
+   * Serves HTTP/1 on the paused socket; `first` was already read from it. Closes connections above
+   * the limit.
+   *
+   * @param options.pagesOnly serve only metrics and health.
+   */
+  accept(socket: Socket, first: Buffer, { pagesOnly = false } = {}): void {
+    const { connectionsMax } = this.#gateway.limits;
+    if (this.#onEmpty !== undefined || this.#sockets.size >= connectionsMax) {
+      socket.destroy();
+      return;
+    }
+    this.#sockets.add(socket);
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      if (this.#sockets.size === 0) this.#onEmpty?.();
+    });
+    if (pagesOnly) this.#pagesOnly.add(socket);
+    if (this.#isSlow || pagesOnly) this.#giveToNode(socket, first);
+    else this.#quick.accept(socket, first);
+  }
+
+  #giveToNode(socket: Duplex, first: Buffer): void {
+    if (socket.readableEnded) {
+      // An ended stream accepts no `unshift`.
+      const readable = Readable.from([first], { objectMode: false });
+      this.#server.emit("connection", Duplex.from({ readable, writable: socket }));
+      return;
+    }
+    if (first.length > 0) socket.unshift(first);
+    // Remove the time limit between two requests.
+    if (socket instanceof Socket) socket.setTimeout(0);
+    this.#server.emit("connection", socket);
+    socket.resume();
+  }
+
+  /** Lets open requests finish for at most `graceMs`; resolves when all connections are closed. */
+  async close(graceMs: number): Promise<void> {
+    const empty = new Promise<void>((resolve) => {
+      this.#onEmpty = resolve;
+    });
+    // This reports that the server never listened, but first does what is needed.
+    this.#server.close(() => {});
+    this.#server.closeIdleConnections();
+    this.#quick.close();
+    this.#jsonSockets.goAway();
+    if (this.#sockets.size === 0) return;
+    const timer = setTimeout(() => {
+      for (const socket of [...this.#sockets]) socket.destroy();
+    }, graceMs);
+    await empty;
+    clearTimeout(timer);
+  }
+
+  // Node has released the socket, whatever protocol the client requested.
+  #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    const asked = new Http1Request(request);
+    const mayNot = this.#gateway.isStrange(asked) || this.#pagesOnly.has(socket);
+    const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
+    const handler = mayNot || !isWebSocket ? undefined : this.#upgradeOf(asked);
+    const gone = (): void => void socket.destroy();
+    socket.on("error", gone);
+    this.#behindAnswers(socket, () => {
+      if (handler !== undefined) {
+        handler(request, socket, head);
+        return;
+      }
+      socket.off("error", gone);
+      this.#giveToNode(socket, Buffer.concat([headWithoutOffer(request), head]));
+    });
+  }
+
+  #upgradeOf(asked: HttpRequest): UpgradeHandler | undefined {
+    if (!this.#gateway.isCall(asked.path)) return this.#upgrades.get(asked.path);
+    return (request, socket, head) => this.#jsonSockets.accept(asked, request, socket, head);
+  }
+
+  /** Calls `run` after all earlier requests on the socket were answered. */
+  #behindAnswers(socket: Duplex, run: () => void): void {
+    const last = this.#lastReplies.get(socket);
+    if (last === undefined) {
+      run();
+      return;
+    }
+    const onDrain = (): void => void last.emit("drain");
+    socket.on("drain", onDrain);
+    last.once("close", () => {
+      socket.off("drain", onDrain);
+      if (!socket.destroyed) run();
+    });
+  }
+
+  #onRequest(incoming: IncomingMessage, response: ServerResponse): void {
+    const { socket } = incoming;
+    this.#lastReplies.set(socket, response);
+    response.once("close", () => {
+      if (this.#lastReplies.get(socket) === response) this.#lastReplies.delete(socket);
+    });
+    const request = new Http1Request(incoming);
+    const reply = new Http1Reply(response, {
+      socket,
+      common: this.#gateway.commonFields(request),
+      backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
+    });
+    const isHidden = this.#pagesOnly.has(incoming.socket) && !isAboutHealth(request.path);
+    const wanted = isHidden ? this.#gateway.notFound(reply) : this.#gateway.handle(request, reply);
+    if (wanted.kind !== "parts") this.#boundBody(incoming);
+    if (wanted.kind === "none") incoming.resume();
+    else if (wanted.kind === "whole") this.#collect(incoming, reply, wanted.onBody);
+    else {
+      incoming.on("data", (chunk: Buffer) => wanted.onPart(chunk, false));
+      incoming.on("end", () => wanted.onPart(noBytes, true));
+    }
+  }
+
+  #boundBody(incoming: IncomingMessage): void {
+    const onLate = (): void => {
+      if (!incoming.complete) this.#onBadRequest(incoming.socket);
+    };
+    // If the answer came before the end of the request, `close` may never be emitted.
+    const timer = setTimeout(onLate, this.#gateway.limits.requestMsMax).unref();
+    incoming.once("close", () => clearTimeout(timer));
+  }
+
+  // The data is no request, or an incomplete one. Reads nothing more, but lets earlier requests be
+  // answered.
+  #onBadRequest(socket: Duplex): void {
+    const last = this.#lastReplies.get(socket);
+    const isUnderWay = last?.headersSent === true && !last.writableEnded;
+    socket.pause();
+    if (!socket.writable || isUnderWay) socket.destroy();
+    else if (last?.req.complete === false) {
+      // Answer in order, with the same text as `badRequest`.
+      last.sendDate = false;
+      last.writeHead(400, ["connection", "close", "content-length", "0"]).end();
+    } else this.#behindAnswers(socket, () => socket.end(badRequest, () => socket.destroy()));
+  }
+
+  #collect(incoming: IncomingMessage, reply: HttpReply, onBody: (body: Buffer) => void): void {
+    const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
+    let body: Buffer = noBytes;
+    let parts: Buffer[] | undefined;
+    let bytes = 0;
+    const refuseBody = (error: Parameters<typeof refuseRequest>[1]): void => {
+      incoming.removeAllListeners("data").removeAllListeners("end");
+      this.#held.give(bytes);
+      bytes = 0;
+      // Read and drop the rest of the body, until the time limit of the request.
+      incoming.resume();
+      refuseRequest(reply, error);
+    };
+    incoming.on("data", (chunk: Buffer) => {
+      if (bytes + chunk.length > bodyBytesMax) {
+        const announced = Number(incoming.headers["content-length"] ?? 0);
+        const size = Math.max(announced, bytes + chunk.length);
+        refuseBody(errMessageTooLarge(size, messageBytesMax));
+      } else if (!this.#held.take(chunk.length)) refuseBody(errBodyBacklog);
+      else {
+        if (bytes === 0) body = chunk;
+        else if (parts === undefined) parts = [body, chunk];
+        else parts.push(chunk);
+        bytes += chunk.length;
+      }
+    });
+    incoming.on("end", () => {
+      this.#held.give(bytes);
+      bytes = 0;
+      onBody(parts === undefined ? body : Buffer.concat(parts));
+    });
+    // The client may disconnect before the end of the body.
+    incoming.on("close", () => {
+      this.#held.give(bytes);
+      bytes = 0;
+    });
+  }
+}
+
+function isAboutHealth(path: string): boolean {
+  return /^\/(metrics$|health$|livez|readyz)/.test(path);
+}
+
+/** The original head without the upgrade field. */
+function headWithoutOffer({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
+  let text = `${method} ${url} HTTP/${httpVersion}\r\n`;
+  for (let i = 0; i < rawHeaders.length; i += 2) {
+    if (rawHeaders[i]?.toLowerCase() !== "upgrade")
+      text += `${rawHeaders[i]}: ${rawHeaders[i + 1]}\r\n`;
+  }
+  return Buffer.from(`${text}\r\n`, "latin1");
+}
+
+const noBytes = Buffer.alloc(0);
+
+class Http1Request implements HttpRequest {
+  readonly #incoming: IncomingMessage;
+  readonly #host: string | undefined;
+  readonly method: string;
+  readonly path: string;
+  readonly query: URLSearchParams;
+
+  constructor(incoming: IncomingMessage) {
+    const { path, query, host } = readTarget(incoming.url ?? "/");
+    this.#incoming = incoming;
+    this.#host = host;
+    this.method = incoming.method ?? "GET";
+    this.path = path;
+    this.query = query;
+  }
+
+  get isSecure(): boolean {
+    return "encrypted" in this.#incoming.socket;
+  }
+
+  get address(): string {
+    return addressOf(this.#incoming.socket);
+  }
+
+  header(name: string): string | undefined {
+    if (name === "host" && this.#host !== undefined) return this.#host;
+    const value = this.#incoming.headers[name];
+    return typeof value === "string" ? value : value?.join(", ");
+  }
+}
+
+class Http1Reply implements HttpReply {
+  readonly #response: ServerResponse;
+  readonly #socket: Duplex;
+  readonly #common: Fields;
+  readonly #backlogBytesMax: number;
+  /** Whether the last `write` returned false. */
+  #isFull = false;
+
+  constructor(
+    response: ServerResponse,
+    options: {
+      readonly socket: Duplex;
+      readonly common: Fields;
+      readonly backlogBytesMax: number;
+    },
+  ) {
+    this.#response = response;
+    this.#socket = options.socket;
+    this.#common = options.common;
+    this.#backlogBytesMax = options.backlogBytesMax;
+  }
+
+  get isOver(): boolean {
+    return this.#response.writableEnded || this.#response.destroyed;
+  }
+
+  whole(status: number, fields: Fields, body: string | Buffer): void {
+    if (this.isOver) return;
+    const length = Buffer.byteLength(body);
+    const head: string[] = [];
+    for (const [name, value] of this.#common) head.push(name, value);
+    for (const [name, value] of fields) head.push(name, sound(value));
+    head.push("Content-Length", `${length}`);
+    this.#response.writeHead(status, head).end(body);
+  }
+
+  begin(status: number, fields: Fields): void {
+    if (this.isOver) return;
+    const head: string[] = [];
+    for (const [name, value] of [...this.#common, ...fields]) head.push(name, sound(value));
+    this.#response.writeHead(status, head).flushHeaders();
+  }
+
+  write(part: string): boolean {
+    if (this.isOver) return false;
+    this.#response.write(part);
+    this.#isFull = this.backlogBytes > this.#backlogBytesMax;
+    return !this.#isFull;
+  }
+
+  get backlogBytes(): number {
+    return this.#response.writableLength;
+  }
+
+  end(): void {
+    this.#response.end();
+  }
+
+  abort(): void {
+    this.#response.destroy();
+  }
+
+  listen(events: ReplyEvents): void {
+    // Node has a lower threshold of its own, and also emits `drain` after that was exceeded.
+    this.#response.on("drain", () => {
+      if (!this.#isFull) return;
+      this.#isFull = false;
+      events.onDrain();
+    });
+    const socket = this.#socket;
+    const onEnd = (): void => events.onSilence();
+    if (socket.readableEnded) queueMicrotask(onEnd);
+    else socket.once("end", onEnd);
+    this.#response.on("close", () => {
+      socket.off("end", onEnd);
+      if (!this.#response.writableFinished) events.onClose();
+    });
+  }
+}

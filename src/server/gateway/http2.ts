@@ -1,0 +1,189 @@
+// HTTP/2 for the gateway: requests without gRPC's content type, on the door's own server.
+import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
+import { ErrorCode } from "../../protocol/http2/frames.ts";
+import type { RequestHead } from "../../protocol/http2/requestHead.ts";
+import { literalFields } from "../../protocol/http2/responseBlocks.ts";
+import type { Http2Stream, Route, StreamReceiver } from "../../protocol/http2/stream.ts";
+import { errBodyBacklog, refuseRequest } from "./errors.ts";
+import type { Fields, HttpReply, HttpRequest, ReplyEvents } from "./exchange.ts";
+import { readTarget } from "./requestTarget.ts";
+import { sound } from "./responseHead.ts";
+import type { BodyWanted, Gateway } from "./server.ts";
+
+/**
+ * @param origin `isSecure`: the connection uses TLS. As in etcd, the gateway then answers all
+ * requests that are not gRPC; without TLS, gRPC answers those with unknown paths.
+ * @returns undefined for a request that the gateway does not answer.
+ */
+export function gatewayRoute(
+  gateway: Gateway,
+  head: RequestHead,
+  origin: Pick<HttpRequest, "isSecure" | "address">,
+): Route | undefined {
+  const request = new Http2Request(head, origin);
+  if (!origin.isSecure && !gateway.knows(request.path)) return undefined;
+  return {
+    open(stream, ended) {
+      const exchange = new Http2Exchange(gateway, request, stream);
+      return exchange.start(ended);
+    },
+  };
+}
+
+const noBytes = Buffer.alloc(0);
+const noBody: BodyWanted = { kind: "none" };
+
+class Http2Request implements HttpRequest {
+  readonly #head: RequestHead;
+  readonly method: string;
+  readonly path: string;
+  readonly query: URLSearchParams;
+  readonly isSecure: boolean;
+  readonly address: string;
+
+  constructor(head: RequestHead, { isSecure, address }: Pick<HttpRequest, "isSecure" | "address">) {
+    const { path, query } = readTarget(head.path);
+    this.#head = head;
+    this.isSecure = isSecure;
+    this.address = address;
+    this.method = head.method;
+    this.path = path;
+    this.query = query;
+  }
+
+  header(name: string): string | undefined {
+    const value = this.#head.get(name);
+    return value === undefined && name === "host" ? this.#head.get(":authority") : value;
+  }
+}
+
+/** One request and its answer on one stream. */
+class Http2Exchange implements StreamReceiver, HttpReply {
+  readonly #gateway: Gateway;
+  readonly #request: HttpRequest;
+  readonly #stream: Http2Stream;
+  readonly #parts: Buffer[] = [];
+  #wanted: BodyWanted = noBody;
+  #bytes = 0;
+  #isOver = false;
+  #isFull = false;
+  #events: ReplyEvents | undefined;
+
+  constructor(gateway: Gateway, request: HttpRequest, stream: Http2Stream) {
+    this.#gateway = gateway;
+    this.#request = request;
+    this.#stream = stream;
+  }
+
+  /** @returns itself, or undefined if the request is already answered. */
+  start(ended: boolean): StreamReceiver | undefined {
+    this.#wanted = this.#gateway.handle(this.#request, this);
+    if (ended) this.#onEnd();
+    return this.#isOver && this.#stream.closed ? undefined : this;
+  }
+
+  onData(bytes: Buffer, from: number, to: number, ended: boolean): void {
+    if (this.#wanted.kind === "parts") {
+      // Copy the part, since it is used after this call.
+      if (to > from) this.#wanted.onPart(Buffer.from(bytes.subarray(from, to)), false);
+    } else if (this.#wanted.kind === "whole") this.#take(bytes.subarray(from, to));
+    if (ended) this.#onEnd();
+    else if (!this.#stream.closed) this.#stream.expect({ haveBytes: 0, missingBytes: 1 });
+  }
+
+  onDrain(): void {
+    this.#isFull = false;
+    this.#events?.onDrain();
+  }
+
+  onAborted(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#events?.onClose();
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  get backlogBytes(): number {
+    return this.#stream.backlogBytes;
+  }
+
+  whole(status: number, fields: Fields, body: string | Buffer): void {
+    if (this.#isOver) return;
+    const bytes = typeof body === "string" ? Buffer.from(body) : body;
+    this.begin(status, [...fields, ["content-length", `${bytes.length}`]]);
+    const isHead = this.#request.method === "HEAD";
+    if (!isHead && bytes.length > 0 && !this.#stream.write(noBytes, bytes)) this.abort();
+    else this.end();
+  }
+
+  begin(status: number, fields: Fields): void {
+    if (this.#isOver) return;
+    const all = [...this.#gateway.commonFields(this.#request), ...fields];
+    this.#stream.begin(
+      literalFields([
+        [":status", `${status}`],
+        ...all.map(([name, value]) => [name.toLowerCase(), sound(value)] as const),
+      ]),
+    );
+  }
+
+  write(part: string): boolean {
+    if (this.#isOver) return false;
+    if (!this.#stream.write(noBytes, Buffer.from(part))) {
+      this.abort();
+      this.#events?.onClose();
+      return false;
+    }
+    const { streamBacklogBytesMax } = this.#gateway.limits;
+    this.#isFull = this.#stream.backlogBytes > streamBacklogBytesMax;
+    if (this.#isFull) this.#stream.notifyBelow(streamBacklogBytesMax / 2);
+    return !this.#isFull;
+  }
+
+  end(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#stream.finish();
+  }
+
+  abort(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#stream.reset(ErrorCode.internalError);
+  }
+
+  listen(events: ReplyEvents): void {
+    this.#events = events;
+  }
+
+  mustWait(isLong: boolean, read: { onRoom(): void }): boolean {
+    return this.#stream.mustWait(isLong, read);
+  }
+
+  #take(part: Buffer): void {
+    const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
+    if (this.#bytes + part.length > bodyBytesMax) {
+      this.#refuseBody(errMessageTooLarge(this.#bytes + part.length, messageBytesMax));
+    } else if (!this.#stream.hold(part.length)) this.#refuseBody(errBodyBacklog);
+    else {
+      this.#bytes += part.length;
+      this.#parts.push(Buffer.from(part));
+    }
+  }
+
+  #refuseBody(error: EtcdError): void {
+    this.#wanted = noBody;
+    refuseRequest(this, error);
+  }
+
+  #onEnd(): void {
+    const wanted = this.#wanted;
+    this.#wanted = noBody;
+    this.#stream.settle();
+    if (wanted.kind === "whole") wanted.onBody(Buffer.concat(this.#parts));
+    else if (wanted.kind === "parts") wanted.onPart(noBytes, true);
+  }
+}

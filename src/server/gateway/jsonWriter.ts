@@ -1,0 +1,230 @@
+// Converts protobuf to JSON, for any message, in the form of etcd's gateway: original names, fields
+// in the order of the definition, no zero values, 64-bit numbers as strings.
+import { isUtf8 } from "node:buffer";
+import { assert, unreachable } from "../../base/assert.ts";
+import { asBuffer } from "../../base/bytes.ts";
+import { type EtcdError, errAnswerTooLarge } from "../../base/errors.ts";
+import {
+  type FieldDescriptor,
+  FieldKind,
+  type MessageDescriptor,
+} from "../../protocol/proto/descriptors.ts";
+import { Reader, WireType } from "../../protocol/proto/reader.ts";
+
+/** JSON text may be six times as long as its bytes, and V8's strings end at 512 MiB. */
+export const textBytesMax = 32 << 20;
+
+export interface JsonWriteOptions {
+  /**
+   * Write bytes fields as plain text. If they are not valid text, or longer than `textBytesMax`,
+   * write them as base64 and add `_base64` to their name.
+   */
+  readonly utf8: boolean;
+}
+
+/** Converts a whole message, unless it is too long; `JsonParts` writes longer ones. */
+export function writeWholeJson(
+  bytes: Uint8Array,
+  type: MessageDescriptor,
+  { bytesMax, ...options }: JsonWriteOptions & { readonly bytesMax: number },
+): string | EtcdError {
+  if (bytes.length > bytesMax) return errAnswerTooLarge(bytes.length, bytesMax);
+  try {
+    return writeJson(bytes, type, options);
+  } catch (error) {
+    // Many short fields: their text exceeds the longest string.
+    if (error instanceof RangeError) return errAnswerTooLarge(bytes.length, bytesMax);
+    throw error;
+  }
+}
+
+/** @param bytes a valid message: our own answer, or a part of a request that was checked. */
+export function writeJson(
+  bytes: Uint8Array,
+  type: MessageDescriptor,
+  options: JsonWriteOptions,
+): string {
+  const reader = new Reader(bytes);
+  const text = writeMessage(reader, type, options);
+  if (reader.fault !== undefined) unreachable(`an answer of ours: ${reader.fault.why}`);
+  return text;
+}
+
+/** A message of which only the start was written. */
+interface OpenMessage {
+  readonly type: MessageDescriptor;
+  /** Offset from the first byte of the first part. */
+  readonly endsAt: number;
+  /** Index of the member written last; its array is still open. */
+  last: number;
+}
+
+/**
+ * Writes the same text in pieces, for a message that arrives in parts. Parts consist of whole
+ * fields. Only the first field of a part may be a message that continues in the following parts,
+ * which again consist of whole fields.
+ */
+export class JsonParts {
+  readonly #options: JsonWriteOptions;
+  /** The outer message, and the open messages within it. */
+  readonly #open: [OpenMessage, ...OpenMessage[]];
+  #at = 0;
+
+  constructor(type: MessageDescriptor, options: JsonWriteOptions) {
+    this.#open = [{ type, endsAt: Number.POSITIVE_INFINITY, last: -1 }];
+    this.#options = options;
+  }
+
+  /** @param part its fields follow those of earlier parts, or continue the last one of them. */
+  next(part: Uint8Array): string {
+    let text = this.#at === 0 && part.length > 0 ? "{" : "";
+    let rest = part;
+    for (let head = this.#headOf(rest); head !== undefined; head = this.#headOf(rest)) {
+      const { field, type, from, length } = head;
+      text += this.#member(field.index, `"${field.name}":${field.repeated ? "[" : ""}{`);
+      this.#at += from;
+      this.#open.push({ type, endsAt: this.#at + length, last: -1 });
+      rest = rest.subarray(from);
+    }
+    const reader = new Reader(rest);
+    const members = readMembers(reader, this.#innermost.type, this.#options);
+    if (reader.fault !== undefined) unreachable(`an answer of ours: ${reader.fault.why}`);
+    for (const [i, member] of members.entries()) {
+      if (member !== undefined) text += this.#member(i, member);
+    }
+    this.#at += rest.length;
+    while (this.#innermost.endsAt === this.#at) {
+      text += `${this.#closing()}}`;
+      this.#open.pop();
+    }
+    return text;
+  }
+
+  end(): string {
+    return `${this.#at === 0 ? "{" : this.#closing()}}`;
+  }
+
+  get #innermost(): OpenMessage {
+    return this.#open.at(-1) ?? this.#open[0];
+  }
+
+  /** The first field, if it is a message that continues after these bytes. */
+  #headOf(bytes: Uint8Array) {
+    const reader = new Reader(bytes);
+    const field = this.#innermost.type.byNumber.get(reader.tag() >>> 3);
+    if (field?.message === undefined) return undefined;
+    const { length, from } = reader.lengthAhead();
+    return from + length > bytes.length ? { field, type: field.message, from, length } : undefined;
+  }
+
+  #member(index: number, member: string): string {
+    const message = this.#innermost;
+    assert(index >= message.last, "fields of parts come in order");
+    const isSame = index === message.last;
+    const before = message.last < 0 ? "" : `${isSame ? "" : this.#closing()},`;
+    message.last = index;
+    return before + (isSame ? member.slice(member.indexOf("[") + 1) : member);
+  }
+
+  #closing(): string {
+    const { type, last } = this.#innermost;
+    return type.fields[last]?.repeated === true ? "]" : "";
+  }
+}
+
+function writeMessage(reader: Reader, type: MessageDescriptor, options: JsonWriteOptions): string {
+  const members = readMembers(reader, type, options);
+  let text = "{";
+  for (let i = 0; i < members.length; i++) {
+    const member = members[i];
+    if (member === undefined) continue;
+    const closed = type.fields[i]?.repeated === true ? `${member}]` : member;
+    text += text.length === 1 ? closed : `,${closed}`;
+  }
+  return `${text}}`;
+}
+
+// Members by the order of the definition, which may differ on the wire. Arrays are still open.
+function readMembers(
+  reader: Reader,
+  type: MessageDescriptor,
+  options: JsonWriteOptions,
+): (string | undefined)[] {
+  const members: (string | undefined)[] = [];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    const field = type.byNumber.get(tag >>> 3);
+    if (field === undefined) {
+      reader.skip(tag, 0);
+      continue;
+    }
+    const { index } = field;
+    if (field.repeated) members[index] = appended(members[index], reader, field, tag, options);
+    else members[index] = writeMember(reader, field, options);
+  }
+  return members;
+}
+
+function writeMember(reader: Reader, field: FieldDescriptor, options: JsonWriteOptions): string {
+  if (!options.utf8 || field.kind !== FieldKind.bytes) {
+    return `"${field.name}":${writeValue(reader, field, options)}`;
+  }
+  const bytes = reader.bytes();
+  if (bytes.length <= textBytesMax && isUtf8(bytes))
+    return `"${field.name}":${JSON.stringify(asBuffer(bytes).toString("utf8"))}`;
+  return `"${field.name}_base64":"${asBuffer(bytes).toString("base64")}"`;
+}
+
+// Adds one value, or several packed ones, to an array that is still open.
+function appended(
+  before: string | undefined,
+  reader: Reader,
+  field: FieldDescriptor,
+  tag: number,
+  options: JsonWriteOptions,
+): string {
+  let text = before ?? `"${field.name}":[`;
+  const isPacked = (tag & 7) === WireType.bytes && !isDelimited(field.kind);
+  const outer = isPacked ? reader.enter() : 0;
+  let separator = before === undefined ? "" : ",";
+  do {
+    text += separator + writeValue(reader, field, options);
+    separator = ",";
+  } while (isPacked && !reader.atEnd);
+  if (isPacked) reader.leave(outer);
+  return text;
+}
+
+function isDelimited(kind: FieldKind): boolean {
+  return kind === FieldKind.bytes || kind === FieldKind.string || kind === FieldKind.message;
+}
+
+function writeValue(reader: Reader, field: FieldDescriptor, options: JsonWriteOptions): string {
+  switch (field.kind) {
+    case FieldKind.message: {
+      const outer = reader.enter();
+      const type = field.message ?? unreachable("a message field has its message");
+      const text = writeMessage(reader, type, options);
+      reader.leave(outer);
+      return text;
+    }
+    case FieldKind.bytes:
+      return `"${reader.base64Text()}"`;
+    case FieldKind.string:
+      return JSON.stringify(reader.string());
+    case FieldKind.int64:
+      return `"${reader.int64Text()}"`;
+    case FieldKind.uint64:
+      return `"${reader.uint64Text()}"`;
+    case FieldKind.uint32:
+      return `${reader.uint32()}`;
+    case FieldKind.int32:
+      return `${reader.int32()}`;
+    case FieldKind.bool:
+      return reader.bool() ? "true" : "false";
+    case FieldKind.enumeration: {
+      const number = reader.int32();
+      const name = field.values?.names.get(number);
+      return name === undefined ? `${number}` : `"${name}"`;
+    }
+  }
+}

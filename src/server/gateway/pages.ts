@@ -1,0 +1,39 @@
+// Pages about the member, except its health.
+import { gzip } from "node:zlib";
+import { etcdVersion, storageVersion } from "../../base/etcdVersion.ts";
+import { jsonType } from "./exchange.ts";
+import type { Page } from "./server.ts";
+
+/** A page that is rendered for each request, and compressed if the client accepts gzip. */
+export function textPage(contentType: string, render: () => string): Page {
+  const type = ["Content-Type", contentType] as const;
+  return (request, reply) => {
+    const text = render();
+    if (!takesGzip(request.header("accept-encoding") ?? "")) reply.whole(200, [type], text);
+    else {
+      // Compress on the pool: a page of a few hundred kilobytes takes milliseconds.
+      gzip(text, (error, bytes) => {
+        if (error !== null) reply.abort();
+        else reply.whole(200, [type, ["Content-Encoding", "gzip"]], bytes);
+      });
+    }
+  };
+}
+
+export function takesGzip(accepted: string): boolean {
+  return accepted.split(",").some((item) => {
+    const match = /^\s*gzip\s*(?:;\s*q\s*=\s*([\d.]+)\s*)?$/i.exec(item);
+    return match !== null && Number(match[1] ?? 1) > 0;
+  });
+}
+
+const clusterVersion = etcdVersion.replace(/\.\d+$/, ".0");
+
+export const versionPage: Page = (_request, reply) => {
+  const body = JSON.stringify({
+    etcdserver: etcdVersion,
+    etcdcluster: clusterVersion,
+    storage: storageVersion,
+  });
+  reply.whole(200, [jsonType], body);
+};

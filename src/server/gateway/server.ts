@@ -1,0 +1,204 @@
+// The gateway: answers every request that is not gRPC, on any kind of connection.
+
+import { unreachable } from "../../base/assert.ts";
+import { errDeadlineExceeded, errUnknownMethod } from "../../base/errors.ts";
+import type { Timers } from "../../protocol/http2/timers.ts";
+import type { MethodTable } from "../api/call.ts";
+import { DeadlineWheel, parseTimeoutMs } from "../grpc/deadlines.ts";
+import type { GrpcStats } from "../grpc/stats.ts";
+import { type AccessRules, SiteAccess, strangeHostText } from "./access.ts";
+import { CallEnvironment } from "./environment.ts";
+import { errBadTimeout, errMethodNotAllowed, errNotFound, refuseRequest } from "./errors.ts";
+import {
+  type Fields,
+  type GatewayLimits,
+  type HttpReply,
+  type HttpRequest,
+  plainType,
+} from "./exchange.ts";
+import { cleanPath, escapedPath } from "./requestTarget.ts";
+import { type GatewayRoute, gatewayRoutes } from "./routes.ts";
+import { JsonStreamCall } from "./streams.ts";
+import { type CallParts, callUnary } from "./unary.ts";
+
+/** Answers GET on a path that is not a call: health, version, metrics. */
+export type Page = (request: HttpRequest, reply: HttpReply) => void;
+
+export interface GatewayParts {
+  /** If undefined, only pages are served. */
+  readonly methods: MethodTable | undefined;
+  /** By path. */
+  readonly pages: ReadonlyMap<string, Page>;
+  readonly access: AccessRules;
+  readonly limits: GatewayLimits;
+  readonly timers: Timers;
+  readonly stats: GrpcStats;
+  readonly onMistake: (error: unknown) => void;
+}
+
+/** What to do with the body of a request. */
+export type BodyWanted =
+  /** Ignore it: the answer does not depend on it. */
+  | { readonly kind: "none" }
+  | { readonly kind: "whole"; readonly onBody: (body: Buffer) => void }
+  | { readonly kind: "parts"; readonly onPart: (part: Buffer, ended: boolean) => void };
+
+const noBody: BodyWanted = { kind: "none" };
+/** A shorter timeout has already expired. */
+const timeoutMsMin = 0.05;
+const apiPrefix = "/v3/";
+const htmlType = ["Content-Type", "text/html; charset=utf-8"] as const;
+const getOnly: Fields = [["Allow", "GET"], ...plainType];
+
+export class Gateway {
+  readonly limits: GatewayLimits;
+  /** Origins whose pages may call; `*`: all. */
+  readonly origins: readonly string[];
+  readonly #methods: MethodTable | undefined;
+  #knownRoutes: ReadonlyMap<string, GatewayRoute> | undefined;
+  readonly #pages: ReadonlyMap<string, Page>;
+  readonly #access: SiteAccess;
+  readonly #environment: CallEnvironment;
+
+  constructor({ methods, pages, access, limits, timers, stats, onMistake }: GatewayParts) {
+    this.limits = limits;
+    this.#methods = methods;
+    this.#pages = pages;
+    this.#access = new SiteAccess(access);
+    this.origins = access.cors.length === 0 ? ["*"] : access.cors;
+    const deadlines = new DeadlineWheel(timers);
+    this.#environment = new CallEnvironment({ limits, deadlines, stats, onMistake });
+  }
+
+  /** Created for the first request over JSON, since it needs all descriptors. */
+  get #routes(): ReadonlyMap<string, GatewayRoute> {
+    this.#knownRoutes ??= this.#methods === undefined ? new Map() : gatewayRoutes(this.#methods);
+    return this.#knownRoutes;
+  }
+
+  /** Headers that are added to every answer. */
+  commonFields(request: HttpRequest): Fields {
+    return this.#access.corsFields(request);
+  }
+
+  /** Whether the request uses a Host name that is not allowed. */
+  isStrange(request: HttpRequest): boolean {
+    return this.#access.strangeHost(request) !== undefined;
+  }
+
+  /** Whether the path belongs to a page or to the API. */
+  knows(path: string): boolean {
+    const clean = cleanPath(path);
+    return clean.startsWith(apiPrefix) || this.#pages.has(clean);
+  }
+
+  isCall(path: string): boolean {
+    return this.#routes.has(path);
+  }
+
+  /** Whether the path's call has a single request and a single answer. */
+  isUnary(path: string): boolean {
+    return this.#routes.get(path)?.kind === "unary";
+  }
+
+  /**
+   * Starts to answer.
+   * @returns what to do with the body.
+   */
+  handle(request: HttpRequest, reply: HttpReply): BodyWanted {
+    const strange = this.#access.strangeHost(request);
+    if (strange !== undefined) reply.whole(421, plainType, `${strangeHostText(strange)}\n`);
+    else if (request.path === "") reply.whole(400, plainType, "400 Bad Request");
+    else if (request.method === "OPTIONS") reply.whole(200, [], "");
+    else if (request.path === "*") reply.whole(400, [], "");
+    else if (this.#methods !== undefined && request.path.startsWith(apiPrefix))
+      return this.#call(request, reply);
+    else this.#page(request, reply);
+    return noBody;
+  }
+
+  /** The answer for an unknown path. */
+  notFound(reply: HttpReply): BodyWanted {
+    reply.whole(404, plainType, "404 page not found\n");
+    return noBody;
+  }
+
+  #page(request: HttpRequest, reply: HttpReply): void {
+    const page = this.#pages.get(request.path);
+    if (page === undefined) this.#unknown(request, reply, () => this.notFound(reply));
+    // As in etcd, metrics accept any method.
+    else if (request.method === "GET" || request.path === "/metrics") page(request, reply);
+    else reply.whole(405, getOnly, "Method Not Allowed\n");
+  }
+
+  // Redirects to the canonical path: some clients append a path to an address that already ends in
+  // a slash.
+  #unknown({ method, path, query }: HttpRequest, reply: HttpReply, refuseIt: () => void): void {
+    const clean = path === "/v3" ? apiPrefix : cleanPath(path);
+    if (clean === path) {
+      refuseIt();
+      return;
+    }
+    const to = escapedPath(clean) + (query.size > 0 ? `?${query}` : "");
+    const isRead = method === "GET" || method === "HEAD";
+    const shown = to.replaceAll("&", "&amp;");
+    const text = isRead ? `<a href="${shown}">Moved Permanently</a>.\n\n` : "";
+    reply.whole(301, [["Location", to], ...(isRead ? [htmlType] : [])], text);
+  }
+
+  #call(request: HttpRequest, reply: HttpReply): BodyWanted {
+    const route = this.#routes.get(request.path);
+    if (route === undefined) {
+      this.#unknown(request, reply, () => refuseRequest(reply, errNotFound));
+      return noBody;
+    }
+    if (request.method !== "POST") {
+      refuseRequest(reply, errMethodNotAllowed);
+      return noBody;
+    }
+    if (route.kind === "missing") {
+      const [, service = "", method = ""] = route.rpc.split("/");
+      refuseRequest(reply, errUnknownMethod(service, method));
+      return noBody;
+    }
+    const timeoutText = request.header("grpc-timeout") || undefined;
+    const timeoutMs = timeoutText === undefined ? undefined : timeoutMsOf(timeoutText);
+    if (timeoutText !== undefined && timeoutMs === undefined) {
+      refuseRequest(reply, errBadTimeout(timeoutText));
+      return noBody;
+    }
+    if (timeoutMs !== undefined && timeoutMs < timeoutMsMin) {
+      refuseRequest(reply, errDeadlineExceeded);
+      return noBody;
+    }
+    const utf8 = request.query.get("encoding") === "utf8";
+    const { messages } = route;
+    const environment = this.#environment;
+    const stats = environment.stats.of(route.rpc);
+    stats.started++;
+    environment.stats.client(route.kind, request.header("client-api-version")).calls++;
+    return begin(route, { request, reply, messages, environment, stats, timeoutMs, utf8 });
+  }
+}
+
+// Accepts longer numbers than gRPC does.
+function timeoutMsOf(text: string): number | undefined {
+  const [, count = "", unit = ""] = /^([+-]?\d{1,18})([HMSmun])$/.exec(text) ?? [];
+  return unit === "" ? undefined : Number(count) * (parseTimeoutMs(`1${unit}`) ?? 0);
+}
+
+function begin(route: GatewayRoute, parts: CallParts): BodyWanted {
+  switch (route.kind) {
+    case "unary": {
+      const { method } = route;
+      return { kind: "whole", onBody: (body) => callUnary(method, parts, body) };
+    }
+    case "stream": {
+      const call = new JsonStreamCall({ ...parts, isEndless: route.isEndless });
+      call.start(route.method);
+      return { kind: "parts", onPart: (part, ended) => call.onBody(part, ended) };
+    }
+    default:
+      return unreachable("a missing method is refused before");
+  }
+}

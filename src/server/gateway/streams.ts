@@ -1,0 +1,289 @@
+// Streaming calls over HTTP. The body is a sequence of JSON messages; the answer has one line for
+// each message of the method, or server-sent events if the client accepts them.
+
+import { copyBytes, totalBytes } from "../../base/bytes.ts";
+import {
+  EtcdError,
+  errAnswerTooLarge,
+  errDeadlineExceeded,
+  errMessageTooLarge,
+  StatusCode,
+} from "../../base/errors.ts";
+import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
+import type { Deadline, Expiring } from "../grpc/deadlines.ts";
+import { errContextCanceled, refuseRequest, refuseStream, streamRefusal } from "./errors.ts";
+import { answerFields, type Fields, GatewayMetadata } from "./exchange.ts";
+import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
+import { jsonRefusal } from "./jsonTokens.ts";
+import { JsonParts, writeWholeJson } from "./jsonWriter.ts";
+import { StreamLines } from "./streamLines.ts";
+import type { CallParts } from "./unary.ts";
+
+export interface StreamParts extends CallParts {
+  /** Whether only the client ends the stream. */
+  readonly isEndless: boolean;
+}
+
+const eventFields: Fields = [
+  ["Content-Type", "text/event-stream"],
+  ["Cache-Control", "no-store"],
+];
+const lineFrame = { before: '{"result":', after: "}\n" };
+const eventFrame = { before: 'data: {"result":', after: "}\n\n" };
+const noBody = Buffer.alloc(0);
+
+/** Reads the request's body as it arrives. */
+export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expiring {
+  readonly #parts: StreamParts;
+  readonly #asEvents: boolean;
+  #handler: StreamHandler | undefined;
+  #deadline: Deadline | undefined;
+  /** The part of the body that is not a complete message yet. */
+  #rest: Buffer = noBody;
+  /** Set while a long message is sent. */
+  #lines: StreamLines | undefined;
+  #endsAfterLines = false;
+  #begun = false;
+  #messageCount = 0;
+  #over = false;
+  #cancelled = false;
+
+  constructor(parts: StreamParts) {
+    super(parts.request);
+    this.#parts = parts;
+    this.#asEvents = (parts.request.header("accept") ?? "").includes("text/event-stream");
+    const { timeoutMs, environment } = parts;
+    if (timeoutMs !== undefined) this.#deadline = environment.deadlines.add(timeoutMs, this);
+  }
+
+  start(method: StreamMethod): void {
+    this.#parts.reply.listen({
+      onDrain: () => (this.#lines ? this.#lines.resume() : this.#onDrain()),
+      onClose: () => this.#cancel(),
+      // End a watch, which would otherwise continue without a reader. Streams that end by
+      // themselves may finish.
+      onSilence: () => {
+        if (this.#parts.isEndless) this.#breakOff(errContextCanceled);
+      },
+    });
+    this.#guard(() => {
+      this.#handler = method(this);
+    });
+  }
+
+  get cancelled(): boolean {
+    return this.#cancelled;
+  }
+
+  get backlogBytes(): number {
+    return this.#parts.reply.backlogBytes + (this.#lines?.bytes ?? 0);
+  }
+
+  write(message: Uint8Array): boolean {
+    if (this.#over) return false;
+    if (this.#lines !== undefined) return this.writeInParts([copyBytes(message)]);
+    const { messages, utf8, environment } = this.#parts;
+    const bytesMax = environment.limits.wholeAnswerBytesMax;
+    const text = writeWholeJson(message, messages.response, { utf8, bytesMax });
+    if (text instanceof EtcdError) {
+      this.#breakOff(text);
+      return false;
+    }
+    this.#countSent(message.length);
+    const { before, after } = this.#frame;
+    return this.#writeText(before + text + after);
+  }
+
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    if (this.#over) return false;
+    const { messages, utf8, environment } = this.#parts;
+    const { answerBytesMax } = environment.limits;
+    this.#lines ??= new StreamLines({
+      newJson: () => new JsonParts(messages.response, { utf8 }),
+      frame: this.#frame,
+      write: (text) => this.#writeText(text),
+      onEmpty: () => this.#onDrain(),
+    });
+    this.#lines.add(parts);
+    const { bytes } = this.#lines;
+    if (bytes > answerBytesMax) this.#breakOff(errAnswerTooLarge(bytes, answerBytesMax));
+    else this.#countSent(totalBytes(parts));
+    return false;
+  }
+
+  get #frame(): typeof lineFrame {
+    return this.#asEvents ? eventFrame : lineFrame;
+  }
+
+  #countSent(bytes: number): void {
+    this.#parts.stats.sent++;
+    this.#parts.environment.stats.sentBytes += bytes;
+  }
+
+  #onDrain(): void {
+    this.#lines = undefined;
+    if (this.#endsAfterLines) this.end();
+    else this.#guard(() => this.#handler?.onDrain());
+  }
+
+  #writeText(text: string): boolean {
+    const { reply, environment } = this.#parts;
+    this.#begin();
+    const taken = reply.write(text);
+    if (reply.backlogBytes > environment.limits.streamBacklogBytesEnd) {
+      reply.abort();
+      this.#cancel();
+      return false;
+    }
+    return taken;
+  }
+
+  end(): void {
+    this.#endsAfterLines = this.#lines !== undefined;
+    if (this.#endsAfterLines || !this.#finish()) return;
+    this.#parts.stats.finish(StatusCode.ok);
+    this.#begin();
+    this.#parts.reply.end();
+  }
+
+  fail(error: EtcdError): void {
+    this.#fail(error, refuseStream);
+  }
+
+  /** @param refuseAll sends the error if nothing was sent before. */
+  #fail(error: EtcdError, refuseAll: typeof refuseRequest): void {
+    if (!this.#finish()) return;
+    const { reply, stats } = this.#parts;
+    stats.finish(error.code);
+    if (!this.#begun) {
+      refuseAll(reply, error);
+      return;
+    }
+    // An error cannot be told in the middle of a message.
+    if (this.#lines?.isWithin) {
+      reply.abort();
+      return;
+    }
+    const line = streamRefusal(error);
+    reply.write(this.#asEvents ? `event: error\ndata: ${line}\n` : line);
+    reply.end();
+  }
+
+  onDeadline(): void {
+    this.#deadline = undefined;
+    this.#breakOff(errDeadlineExceeded);
+  }
+
+  /** Handles bytes of the body; `ended` with the last ones. */
+  onBody(chunk: Buffer, ended: boolean): void {
+    if (this.#over) return;
+    this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    let at = 0;
+    while (!this.#over) {
+      const scanned = scanValue(this.#rest, at);
+      if (scanned.kind === "fault") {
+        this.#breakOff(jsonRefusal(scanned.why), refuseRequest);
+        return;
+      }
+      // A number may continue in the next chunk, but no message is a number.
+      if (scanned.kind !== "value") break;
+      this.#message(at);
+      at = scanned.end;
+    }
+    if (this.#over) return;
+    this.#rest = Buffer.from(this.#rest.subarray(at));
+    if (ended) this.#onEnd();
+    else this.#checkSize();
+  }
+
+  #onEnd(): void {
+    if (scanValue(this.#rest, 0).kind === "cut")
+      this.#breakOff(jsonRefusal(unexpectedEnd), refuseRequest);
+    else {
+      // For a method with a single request, an empty body is an empty message.
+      const { clientStreaming } = this.#parts.messages;
+      this.#guard(() => {
+        if (!clientStreaming && this.#messageCount === 0) this.#handler?.onMessage(noBody);
+        if (!this.#over) this.#handler?.onHalfClose();
+      });
+    }
+  }
+
+  #checkSize(): void {
+    const { bodyBytesMax, messageBytesMax } = this.#parts.environment.limits;
+    if (this.#rest.length <= bodyBytesMax) return;
+    this.#breakOff(errMessageTooLarge(this.#rest.length, messageBytesMax), refuseRequest);
+  }
+
+  #message(at: number): void {
+    const { environment, messages, stats } = this.#parts;
+    // Without a stream of requests, only the first message counts.
+    if (++this.#messageCount > 1 && !messages.clientStreaming) return;
+    const bytes = this.#read(at);
+    if (bytes instanceof EtcdError) {
+      this.#breakOff(bytes, refuseRequest);
+      return;
+    }
+    stats.received++;
+    environment.stats.receivedBytes += bytes.length;
+    this.#guard(() => this.#handler?.onMessage(bytes));
+  }
+
+  #read(at: number): Buffer | EtcdError {
+    const { environment, messages, utf8 } = this.#parts;
+    const { messageBytesMax } = environment.limits;
+    try {
+      const read = environment.reader(utf8).read(this.#rest, messages.request, at);
+      const bytes = read?.bytes ?? noBody;
+      if (bytes.length <= messageBytesMax) return bytes;
+      return errMessageTooLarge(bytes.length, messageBytesMax);
+    } catch (refusal) {
+      if (refusal instanceof EtcdError) return refusal;
+      throw refusal;
+    }
+  }
+
+  #begin(): void {
+    if (this.#begun) return;
+    this.#begun = true;
+    this.#parts.reply.begin(200, this.#asEvents ? eventFields : answerFields);
+  }
+
+  // Ends the call on behalf of the method, and tells it. Invalid requests are answered like those
+  // of a unary call.
+  #breakOff(error: EtcdError, refuseAll = refuseStream): void {
+    if (this.#over) return;
+    this.#fail(error, refuseAll);
+    this.#cancelled = true;
+    this.#handler?.onCancel();
+  }
+
+  #cancel(): void {
+    if (!this.#finish()) return;
+    this.#parts.stats.finish(StatusCode.canceled);
+    this.#cancelled = true;
+    this.#guard(() => this.#handler?.onCancel());
+  }
+
+  #guard(run: () => void): void {
+    try {
+      run();
+    } catch (thrown) {
+      if (thrown instanceof EtcdError) this.#breakOff(thrown);
+      else {
+        this.#parts.reply.abort();
+        this.#finish();
+        this.#parts.environment.onMistake(thrown);
+      }
+    }
+  }
+
+  #finish(): boolean {
+    if (this.#over) return false;
+    this.#over = true;
+    this.#lines?.stop();
+    if (this.#deadline !== undefined) this.#parts.environment.deadlines.remove(this.#deadline);
+    this.#deadline = undefined;
+    return true;
+  }
+}

@@ -1,0 +1,184 @@
+// One unary call over JSON: converted to the message that gRPC would carry, and answered by the
+// same method.
+
+import { totalBytes } from "../../base/bytes.ts";
+import {
+  EtcdError,
+  errDeadlineExceeded,
+  errMessageTooLarge,
+  StatusCode,
+} from "../../base/errors.ts";
+import type { MessageDescriptor, MethodDescriptor } from "../../protocol/proto/descriptors.ts";
+import { type UnaryCall, type UnaryMethod, wholeBytesMax } from "../api/call.ts";
+import type { Deadline, Expiring } from "../grpc/deadlines.ts";
+import type { MethodStats } from "../grpc/stats.ts";
+import { PartsAnswer } from "./chunkedResponse.ts";
+import type { CallEnvironment } from "./environment.ts";
+import { errContextCanceled, refuseRequest } from "./errors.ts";
+import { answerFields, GatewayMetadata, type HttpReply, type HttpRequest } from "./exchange.ts";
+import { JsonParts, writeWholeJson } from "./jsonWriter.ts";
+
+/** The request and the shared parts that a call needs. */
+export interface CallParts {
+  readonly request: HttpRequest;
+  readonly reply: HttpReply;
+  readonly messages: MethodDescriptor;
+  readonly environment: CallEnvironment;
+  readonly stats: MethodStats;
+  /** Undefined without a timeout. */
+  readonly timeoutMs: number | undefined;
+  readonly utf8: boolean;
+}
+
+const noBytes = new Uint8Array(0);
+
+export function callUnary(method: UnaryMethod, parts: CallParts, body: Buffer): void {
+  const { environment, reply, messages, stats, utf8 } = parts;
+  let message: Uint8Array;
+  try {
+    message = environment.reader(utf8).read(body, messages.request)?.bytes ?? noBytes;
+  } catch (refusal) {
+    if (!(refusal instanceof EtcdError)) throw refusal;
+    stats.finish(refusal.code);
+    refuseRequest(reply, refusal);
+    return;
+  }
+  const { messageBytesMax } = environment.limits;
+  if (message.length > messageBytesMax) {
+    const refusal = errMessageTooLarge(message.length, messageBytesMax);
+    stats.finish(refusal.code);
+    refuseRequest(reply, refusal);
+    return;
+  }
+  stats.received++;
+  environment.stats.receivedBytes += message.length;
+  new JsonUnaryCall(parts).run(method, message);
+}
+
+class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
+  readonly #reply: HttpReply;
+  readonly #response: MessageDescriptor;
+  readonly #environment: CallEnvironment;
+  readonly #stats: MethodStats;
+  readonly #utf8: boolean;
+  #deadline: Deadline | undefined;
+  #onCancel: (() => void) | undefined;
+
+  constructor({ request, reply, messages, environment, stats, timeoutMs, utf8 }: CallParts) {
+    super(request);
+    this.#reply = reply;
+    this.#response = messages.response;
+    this.#environment = environment;
+    this.#stats = stats;
+    this.#utf8 = utf8;
+    if (timeoutMs !== undefined) this.#deadline = environment.deadlines.add(timeoutMs, this);
+  }
+
+  get answerBytesMax(): number {
+    return this.#environment.limits.answerBytesMax;
+  }
+
+  get cancelled(): boolean {
+    return this.#reply.isOver;
+  }
+
+  mustWait(isLong: boolean, read: { onRoom(): void }): boolean {
+    return this.#reply.mustWait?.(isLong, read) === true;
+  }
+
+  onCancel(listener: () => void): void {
+    if (this.#reply.isOver) return;
+    this.#onCancel = listener;
+    this.#reply.listen({
+      onDrain: () => {},
+      onClose: () => this.#onClose(),
+      // End the call: one that waits in a queue, such as for a lock, must not win after its client
+      // has left.
+      onSilence: () => this.#breakOff(errContextCanceled),
+    });
+  }
+
+  run(method: UnaryMethod, message: Uint8Array): void {
+    try {
+      method(this, message);
+    } catch (thrown) {
+      if (thrown instanceof EtcdError) this.fail(thrown);
+      else {
+        this.#reply.abort();
+        this.#environment.onMistake(thrown);
+      }
+    }
+  }
+
+  respond(message: Uint8Array): void {
+    this.#disarm();
+    if (this.#reply.isOver) return;
+    const bytesMax = this.#environment.limits.wholeAnswerBytesMax;
+    const text = writeWholeJson(message, this.#response, { utf8: this.#utf8, bytesMax });
+    if (text instanceof EtcdError) {
+      this.#refuse(text);
+      return;
+    }
+    this.#countAnswer(message.length);
+    this.#reply.whole(200, answerFields, text);
+  }
+
+  respondInParts(parts: readonly Uint8Array[]): void {
+    const length = totalBytes(parts);
+    if (length < wholeBytesMax) {
+      this.respond(Buffer.concat(parts));
+      return;
+    }
+    this.#disarm();
+    if (this.#reply.isOver) return;
+    this.#countAnswer(length);
+    const { deadlines, limits } = this.#environment;
+    const json = new JsonParts(this.#response, { utf8: this.#utf8 });
+    const stallMsMax = limits.answerStallMsMax;
+    new PartsAnswer({ reply: this.#reply, json, message: parts, deadlines, stallMsMax }).start();
+  }
+
+  fail(error: EtcdError): void {
+    this.#disarm();
+    this.#refuse(error);
+  }
+
+  onDeadline(): void {
+    this.#breakOff(errDeadlineExceeded);
+  }
+
+  #breakOff(error: EtcdError): void {
+    const listener = this.#onCancel;
+    this.#disarm();
+    this.#refuse(error);
+    listener?.();
+  }
+
+  #countAnswer(bytes: number): void {
+    this.#stats.sent++;
+    this.#stats.finish(StatusCode.ok);
+    this.#environment.stats.sentBytes += bytes;
+  }
+
+  #onClose(): void {
+    const listener = this.#onCancel;
+    if (listener === undefined) return;
+    this.#disarm();
+    this.#stats.finish(StatusCode.canceled);
+    listener();
+  }
+
+  #refuse(error: EtcdError): void {
+    if (this.#reply.isOver) return;
+    this.#stats.finish(error.code);
+    refuseRequest(this.#reply, error);
+  }
+
+  /** Ignores the deadline and the client's disconnection from now on. */
+  #disarm(): void {
+    this.#onCancel = undefined;
+    if (this.#deadline === undefined) return;
+    this.#environment.deadlines.remove(this.#deadline);
+    this.#deadline = undefined;
+  }
+}

@@ -1,0 +1,72 @@
+// What unary and stream calls have in common: the request's head, and the parts that all calls of a
+// server share.
+import { EtcdError } from "../../base/errors.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { RequestHead } from "../../protocol/http2/requestHead.ts";
+import type { ConnectionCaller } from "../../protocol/http2/stream.ts";
+import type { DeadlineWheel } from "./deadlines.ts";
+import type { ClientCount, GrpcStats, MethodStats } from "./stats.ts";
+import type { StatusFields } from "./status.ts";
+
+export interface GrpcLimits {
+  /** Longest request message: etcd's 1.5 MiB, and 512 KiB for the envelope. */
+  readonly messageBytesMax: number;
+  /**
+   * Backlog of a stream from which on `write` returns false; `onDrain` follows when half of it is
+   * sent.
+   */
+  readonly streamBacklogBytesMax: number;
+}
+
+export const defaultGrpcLimits: GrpcLimits = {
+  messageBytesMax: 2_097_152,
+  streamBacklogBytesMax: 1_048_576,
+};
+
+/** Shared by all calls of a server. */
+export interface CallContext {
+  readonly limits: GrpcLimits;
+  readonly deadlines: DeadlineWheel;
+  readonly status: StatusFields;
+  /** Flag 0 and the length of a message; see `messagePrefix`. */
+  readonly prefix: Buffer;
+  readonly stats: GrpcStats;
+  /** For measuring the duration of calls. */
+  readonly clock: Clock;
+  /**
+   * Receives an error that is not a refusal, thrown by a method; the call was reset before. Never
+   * swallow it.
+   */
+  readonly onMistake: (error: unknown) => void;
+}
+
+/** The call as the head of its request describes it. */
+export interface CallHead {
+  readonly context: CallContext;
+  readonly head: RequestHead;
+  /** Messages with flag 1 are compressed with gzip. */
+  readonly isGzip: boolean;
+  readonly stats: MethodStats;
+  readonly client: ClientCount;
+  readonly caller: ConnectionCaller;
+  /** Undefined: no deadline. */
+  readonly timeoutMs: number | undefined;
+}
+
+/** Fills the shared prefix for an uncompressed message; valid until the next call. */
+export function messagePrefix(context: CallContext, lengthBytes: number): Buffer {
+  context.prefix.writeUInt32BE(lengthBytes, 1);
+  return context.prefix;
+}
+
+/** First value of a header. A `-bin` header is decoded, with one character per byte. */
+export function metadataOf(head: RequestHead, name: string): string | undefined {
+  const value = head.get(name);
+  if (value === undefined || !name.endsWith("-bin")) return value;
+  return Buffer.from(value, "base64").toString("latin1");
+}
+
+/** Methods should refuse by `fail`, but throwing the refusal works as well. */
+export function refusalIn(thrown: unknown): EtcdError | undefined {
+  return thrown instanceof EtcdError ? thrown : undefined;
+}

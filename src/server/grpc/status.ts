@@ -1,0 +1,43 @@
+// The end of a call on the wire: grpc-status and grpc-message, encoded once per refusal.
+import type { EtcdError } from "../../base/errors.ts";
+import { literalFields, UsualFields } from "../../protocol/http2/responseBlocks.ts";
+
+/** Header fields of every successful answer. */
+export const usualFields: UsualFields = new UsualFields({
+  header: ["content-type", "application/grpc"],
+  trailer: ["grpc-status", "0"],
+});
+
+/** Longest grpc-message after encoding; the rest is cut off. */
+export const grpcMessageBytesMax = 4096;
+
+export class StatusFields {
+  // Most refusals are constants, so cache their trailers.
+  readonly #encoded = new WeakMap<EtcdError, Buffer>();
+
+  of(error: EtcdError): Buffer {
+    const known = this.#encoded.get(error);
+    if (known !== undefined) return known;
+    const fields = literalFields([
+      ["grpc-status", `${error.code}`],
+      ["grpc-message", percentEncode(error.message).slice(0, grpcMessageBytesMax)],
+    ]);
+    this.#encoded.set(error, fields);
+    return fields;
+  }
+}
+
+/**
+ * UTF-8 in which `%` and everything except printable ASCII is written as `%XX` (gRPC over HTTP/2).
+ */
+export function percentEncode(text: string): string {
+  if (/^[ -$&-~]*$/.test(text)) return text;
+  let encoded = "";
+  for (const byte of Buffer.from(text)) {
+    const plain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
+    encoded += plain
+      ? String.fromCharCode(byte)
+      : `%${byte.toString(16).toUpperCase().padStart(2, "0")}`;
+  }
+  return encoded;
+}

@@ -1,0 +1,127 @@
+// Writes the access log to a file or stdout. Lines are collected here and written by libuv's thread
+// pool, so that they never block this thread.
+import { stat } from "node:fs";
+import { pino } from "pino";
+import type { LeaseId } from "../../base/brand.ts";
+import { fromLatin1 } from "../../base/bytes.ts";
+import type { Clock, Log } from "../../base/ports.ts";
+import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { factsMax, keyText } from "../api/accessFields.ts";
+import type { AccessLog } from "../api/accessLog.ts";
+import { RotatedFile } from "../logging/logFile.ts";
+import type { AccessLogSettings } from "./control.ts";
+
+/**
+ * Most characters that wait for the disk or for the reader of a pipe. Further lines are dropped and
+ * counted.
+ */
+const waitingCharsMax = 16 << 20;
+const stdoutFd = 1;
+/** Other users must not read the keys. */
+const fileMode = 0o600;
+/** Interval of the check whether the file was moved. Then a new one is created. */
+const lookEveryMs = 5_000;
+/**
+ * Longest wait for unwritten lines when the member stops, since the reader of a pipe may never
+ * continue.
+ */
+const closeMsMax = 1_000;
+
+/** An error whose message is shown to the user. */
+export class AccessFileError extends Error {
+  override readonly name = "AccessFileError";
+}
+
+export class AccessFile implements AccessLog {
+  readonly hasReads: boolean;
+  readonly #destination: ReturnType<typeof pino.destination>;
+  readonly #looking: NodeJS.Timeout | undefined;
+  #dropped = 0;
+  /** Inode of the open file. */
+  #inode: number | undefined;
+
+  /** @throws {AccessFileError} if the file cannot be written. */
+  constructor(
+    { to, hasReads }: AccessLogSettings,
+    { log, clock }: { readonly log: Log; readonly clock: Clock },
+    { charsMax = waitingCharsMax, lookMs = lookEveryMs } = {},
+  ) {
+    this.hasReads = hasReads;
+    const isFile = to !== "stdout";
+    if (isFile) tryToOpen(to);
+    this.#destination = pino.destination({
+      dest: isFile ? to : stdoutFd,
+      sync: false,
+      maxLength: charsMax,
+      mode: fileMode,
+    });
+    const faults = new SeldomLog(log, clock);
+    this.#destination.on("drop", () => {
+      this.#dropped++;
+    });
+    this.#destination.on("drain", () => this.#tellDropped());
+    this.#destination.on("error", (error: Error) =>
+      faults.warn("write", "the access log cannot be written", { why: error.message }),
+    );
+    if (!isFile) return;
+    this.#destination.on("ready", () => {
+      stat(to, (_error, found) => {
+        this.#inode = found?.ino;
+      });
+    });
+    this.#looking = setInterval(() => this.#look(to), lookMs).unref();
+  }
+
+  write(line: string): void {
+    this.#destination.write(line);
+  }
+
+  /** Logs the keys that were deleted because their lease expired. */
+  tellExpired(lease: LeaseId, keys: readonly string[]): void {
+    const told = keys.slice(0, factsMax).map((key) => keyText(fromLatin1(key)));
+    const cut = told.length < keys.length ? { cut: true } : {};
+    const [time, id] = [new Date().toISOString(), lease.toString(16)];
+    this.write(
+      `${JSON.stringify({ time, method: "lease expired", lease: id, keys: told, ...cut })}\n`,
+    );
+  }
+
+  /** Resolves when all waiting lines are written, or after a timeout. */
+  close(): Promise<void> {
+    clearInterval(this.#looking);
+    this.#tellDropped();
+    return new Promise((resolve) => {
+      const late = setTimeout(resolve, closeMsMax);
+      this.#destination.once("close", () => {
+        clearTimeout(late);
+        resolve();
+      });
+      this.#destination.end();
+    });
+  }
+
+  #tellDropped(): void {
+    if (this.#dropped === 0) return;
+    const line = { time: new Date().toISOString(), dropped: this.#dropped };
+    this.#dropped = 0;
+    this.write(`${JSON.stringify(line)}\n`);
+  }
+
+  #look(path: string): void {
+    if (this.#inode === undefined) return;
+    // The program that moved the file may have created an empty one in its place.
+    stat(path, (error, found) => {
+      if (error?.code !== "ENOENT" && found?.ino === this.#inode) return;
+      this.#inode = undefined;
+      this.#destination.reopen(path);
+    });
+  }
+}
+
+function tryToOpen(path: string): void {
+  try {
+    RotatedFile.check(path);
+  } catch (error) {
+    throw new AccessFileError(`--access-log: ${error instanceof Error ? error.message : error}`);
+  }
+}

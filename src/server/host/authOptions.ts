@@ -1,0 +1,39 @@
+// Authentication of this member's users: its thread for password hashes, and its tokens.
+import { readFileSync } from "node:fs";
+import { JwtTokens } from "../api/jwtTokens.ts";
+import type { AuthOptions } from "../api/methods.ts";
+import { SimpleTokens } from "../api/simpleTokens.ts";
+import type { AuthSettings, JwtSettings } from "./authSettings.ts";
+import { bcryptCostDefault, PasswordPool } from "./passwordPool.ts";
+
+/** @throws {AuthKeyError} for unusable key files. */
+export function authOptionsOf(
+  { bcryptCost = bcryptCostDefault, tokenTtlSec, jwt }: AuthSettings = {},
+  onMistake: (error: unknown) => void,
+): AuthOptions {
+  const passwords = new PasswordPool(bcryptCost, onMistake);
+  if (jwt !== undefined) {
+    const tokens = jwtTokensOf(jwt);
+    return { passwords, tokensOf: () => tokens };
+  }
+  const options = tokenTtlSec === undefined ? {} : { ttlSec: tokenTtlSec };
+  return { passwords, tokensOf: (member) => new SimpleTokens(member, options) };
+}
+
+/** Its message is one line for the user. */
+export class AuthKeyError extends Error {
+  override readonly name = "AuthKeyError";
+}
+
+function jwtTokensOf({ method, privateKeyFile, publicKeyFile, ttlSec }: JwtSettings): JwtTokens {
+  try {
+    return new JwtTokens({
+      method,
+      ttlSec,
+      privateKey: privateKeyFile === undefined ? undefined : readFileSync(privateKeyFile),
+      publicKey: publicKeyFile === undefined ? undefined : readFileSync(publicKeyFile),
+    });
+  } catch (error) {
+    throw new AuthKeyError(`--auth-token: ${error instanceof Error ? error.message : error}`);
+  }
+}

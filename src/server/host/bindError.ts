@@ -1,0 +1,46 @@
+// Errors of binding a port, with one line for the user.
+
+import { CertificateFileError } from "../tls/certificateFiles.ts";
+import { type Address, addressText } from "./address.ts";
+
+export class BindError extends Error {
+  override readonly name = "BindError";
+}
+
+/**
+ * @param name the user's spelling, if it differs from the address.
+ * @throws {BindError} instead of the system's error.
+ */
+export async function binding<T>(address: Address, bound: Promise<T>, name?: string): Promise<T> {
+  try {
+    return await bound;
+  } catch (error) {
+    const text = addressText(address);
+    const told = name === undefined ? text : `${name} (${text})`;
+    throw new BindError(describe(told, error, address), { cause: error });
+  }
+}
+
+/** Lower ports need root, unless the system is configured differently. */
+const freePortMin = 1_024;
+
+function describe(text: string, error: unknown, { port }: Address): string {
+  if (!(error instanceof Error)) return `${text} cannot be used: ${error}`;
+  if (error instanceof CertificateFileError) {
+    return `the certificates for clients cannot be used: ${error.message}`;
+  }
+  switch ("code" in error ? error.code : undefined) {
+    case "EADDRINUSE":
+      return `${text} is in use by another process: end that, or listen on another port`;
+    case "EACCES":
+      return port < freePortMin
+        ? `${text} may not be used: ports below ${freePortMin} need root or CAP_NET_BIND_SERVICE`
+        : `${text} may not be used: permission denied`;
+    case "EADDRNOTAVAIL":
+      return `${text} is not an address of this machine`;
+    case "ENOTFOUND":
+      return `${text} cannot be used: no such host`;
+    default:
+      return `${text} cannot be used: ${error.message}`;
+  }
+}

@@ -1,0 +1,220 @@
+// Control messages between the main thread and member threads. Client and peer traffic never uses
+// them.
+
+import type { MessagePort } from "node:worker_threads";
+import type { RequestLimits } from "../../base/requestLimits.ts";
+import type { LogFormat, LogLevel } from "../../base/system.ts";
+import type { UiMode } from "../../base/uiMode.ts";
+import type { MemberTiming, SlowMs } from "../../member/events.ts";
+import type { ChangePolicy } from "../../member/membership/changeRequest.ts";
+import type { MemberInfo } from "../../member/membership/memberInfo.ts";
+import type { AutoCompaction } from "../../member/store/autoCompactor.ts";
+import type { DataCheckSettings } from "../../member/store/dataChecks.ts";
+import type { CompactionBounds } from "../../member/store/logCompaction.ts";
+import type { QuotaSettings } from "../../member/store/quota.ts";
+import type { RaftRole } from "../../raft/types.ts";
+import type { EngineName } from "../../storage/engineNames.ts";
+import type { SharedFiles } from "../../storage/wal/sharedDisk.ts";
+import type { Harm, Order } from "../inspect/protocol.ts";
+import type { LogFeed } from "../logging/outputs.ts";
+import type { PeerTlsSettings } from "../tls/peerTls.ts";
+import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
+import type { Address } from "./address.ts";
+import type { AuthSettings } from "./authSettings.ts";
+import type { StartProgress } from "./startProgress.ts";
+
+export interface MeshAddress extends Address {
+  readonly isTls: boolean;
+}
+
+/** How a member connects with those in other processes. */
+export interface MeshDoor {
+  /** At least one. */
+  readonly listen: readonly MeshAddress[];
+  /** URLs at which the others reach this member: ws, wss, http or https. */
+  readonly urls: readonly string[];
+  readonly tls?: PeerTlsSettings | AutoTls;
+  /** Allow other processes to listen on the same ports, if Node supports it. */
+  readonly reusePort?: boolean;
+}
+
+/** How clients connect. Defaults are as permissive as etcd's. */
+export interface ClientDoor {
+  /** Applies to every address. */
+  readonly tls?: ServerTlsSettings | AutoTls;
+  /** What `listen` serves. Default: everything, with TLS if there is a certificate. */
+  readonly main?: DoorManner;
+  /** Additional addresses. */
+  readonly more?: readonly (DoorManner & { readonly at: Address | { readonly path: string } })[];
+  /** Allowed origins of web pages. Default: all for JSON, only the member's own for WebSockets. */
+  readonly cors?: readonly string[];
+  readonly hostWhitelist?: readonly string[];
+  /** The live page under /ui/. Default: off. */
+  readonly ui?: UiMode;
+  /**
+   * Whether to serve the JSON gateway. Pages and the typed client's WebSockets are always served.
+   * Default: true.
+   */
+  readonly json?: boolean;
+  /** Allow other processes to listen on the same ports, if Node supports it. */
+  readonly reusePort?: boolean;
+  /** Most open calls on one connection, which the client is told. Default: no limit. */
+  readonly streamsMax?: number;
+  /**
+   * Time of silence before the client is pinged, and time for its answer. Default: 2 hours and 20
+   * s.
+   */
+  readonly keepAlive?: { readonly afterMs: number; readonly answerMsMax: number };
+}
+
+export interface DoorManner {
+  readonly secure: boolean;
+  /** "grpc" and "http" exclude each other; "metrics" serves only metrics and health. */
+  readonly serves: "all" | "grpc" | "http" | "metrics";
+}
+
+/** The owner of a cluster needs no user for its own calls, but the clients that it hands out do. */
+export type ClientKind = "owner" | "guest";
+
+/** Settings of the log that records the client and method of each request. */
+export interface AccessLogSettings {
+  /** A path, or "stdout". */
+  readonly to: string;
+  /** Whether reads are logged as well as changes. */
+  readonly hasReads: boolean;
+}
+
+/**
+ * Passed to the thread at its start. Ids are plain bigints, since branded types do not apply across
+ * threads.
+ */
+export interface MemberThreadData {
+  readonly name: string;
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  /** Main address for clients. */
+  readonly listen: Address;
+  readonly door?: ClientDoor;
+  /** Missing if all members are in this process. */
+  readonly mesh?: MeshDoor;
+  readonly timing: MemberTiming;
+  /** Answer reads under the leader's lease, without a quorum round. */
+  readonly leaseReads: boolean;
+  /** Compile the hot paths while no client calls yet. Default: false. */
+  readonly warmUp?: boolean;
+  /** When to refuse membership changes. Defaults are etcd's. */
+  readonly changePolicy?: Partial<ChangePolicy>;
+  /** Interval of progress messages to an idle watcher. Default 10 minutes, as in etcd. */
+  readonly watchProgressMs?: number;
+  /** When to compact the log. Defaults are the member's own. */
+  readonly compaction?: Partial<CompactionBounds>;
+  /** Automatic compaction of history. Default: off. */
+  readonly autoCompaction?: AutoCompaction;
+  /** Comparison of data with other members. Default: none. */
+  readonly dataChecks?: DataCheckSettings;
+  /** Longer requests are told of in the log; etcd's defaults when left out. */
+  readonly slowMs?: SlowMs;
+  /** Size limit of the store. Default: none. */
+  readonly quota?: QuotaSettings;
+  /** Limits for requests. Defaults are etcd's. */
+  readonly requests?: RequestLimits;
+  readonly auth?: AuthSettings;
+  readonly accessLog?: AccessLogSettings;
+  /** "extensive" also measures the duration of calls. */
+  readonly metrics?: "basic" | "extensive";
+  readonly logLevel: LogLevel;
+  readonly logFormat?: LogFormat;
+  /** Missing: the thread writes its log to stderr itself. */
+  readonly logFeed?: LogFeed;
+  /**
+   * Log files of a member without a data directory. The main thread keeps them between starts; see
+   * storage/sharedDisk.ts.
+   */
+  readonly sharedFiles: SharedFiles;
+  /** The cell of a ThreadGate; the thread must not be terminated while it holds the gate. */
+  readonly gate: Int32Array<SharedArrayBuffer>;
+}
+
+export type OrderOutcome =
+  | { readonly kind: "done"; readonly harm: Harm }
+  | { readonly kind: "refused"; readonly why: string };
+
+export type ToMember =
+  /** Open the disk, join the cluster and serve. Sent after all members have bound their ports. */
+  | {
+      readonly kind: "start";
+      readonly incarnation: number;
+      /** Random number of the log with which the member began. */
+      readonly birth: number;
+      /** Undefined: in memory. */
+      readonly folders: MemberFolders | undefined;
+      /** Whether the log may be missing. */
+      readonly mayCreate: boolean;
+      /** URLs at which clients reach this member. */
+      readonly clientUrls: readonly string[];
+      /** The members as far as known, until the log provides them. */
+      readonly members: readonly MemberInfo[];
+      /**
+       * The initial voters of the cluster; empty for a member that was added, which learns them
+       * from the log.
+       */
+      readonly begunWith: readonly bigint[];
+      /** Continue without all other members, whatever their state. */
+      readonly forceAlone?: boolean;
+    }
+  /** A channel to a peer; replaces an earlier one. */
+  | { readonly kind: "peer"; readonly peer: bigint; readonly port: MessagePort }
+  /** A channel to an embedded client. */
+  | { readonly kind: "client"; readonly port: MessagePort; readonly who: ClientKind }
+  | { readonly kind: "campaign" }
+  /** Block the thread for `ms`, or until `gate` is not 0. */
+  | { readonly kind: "pause"; readonly ms: number; readonly gate: Int32Array }
+  /** Advances the member's clock. It answers with "advanced". */
+  | { readonly kind: "advance"; readonly ms: number }
+  | { readonly kind: "ordered"; readonly ticket: number; readonly outcome: OrderOutcome }
+  /** Drop all frames to these peers, and to no others. */
+  | { readonly kind: "mute"; readonly peers: readonly bigint[] }
+  /**
+   * Refuse waiting requests, write what is applied, close everything and exit. With `handOver` the
+   * other members continue: first let one of them lead, and answer open calls.
+   */
+  | { readonly kind: "stop"; readonly handOver: boolean }
+  /** Crash: exit without writing anything more. */
+  | { readonly kind: "die" };
+
+export type FromMember =
+  | { readonly kind: "bound"; readonly port: number }
+  /** Sent regularly between "start" and "started". */
+  | ({ readonly kind: "progress" } & StartProgress)
+  | { readonly kind: "started"; readonly lastIndex: number; readonly lastTerm: number }
+  | {
+      readonly kind: "leader";
+      readonly leader: bigint;
+      readonly role: RaftRole;
+      readonly term: number;
+    }
+  /** `isBehind`: something that has expired has not ended yet, so ask again. */
+  | { readonly kind: "advanced"; readonly isBehind: boolean }
+  /** From the live page; answered by "ordered". Without an order it asks for the faults in force. */
+  | { readonly kind: "order"; readonly ticket: number; readonly order: Order | undefined }
+  | { readonly kind: "fileCreated"; readonly name: string; readonly buffer: SharedArrayBuffer }
+  | { readonly kind: "fileRemoved"; readonly name: string }
+  /** All removed members that this one knows, sent whenever its list of members changes. */
+  | { readonly kind: "removed"; readonly ids: readonly bigint[] }
+  /**
+   * The member is about to exit because of `message`. `permanent`: a restart cannot help.
+   * `removed`: it was removed from the cluster, which is not an error.
+   */
+  | {
+      readonly kind: "fault";
+      readonly message: string;
+      readonly permanent: boolean;
+      readonly removed?: boolean;
+    };
+
+export interface MemberFolders {
+  readonly log: string;
+  readonly store: string;
+  /** Package that opens the store. */
+  readonly engine: EngineName;
+}

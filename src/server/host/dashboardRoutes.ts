@@ -1,0 +1,95 @@
+// The paths of the live page. What serves them is loaded at the first request, not at the start.
+import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
+import type { Log } from "../../base/ports.ts";
+import type { UpgradeHandler } from "../gateway/http1.ts";
+import type { Page } from "../gateway/server.ts";
+import { refuse } from "../gateway/webSockets.ts";
+import type { Harm, Order } from "../inspect/protocol.ts";
+import type { Site, SiteParts } from "../inspect/site.ts";
+import type { WsDoor } from "../listener/webSocketServer.ts";
+import type { FromMember, OrderOutcome } from "./control.ts";
+
+const files = ["page.js", "page.css", "simulator.js", "icon.svg"];
+/** Orders that wait for the main thread. */
+const openOrdersMax = 256;
+
+export interface UiDoorParts extends Omit<SiteParts, "askOwner"> {
+  readonly log: Log;
+  /** Opens a door for WebSockets of all origins that serves these methods. */
+  readonly openSockets: (methods: Site["methods"]) => WsDoor;
+  /** Sends to the main thread; undefined unless that runs all members. */
+  readonly post: ((message: FromMember) => void) | undefined;
+}
+
+export class UiDoor {
+  readonly #parts: UiDoorParts;
+  readonly #orders = new Map<number, (outcome: OrderOutcome) => void>();
+  #site: Promise<Site> | undefined;
+  #sockets: WsDoor | undefined;
+  #isClosed = false;
+  #lastTicket = 0;
+
+  constructor(parts: UiDoorParts) {
+    this.#parts = parts;
+  }
+
+  get pages(): ReadonlyMap<string, Page> {
+    const pageOf =
+      (name: string): Page =>
+      (request, reply) =>
+        this.#withSite(
+          (site) => site.serve(name, request, reply),
+          () => reply.abort(),
+        );
+    return new Map<string, Page>([
+      ["/ui", (_request, reply) => reply.whole(302, [["Location", "ui/"]], "")],
+      ["/ui/", pageOf("index.html")],
+      ...files.map((name) => [`/ui/${name}`, pageOf(name)] as const),
+    ]);
+  }
+
+  get upgrades(): ReadonlyMap<string, UpgradeHandler> {
+    const upgrade: UpgradeHandler = (request, socket, head) => {
+      const accept = (site: Site): void => {
+        this.#sockets ??= this.#parts.openSockets(site.methods);
+        if (site.admits(request)) this.#sockets.accept(request, socket, head);
+        else refuse(socket, "403 Forbidden");
+      };
+      this.#withSite(accept, () => socket.destroy());
+    };
+    return new Map([["/ui/ws", upgrade]]);
+  }
+
+  onOutcome(ticket: number, outcome: OrderOutcome): void {
+    this.#orders.get(ticket)?.(outcome);
+    this.#orders.delete(ticket);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#sockets?.close();
+  }
+
+  /** Code that does not load, as after an upgrade under a running process, must not stop the member. */
+  #withSite(use: (site: Site) => void | Promise<void>, giveUp: () => void): void {
+    const { post, onMistake } = this.#parts;
+    const askOwner = post && ((order: Order | undefined) => this.#ask(order));
+    this.#site ??= import("../inspect/site.ts").then(
+      ({ Site }) => new Site({ ...this.#parts, askOwner }),
+    );
+    const onMissing = (error: unknown): void => {
+      this.#parts.log.warn("the live page cannot be loaded", { why: String(error) });
+      giveUp();
+    };
+    this.#site.then((site) => (this.#isClosed ? giveUp() : use(site)), onMissing).catch(onMistake);
+  }
+
+  async #ask(order: Order | undefined): Promise<Harm> {
+    if (this.#orders.size >= openOrdersMax) throw errTooManyRequests;
+    const ticket = ++this.#lastTicket;
+    this.#parts.post?.({ kind: "order", ticket, order });
+    const outcome = await new Promise<OrderOutcome>((resolve) => this.#orders.set(ticket, resolve));
+    if (outcome.kind === "refused") throw new EtcdError(StatusCode.failedPrecondition, outcome.why);
+    return outcome.harm;
+  }
+}

@@ -1,0 +1,87 @@
+// A member's pages over HTTP, and the counters behind them: disk, peers, calls, health.
+
+import type { MemberId } from "../../base/brand.ts";
+import { etcdVersion } from "../../base/etcdVersion.ts";
+import type { Histogram } from "../../base/histogram.ts";
+import type { Log } from "../../base/ports.ts";
+import { systemClock } from "../../base/system.ts";
+import type { Member } from "../../member/member.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
+import type { LogDisk } from "../../storage/wal/logDisk.ts";
+import { textPage } from "../gateway/pages.ts";
+import type { Page } from "../gateway/server.ts";
+import { GrpcStats } from "../grpc/stats.ts";
+import { CountedLink } from "../metrics/countedLink.ts";
+import type { GatedChecks } from "../metrics/features.ts";
+import { MetricsPage } from "../metrics/page.ts";
+import { metricsContentType } from "../metrics/text.ts";
+import { DiskTally, slowSyncMs, timedDisk } from "../metrics/timedDisk.ts";
+import { HealthTally, healthPages } from "./health.ts";
+
+export class MemberPages {
+  readonly stats: GrpcStats;
+  readonly #log: Log;
+  readonly #disk = new DiskTally();
+  readonly #health = new HealthTally();
+  #link: CountedLink | undefined;
+  #metrics: MetricsPage | undefined;
+  #isLeader = false;
+
+  constructor(log: Log, options: { readonly isTimed: boolean }) {
+    this.#log = log;
+    this.stats = new GrpcStats(options);
+  }
+
+  watchDisk(disk: LogDisk): LogDisk {
+    return timedDisk(disk, {
+      tally: this.#disk,
+      clock: systemClock,
+      onSlowSync: (tookMs) =>
+        this.#log.warn("slow fdatasync", {
+          took: `${Math.round(tookMs)}ms`,
+          "expected-duration": `${slowSyncMs / 1000}s`,
+        }),
+    });
+  }
+
+  get syncSec(): Histogram {
+    return this.#disk.syncSec;
+  }
+
+  watchLink(link: PeerLink): PeerLink {
+    this.#link = new CountedLink(link, { clock: systemClock, isLeader: () => this.#isLeader });
+    return this.#link;
+  }
+
+  /** Call it after each change of role. */
+  onRole(isLeader: boolean): void {
+    this.#isLeader = isLeader;
+  }
+
+  close(): void {
+    this.#metrics?.close();
+  }
+
+  /** All pages, by path. */
+  open(member: Member, id: MemberId, dataChecks?: GatedChecks): ReadonlyMap<string, Page> {
+    const link = this.#link;
+    const pages = new Map(healthPages({ member, tally: this.#health }));
+    if (link === undefined) return pages;
+    const metrics = new MetricsPage({
+      numbers: () => member.numbers(),
+      grpc: this.stats,
+      disk: this.#disk,
+      link,
+      health: this.#health,
+      alarms: () => member.alarms(),
+      id,
+      etcdVersion,
+      dataChecks,
+    });
+    this.#metrics = metrics;
+    return pages.set(
+      "/metrics",
+      textPage(metricsContentType, () => metrics.render()),
+    );
+  }
+}

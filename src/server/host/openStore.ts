@@ -1,0 +1,69 @@
+// Opens the store of a member: on disk if it has folders, else in memory.
+import type { Log } from "../../base/ports.ts";
+import type { ThreadGate } from "../../base/threadGate.ts";
+import type { StoreEngine } from "../../storage/engineNames.ts";
+import { openLmdbHome } from "../../storage/lmdb/lmdbBackend.ts";
+import { settleStore } from "../../storage/lmdb/lmdbBoot.ts";
+import { defaultMapBytes } from "../../storage/lmdb/lmdbEngine.ts";
+import { faultOf } from "../../storage/lmdb/lmdbFault.ts";
+import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
+import { MemoryStoreHome } from "../../storage/memory/memoryBackend.ts";
+import type { StoreHome } from "../../storage/storeBackend.ts";
+import type { RaftLog } from "../../storage/wal/log.ts";
+import type { StartReports } from "./startReports.ts";
+import { surveyedBytesMin } from "./storeSurvey.ts";
+
+/**
+ * The file of the store, if it is worth a survey (storeSurvey.ts).
+ * @throws {EngineFault}
+ */
+export function largeStoreFile(directory: string, raftLog: RaftLog): string | undefined {
+  try {
+    const { file, bytes } = settleStore({ directory, logBase: raftLog.base() });
+    return bytes >= surveyedBytesMin ? file : undefined;
+  } catch (error) {
+    throw faultOf(error, directory);
+  }
+}
+
+/**
+ * @throws {EngineFault} if the store belongs to another member, cannot be opened, or is lost for
+ * good.
+ */
+export function openStore(parts: {
+  /** Undefined: in memory. */
+  readonly directory: string | undefined;
+  /** See storage/engineNames.ts. */
+  readonly engine?: StoreEngine;
+  readonly raftLog: RaftLog;
+  readonly owner: StoreOwner;
+  readonly log: Log;
+  /** See storage/lmdbEngine.ts. */
+  readonly gate?: ThreadGate;
+  readonly reports?: StartReports;
+  /** A survey found no damage. */
+  readonly isIntact?: boolean;
+}): StoreHome {
+  const { directory, engine = "auto", raftLog, owner, log, gate, reports } = parts;
+  if (directory === undefined) {
+    return new MemoryStoreHome({ defer: (run) => void setImmediate(run) });
+  }
+  const logBase = raftLog.base();
+  const { voters } = raftLog.initialState().membership;
+  // Either the log reaches back to the first entry, or another voter can send the state.
+  const mayRebuild = logBase.index === 0 || voters.some((voter) => voter !== owner.memberId);
+  const lastIndex = raftLog.lastIndex();
+  return openLmdbHome({
+    directory,
+    engine,
+    mapBytes: defaultMapBytes,
+    logBase,
+    lastIndex,
+    mayRebuild,
+    isIntact: parts.isIntact === true,
+    owner,
+    log,
+    ...(gate && { gate }),
+    ...(reports && { onCheck: reports.of("check"), onConvert: reports.of("convert") }),
+  });
+}

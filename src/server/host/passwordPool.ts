@@ -1,0 +1,157 @@
+// Hashes passwords in a separate thread, which starts with the first one and ends when idle.
+// Recently verified passwords are cached, and simultaneous checks of the same one share a single
+// hash.
+import { createHmac, randomBytes } from "node:crypto";
+import { Piscina } from "piscina";
+import {
+  type EtcdError,
+  errCanceled,
+  errPasswordTooLong,
+  errTooManyRequests,
+} from "../../base/errors.ts";
+import { systemClock } from "../../base/system.ts";
+import type { Asker, PasswordCheck, Passwords } from "../api/passwords.ts";
+
+export interface HashTask {
+  readonly password: string;
+  readonly cost: number;
+}
+
+export interface CheckTask {
+  readonly password: string;
+  readonly hash: string;
+}
+
+export const bcryptCostDefault = 10;
+/**
+ * Further passwords are refused at once. At the default cost, this queue takes about five seconds.
+ */
+export const queueMax = 100;
+/** How long a verified password is accepted without hashing it again. */
+const knownMsMax = 60_000;
+const knownMax = 10_000;
+/** bcrypt ignores further bytes. */
+const passwordBytesMax = 72;
+const idleMs = 30_000;
+/** A valid hash that no password matches, for unknown users. */
+export const nobodysHash = (cost: number): string =>
+  `$2a$${String(cost).padStart(2, "0")}$${"".padEnd(21, "N")}O${"".padEnd(31, "A")}`;
+
+type Verdict = (isRight: boolean | EtcdError) => void;
+
+export class PasswordPool implements Passwords {
+  readonly #cost: number;
+  readonly #onMistake: (error: unknown) => void;
+  /** Secret key, so that the cache in memory does not help to guess passwords. */
+  readonly #key = randomBytes(32);
+  /** Verified passwords, and the time until which they are cached. */
+  readonly #known = new Map<string, number>();
+  /** Callers that wait for the same check. */
+  readonly #waiting = new Map<string, { readonly by: Asker; readonly done: Verdict }[]>();
+  readonly #queue: Waiting[] = [];
+  #isBusy = false;
+  #pool: Piscina | undefined;
+
+  constructor(cost: number, onMistake: (error: unknown) => void) {
+    this.#cost = cost;
+    this.#onMistake = onMistake;
+  }
+
+  hash(password: string, by: Asker, done: (hash: string | EtcdError) => void): void {
+    if (Buffer.byteLength(password) > passwordBytesMax) done(errPasswordTooLong);
+    else {
+      const isWanted = (): boolean => !by.cancelled;
+      this.#add<string>("hash", { password, cost: this.#cost }, { isWanted, done });
+    }
+  }
+
+  check({ password, hash }: PasswordCheck, by: Asker, done: Verdict): void {
+    const task = { password, hash: hash ?? nobodysHash(this.#cost) };
+    const name = createHmac("sha256", this.#key)
+      .update(`${task.hash}\0${password}`)
+      .digest("base64");
+    const nowMs = systemClock.nowMs();
+    const waiting = this.#waiting.get(name);
+    if (nowMs < (this.#known.get(name) ?? 0)) done(true);
+    else if (waiting !== undefined) waiting.push({ by, done });
+    else {
+      const askers = [{ by, done }];
+      this.#waiting.set(name, askers);
+      this.#add<boolean>("check", task, {
+        isWanted: () => askers.some(({ by }) => !by.cancelled),
+        done: (isRight) => {
+          this.#waiting.delete(name);
+          if (isRight === true) this.#remember(name, nowMs + knownMsMax);
+          for (const asker of askers) asker.done(isRight);
+        },
+      });
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#pool?.destroy();
+  }
+
+  #remember(name: string, untilMs: number): void {
+    if (this.#known.size >= knownMax) this.#known.clear();
+    this.#known.set(name, untilMs);
+  }
+
+  #add<T>(name: string, task: HashTask | CheckTask, asked: Asked<T>): void {
+    if (this.#queue.length >= queueMax) {
+      asked.done(errTooManyRequests);
+      return;
+    }
+    this.#pool ??= newPool();
+    const pool = this.#pool;
+    this.#queue.push({
+      isWanted: asked.isWanted,
+      drop: () => asked.done(errCanceled),
+      run: async () => asked.done(await pool.run(task, { name })),
+    });
+    if (!this.#isBusy) void this.#work().catch(this.#onMistake);
+  }
+
+  /** Runs one task after the other, and skips those whose client has gone. */
+  async #work(): Promise<void> {
+    this.#isBusy = true;
+    try {
+      for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
+        if (next.isWanted()) await next.run();
+        else next.drop();
+      }
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+}
+
+interface Asked<T> {
+  isWanted(): boolean;
+  done(result: T | EtcdError): void;
+}
+
+interface Waiting {
+  isWanted(): boolean;
+  drop(): void;
+  run(): Promise<void>;
+}
+
+function newPool(): Piscina {
+  return new Piscina({
+    filename: poolFile(import.meta.url).href,
+    minThreads: 0,
+    maxThreads: 1,
+    idleTimeout: idleMs,
+    // Do not pass on the flags of the process.
+    execArgv: [],
+    // On systems with priorities for threads, serving calls has priority over logins.
+    niceIncrement: 5,
+  });
+}
+
+function poolFile(here: string): URL {
+  if (here.endsWith(".ts")) return new URL("../../../workers/passwordsSource.mjs", here);
+  const isModule = here.endsWith("/src/server/host/passwordPool.js");
+  return new URL(isModule ? "../../../workers/passwords.js" : "./passwords.js", here);
+}

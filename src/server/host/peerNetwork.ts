@@ -1,0 +1,172 @@
+// The peers of a member: MessagePorts to members of this process, at any time, and sockets to
+// members of others, according to the list of members. Until `open`, callers are told to try again.
+import type { MessagePort } from "node:worker_threads";
+import { type MemberId, noMember } from "../../base/brand.ts";
+import type { Log } from "../../base/ports.ts";
+import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { systemClock, systemRandom } from "../../base/system.ts";
+import type { LinkInfo } from "../../member/membership/memberList.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
+import { PeerTls } from "../tls/peerTls.ts";
+import { makeCertificate } from "../tls/selfSigned.ts";
+import type { PeerIdentity, PeerStanding, TurnedAway } from "../transport/handshake.ts";
+import { MixedLink } from "../transport/mixed.ts";
+import { listenForPeers, type PeerAcceptor, type PeerListener } from "../transport/peerListener.ts";
+import { PortLink } from "../transport/port.ts";
+import { refuse, SocketLink } from "../transport/socket.ts";
+import { linkUrl } from "./address.ts";
+import { bindEvery } from "./bindEvery.ts";
+import type { MeshAddress, MeshDoor } from "./control.ts";
+
+/**
+ * Longest pause before a member that comes back is dialled; below the shortest election timeout.
+ */
+export const redialMsMax = 1_000;
+
+/**
+ * Limit of unknown members that know the cluster. A member that was away does not know which
+ * members joined meanwhile, and one of these may lead. They are dropped when the list contains
+ * them, or to make room for newer ones.
+ */
+export const guestsMax = 16;
+
+export interface MeshOptions {
+  readonly self: PeerIdentity;
+  /** What the member knows about another one. */
+  readonly standingOf: (id: MemberId, birth: number) => PeerStanding;
+  readonly onTurnedAway: (why: TurnedAway, peer: MemberId) => void;
+  /** JSON for members that want to join. */
+  readonly members: () => string;
+}
+
+export class PeerDoor {
+  readonly #log: Log;
+  /** Rate-limited, so that a caller with changing ids cannot fill the log. */
+  readonly #strangers: SeldomLog;
+  readonly #ports = new PortLink();
+  #listeners: readonly PeerListener[] = [];
+  #tls: PeerTls | undefined;
+  #sockets: SocketLink | undefined;
+  #mixed: MixedLink | undefined;
+  #members: (() => string) | undefined;
+  #self: MemberId = noMember;
+  /** Peers in other processes, with their addresses. */
+  readonly #remotes = new Map<MemberId, readonly string[]>();
+  readonly #guests = new Map<MemberId, readonly string[]>();
+  /** Peers in this process. */
+  readonly #attached = new Set<MemberId>();
+
+  constructor(log: Log) {
+    this.#log = log;
+    this.#strangers = new SeldomLog(log, systemClock);
+  }
+
+  /** The link to all peers that `attach` and `follow` have set. */
+  get link(): PeerLink {
+    return this.#mixed ?? this.#ports;
+  }
+
+  /** @throws {BindError} for an address that is in use or not on this machine. */
+  async listen({ listen, tls, reusePort = false }: MeshDoor): Promise<void> {
+    const acceptor: PeerAcceptor = {
+      accept: (request, stream, head) => {
+        if (this.#sockets !== undefined) this.#sockets.accept(request, stream, head);
+        else refuse(stream, { status: 503, why: "the member is starting" });
+      },
+      members: () => this.#members?.(),
+    };
+    this.#tls = tls && new PeerTls(withOwn(tls, listen), this.#log);
+    for (const { isTls, ...address } of listen) {
+      const rules = { reusePort, ...(isTls && this.#tls !== undefined && { tls: this.#tls }) };
+      const bound = await bindEvery(address, (at) => listenForPeers(acceptor, { ...at, ...rules }));
+      this.#listeners = [...this.#listeners, ...bound];
+    }
+  }
+
+  /** Starts to dial peers and accept their connections. Called once, before anyone uses `link`. */
+  open({ self, standingOf, onTurnedAway, members }: MeshOptions): void {
+    const sockets = new SocketLink({
+      self,
+      random: systemRandom,
+      log: this.#log,
+      limits: { redialMsMax },
+      ...(this.#tls === undefined ? {} : { tls: this.#tls }),
+      standingOf: (id, { birth, peerUrls }) => {
+        const standing = standingOf(id, birth);
+        const mayStay = standing === "stranger" && this.#admit(id, peerUrls.map(linkUrl));
+        return mayStay ? "member" : standing;
+      },
+      onTurnedAway,
+    });
+    this.#self = self.id;
+    this.#members = members;
+    this.#sockets = sockets;
+    this.#mixed = new MixedLink(this.#ports, sockets);
+  }
+
+  /** Sets the peers in other processes. Those in this process are set by `attach`. */
+  follow(members: readonly LinkInfo[]): void {
+    const urls = new Map<MemberId, readonly string[]>();
+    for (const { id, peerUrls } of members) {
+      this.#guests.delete(id);
+      const own = peerUrls.filter((one) => /^(https?|wss?):/.test(one)).map(linkUrl);
+      if (id !== this.#self && own.length > 0) urls.set(id, own);
+    }
+    for (const [id, own] of this.#guests) urls.set(id, own);
+    for (const id of [...this.#remotes.keys()]) if (!urls.has(id)) this.#leave(id);
+    for (const [id, own] of urls) this.#dial(id, own);
+  }
+
+  /** Connects a peer in this process. */
+  attach(peer: MemberId, port: MessagePort): void {
+    this.#attached.add(peer);
+    (this.#mixed ?? this.#ports).attach(peer, port);
+  }
+
+  /** Drops frames to these peers in this process, and to no others. */
+  mute(peers: ReadonlySet<MemberId>): void {
+    this.#ports.mute(peers);
+  }
+
+  close(): void {
+    this.link.close();
+    for (const listener of this.#listeners) void listener.close();
+  }
+
+  #dial(id: MemberId, urls: readonly string[]): void {
+    if (this.#remotes.get(id)?.join() === urls.join() || this.#attached.has(id)) return;
+    this.#remotes.set(id, urls);
+    this.#mixed?.setPeer(id, ...urls);
+  }
+
+  #leave(id: MemberId): void {
+    this.#remotes.delete(id);
+    this.#mixed?.remove(id);
+  }
+
+  /** @returns false for a member without a usable address. */
+  #admit(id: MemberId, urls: readonly string[]): boolean {
+    if (this.#guests.has(id)) return true;
+    if (urls.length === 0) return false;
+    const [oldest] = this.#guests.keys();
+    if (this.#guests.size >= guestsMax && oldest !== undefined) {
+      this.#guests.delete(oldest);
+      this.#leave(oldest);
+    }
+    this.#strangers.warn(`${id}`, "accepted a connection from a member that is not known yet", {
+      peer: id,
+    });
+    this.#guests.set(id, urls);
+    this.#dial(id, urls);
+    return true;
+  }
+}
+
+function withOwn(
+  tls: NonNullable<MeshDoor["tls"]>,
+  listen: readonly MeshAddress[],
+): NonNullable<MeshDoor["tls"]> {
+  if (!("auto" in tls)) return tls;
+  const hosts = new Set([...listen.map(({ host }) => host), "localhost", "127.0.0.1", "::1"]);
+  return { ...tls, own: makeCertificate([...hosts], Date.now(), tls.validYears) };
+}

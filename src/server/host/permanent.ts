@@ -1,0 +1,25 @@
+// Decides which faults another start of the member cannot fix.
+import { NotForcedError } from "../../member/membership/forceAlone.ts";
+import { DataDifferError } from "../../member/store/dataChecks.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { EngineFault } from "../../storage/engineFault.ts";
+import { LogFault } from "../../storage/wal/log.ts";
+import { AccessFileError } from "./accessFile.ts";
+import { AuthKeyError } from "./authOptions.ts";
+
+/**
+ * True if the next start would fail in the same way until a person intervenes, and after a failed
+ * read, write or sync: the page cache may then show data that never reached the disk.
+ *
+ * Damage that is found while the member runs is not permanent: the next start checks everything,
+ * sets damaged parts aside and has them refilled by other members, or reports that this is
+ * impossible.
+ */
+export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
+  const ofPeople = [NotForcedError, AuthKeyError, AccessFileError, DataDifferError];
+  if (ofPeople.some((kind) => error instanceof kind)) return true;
+  if (error instanceof DataDirError) return phase === "start" || error.trouble.kind === "inUse";
+  if (!(error instanceof LogFault) && !(error instanceof EngineFault)) return false;
+  const { kind } = error.trouble;
+  return kind !== "noSpace" && (phase === "start" || kind !== "damaged");
+}

@@ -1,0 +1,71 @@
+// Checks a large store and indexes its keys in one pass over the file, before LMDB opens it. Another
+// thread checks (checkThread.ts), and this one builds the index meanwhile (decision 0023).
+import { on } from "node:events";
+import { Worker } from "node:worker_threads";
+import { Mistake } from "../../base/assert.ts";
+import type { Log, OnProgress } from "../../base/ports.ts";
+import { systemRandom } from "../../base/system.ts";
+import { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
+import { drawHashSeed } from "../../state/mvcc/keyHash.ts";
+import type { CheckNews, CheckOrder } from "./checkThread.ts";
+
+/** For a smaller file, starting a thread takes longer than it saves. */
+export const surveyedBytesMin = 32 << 20;
+
+/**
+ * @param onProgress called with the number of checked pages.
+ * @returns undefined if the file is damaged or the thread failed. The start then checks the file
+ * itself, and handles what it finds.
+ */
+export async function surveyStore(
+  file: string,
+  log: Log,
+  onProgress: OnProgress,
+): Promise<IndexBuilder | undefined> {
+  const order: CheckOrder = { file, unread: new Int32Array(new SharedArrayBuffer(4)) };
+  try {
+    const options = { name: "check", workerData: order, execArgv: [] };
+    return await follow(new Worker(checkFile(import.meta.url), options), order, onProgress);
+  } catch (error) {
+    if (error instanceof Mistake) throw error;
+    log.warn("could not check the store in another thread", { why: String(error) });
+    return undefined;
+  }
+}
+
+async function follow(
+  worker: Worker,
+  { unread }: CheckOrder,
+  onProgress: OnProgress,
+): Promise<IndexBuilder | undefined> {
+  let builder: IndexBuilder | undefined;
+  try {
+    for await (const [message] of on(worker, "message")) {
+      const news: CheckNews = message;
+      switch (news.kind) {
+        case "plan":
+          builder = new IndexBuilder({ ...news, hashSeed: drawHashSeed(systemRandom) });
+          break;
+        case "heads":
+          builder?.add(news.heads);
+          Atomics.sub(unread, 0, 1);
+          Atomics.notify(unread, 0);
+          break;
+        case "progress":
+          onProgress(news.progress.done, news.progress.total);
+          break;
+        case "end":
+          return news.isIntact ? builder : undefined;
+      }
+    }
+    return undefined;
+  } finally {
+    void worker.terminate();
+  }
+}
+
+function checkFile(here: string): URL {
+  if (here.endsWith(".ts")) return new URL("../../../workers/storeCheckSource.mjs", here);
+  const isModule = here.endsWith("/src/server/host/storeSurvey.js");
+  return new URL(isModule ? "../../../workers/storeCheck.js" : "./storeCheck.js", here);
+}

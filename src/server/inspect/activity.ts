@@ -1,0 +1,140 @@
+// The stream of what a member does: one pulse of bounded size at a fixed interval, whatever the
+// load. Without a reader there is no timer and no observer.
+
+import { latin1Of, utf8Bytes } from "../../base/bytes.ts";
+import { errTooManyRequests } from "../../base/errors.ts";
+import type { Histogram } from "../../base/histogram.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { Member } from "../../member/member.ts";
+import type { Access } from "../../state/auth/access.ts";
+import { isTombstone, StoredHead } from "../../state/mvcc/row.ts";
+import type { StreamCall, StreamHandler } from "../api/call.ts";
+import { Probe, raftViewOf } from "./probe.ts";
+import { type KeyChange, type Pulse, pulseMs, type Sum } from "./protocol.ts";
+
+/** Open pages of one member. */
+export const readersMax = 64;
+export const changesPerPulseMax = 12;
+/** Changes of longer keys are left out of the sample. */
+const sampledKeyBytesMax = 1_024;
+/** By etcd's number. */
+const alarmNames = ["NONE", "NOSPACE", "CORRUPT"];
+
+export interface ActivityParts {
+  readonly member: Member;
+  readonly clock: Clock;
+  /** Syncs of the log since the member's start. */
+  readonly syncSec: Histogram;
+}
+
+export class Activity {
+  readonly #parts: ActivityParts;
+  readonly #readers = new Map<StreamCall, Access>();
+  #timer: NodeJS.Timeout | undefined;
+  #toldRevision = 0;
+  #toldSyncSec: Sum = { total: 0, count: 0 };
+
+  constructor(parts: ActivityParts) {
+    this.#parts = parts;
+  }
+
+  open(call: StreamCall, access: Access): StreamHandler {
+    const isFull = this.#readers.size >= readersMax;
+    const refusal = access.existingUser() ?? (isFull ? errTooManyRequests : undefined);
+    if (refusal !== undefined) call.fail(refusal);
+    else {
+      if (this.#readers.size === 0) this.#start();
+      this.#readers.set(call, access);
+    }
+    return { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel: () => this.#leave(call) };
+  }
+
+  #start(): void {
+    const { member, clock } = this.#parts;
+    const probe = new Probe(member.id, clock);
+    member.observe(probe);
+    this.#toldRevision = 0;
+    this.#takeSyncs();
+    this.#pulseLater(probe);
+  }
+
+  /** All members pulse at the same times of day, so that their indexes can be compared. */
+  #pulseLater(probe: Probe): void {
+    // From half an interval to one and a half, since a timer may be a little early or late.
+    const delayMs = 1.5 * pulseMs - ((Date.now() + pulseMs / 2) % pulseMs);
+    this.#timer = setTimeout(() => this.#pulse(probe), delayMs);
+  }
+
+  #leave(call: StreamCall): void {
+    this.#readers.delete(call);
+    if (this.#readers.size > 0) return;
+    clearTimeout(this.#timer);
+    this.#parts.member.observe(undefined);
+  }
+
+  #pulse(probe: Probe): void {
+    this.#pulseLater(probe);
+    const whole = this.#take(probe);
+    for (const [call, access] of this.#readers) {
+      // Rights are checked for each pulse, since they may change while the page is open.
+      const refusal = access.existingUser();
+      if (refusal !== undefined) {
+        call.fail(refusal);
+        this.#leave(call);
+      } else if (call.backlogBytes === 0) {
+        // A reader that lags misses pulses, so that none queue up.
+        call.write(utf8Bytes(JSON.stringify(seenBy(access, whole))));
+      }
+    }
+  }
+
+  #take(probe: Probe): Omit<Pulse, "isRoot"> {
+    const { member } = this.#parts;
+    return {
+      raft: raftViewOf(member),
+      revision: member.openState.revision,
+      roster: member
+        .members()
+        .map(({ id, name, clientUrls }) => ({ id: id.toString(16), name, clientUrls })),
+      alarms: [...new Set(member.alarms().map(({ kind }) => alarmNames[kind] ?? `${kind}`))],
+      flights: probe.takeFlights(),
+      work: { ...probe.takeBatches(), syncMs: this.#takeSyncs() },
+      changes: this.#takeChanges(),
+    };
+  }
+
+  #takeSyncs(): Sum {
+    const { sum, counts } = this.#parts.syncSec;
+    const told = this.#toldSyncSec;
+    const count = counts.reduce((all, some) => all + some, 0);
+    this.#toldSyncSec = { total: sum, count };
+    return { total: (sum - told.total) * 1000, count: count - told.count };
+  }
+
+  /** Reads the end of the history instead of watching, which would cost something for each write. */
+  #takeChanges(): KeyChange[] {
+    const { store } = this.#parts.member.insides.applier;
+    const told = Math.max(this.#toldRevision, store.compactedRevision);
+    const main = Math.max(told, store.revision - changesPerPulseMax) + 1;
+    this.#toldRevision = store.revision;
+    if (main > store.revision) return [];
+    const changes: KeyChange[] = [];
+    const head = new StoredHead();
+    let rows = 0;
+    store.history({ main, sub: 0 }, (revision, _sub, stored) => {
+      head.read(stored);
+      const { bytes, from, to } = head.key;
+      if (to - from <= sampledKeyBytesMax) {
+        changes.push({ key: latin1Of(bytes, from, to), revision, isDeleted: isTombstone(stored) });
+      }
+      return ++rows < changesPerPulseMax;
+    });
+    return changes;
+  }
+}
+
+function seenBy(access: Access, pulse: Omit<Pulse, "isRoot">): Pulse {
+  const guard = access.guard();
+  const mayRead = ({ key }: KeyChange): boolean => !guard({ from: key, to: `${key}\0` });
+  return { ...pulse, changes: pulse.changes.filter(mayRead), isRoot: !access.root() };
+}

@@ -1,0 +1,47 @@
+// Bounds one call of the page in time and size, so that it never holds up the member's clients.
+import type { Clock } from "../../base/ports.ts";
+
+const callMsMax = 2;
+export const itemsMax = 200;
+const itemBytesMax = 256 << 10;
+/** Reading the clock for each key would take longer than comparing the key. */
+const bytesPerLook = 8_192;
+/** What any step costs, as if it read so many bytes. */
+const stepBytes = 128;
+
+export class Budget {
+  readonly #clock: Clock;
+  readonly #untilMs: number;
+  #items = 0;
+  #itemBytes = 0;
+  #unclockedBytes = 0;
+  #isLate = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#untilMs = clock.nowMs() + callMsMax;
+  }
+
+  /** Never true before the first step, so every call makes progress. */
+  get isSpent(): boolean {
+    return this.#isLate || this.isFull;
+  }
+
+  get isFull(): boolean {
+    return this.#items >= itemsMax || this.#itemBytes >= itemBytesMax;
+  }
+
+  /** Records work on about so many bytes. */
+  onStep(bytes: number): void {
+    this.#unclockedBytes += stepBytes + bytes;
+    if (this.#unclockedBytes < bytesPerLook) return;
+    this.#unclockedBytes = 0;
+    this.#isLate = this.#clock.nowMs() >= this.#untilMs;
+  }
+
+  /** Records an item of the answer. */
+  onItem(bytes: number): void {
+    this.#items++;
+    this.#itemBytes += bytes;
+  }
+}

@@ -1,0 +1,48 @@
+// Sends the built files of the page. They are stored compressed and read for each request, so a
+// member keeps none of them in memory.
+import { readFile } from "node:fs/promises";
+import { extname } from "node:path";
+import { promisify } from "node:util";
+import { gunzip } from "node:zlib";
+import { type Fields, type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";
+import { takesGzip } from "../gateway/pages.ts";
+
+const contentTypes: Readonly<Record<string, string>> = {
+  ".html": "text/html; charset=utf-8",
+  ".js": "text/javascript; charset=utf-8",
+  ".css": "text/css; charset=utf-8",
+  ".svg": "image/svg+xml",
+};
+
+/** @param file its name is one of ours, never a part of the request. */
+export async function sendFile(
+  file: { readonly name: string; readonly fields: Fields },
+  request: HttpRequest,
+  reply: HttpReply,
+): Promise<void> {
+  const isPacked = takesGzip(request.header("accept-encoding") ?? "");
+  let body: Buffer;
+  try {
+    body = await readFile(new URL(`${folderOf(import.meta.url)}${file.name}.gz`, import.meta.url));
+    if (!isPacked) body = await promisify(gunzip)(body);
+  } catch {
+    reply.whole(
+      503,
+      plainType,
+      "The files of the page cannot be read. In a checkout: npm run build\n",
+    );
+    return;
+  }
+  const fields: Fields = [
+    ...file.fields,
+    ["Content-Type", contentTypes[extname(file.name)] ?? "application/octet-stream"],
+    ["Cache-Control", "no-store"],
+  ];
+  reply.whole(200, isPacked ? [...fields, ["Content-Encoding", "gzip"]] : fields, body);
+}
+
+/** @param here this module: in the source, compiled, or within the bundle. */
+function folderOf(here: string): string {
+  if (here.endsWith(".ts")) return "../../../.build/bundle/ui/";
+  return here.endsWith("/src/server/inspect/files.js") ? "../../../bundle/ui/" : "./ui/";
+}

@@ -1,0 +1,118 @@
+// Lists, searches and histories of keys. They walk only the intervals that the user may read, so
+// that no name, count or cursor tells of other keys.
+import { asBuffer, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
+import type { Interval } from "../../base/rangeTree.ts";
+import { rowValue } from "../../protocol/proto/row.ts";
+import type { KeyVersion } from "../../state/mvcc/keyHistory.ts";
+import type { KeyBounds } from "../../state/mvcc/sortedKeys.ts";
+import { clip, laterKey, withPrefix } from "./intervals.ts";
+import type { AnswerOf, KeyEntry, KeyRevision, RequestOf } from "./protocol.ts";
+import type { Look } from "./view.ts";
+
+/** The keys and folders directly below a prefix. The keys within a folder are skipped, not read. */
+export function listKeys(look: Look, request: RequestOf<"List">): AnswerOf<"List"> {
+  const { prefix, withDeleted } = request;
+  const { to } = withPrefix(prefix);
+  const items: KeyEntry[] = [];
+  let from: string | undefined = laterKey(request.from, prefix);
+  while (from !== undefined) {
+    let folder: string | undefined;
+    const next = walk(look, { from, to }, (key, version) => {
+      folder = folderOf(key, request);
+      if (folder !== undefined) return false;
+      if (version !== undefined || withDeleted) items.push(entryOf(look, key, version));
+      return true;
+    });
+    if (folder === undefined) return { items, next: next && (folderOf(next, request) ?? next) };
+    const count = countKeys(look, withPrefix(folder), withDeleted);
+    if (count > 0) items.push({ kind: "folder", key: folder, count });
+    look.budget.onItem(folder.length);
+    from = withPrefix(folder).to;
+  }
+  return { items, next: undefined };
+}
+
+/** The keys whose name, or value, contains a text. */
+export function searchKeys(look: Look, request: RequestOf<"Search">): AnswerOf<"Search"> {
+  const { text, inValues, from, withDeleted } = request;
+  const bytes = fromLatin1(text);
+  const isInValue = (version: KeyVersion): boolean => {
+    const value = rowValue(look.applier.store.read.rowOf(version));
+    look.budget.onStep(value.length);
+    return asBuffer(value).indexOf(bytes) >= 0;
+  };
+  const items: KeyEntry[] = [];
+  const next = walk(look, { from, to: undefined }, (key, version) => {
+    const matches =
+      version === undefined
+        ? withDeleted && key.includes(text)
+        : key.includes(text) || (inValues && isInValue(version));
+    if (matches) items.push(entryOf(look, key, version));
+    return true;
+  });
+  return { items, next };
+}
+
+/** The puts and deletions of a key, over all of its lives, back to the last compaction. */
+export function historyOf(look: Look, { key, from }: RequestOf<"History">): AnswerOf<"History"> {
+  const refusal = look.access.read({ key: fromLatin1(key), rangeEnd: emptyBytes });
+  if (refusal !== undefined) throw refusal;
+  const { store } = look.applier;
+  const items: KeyRevision[] = [];
+  for (let at = from || store.revision; at >= store.compactedRevision; ) {
+    const change = store.read.lastChange(key, at);
+    if (change === undefined) break;
+    if (look.budget.isSpent) return { items, next: at };
+    items.push({ ...change, readAt: Math.max(change.revision, store.compactedRevision) });
+    look.budget.onItem(0);
+    at = change.revision - 1;
+  }
+  return { items, next: undefined };
+}
+
+/**
+ * Visits the readable keys within `bounds`, deleted ones too, until `visit` returns false.
+ * @returns the first key that was not visited, if the budget ended the walk.
+ */
+function walk(
+  { applier, access, budget }: Look,
+  bounds: Interval,
+  visit: (key: string, version: KeyVersion | undefined) => boolean,
+): string | undefined {
+  let next: string | undefined;
+  let goesOn = true;
+  for (const interval of clip(access.readable(), bounds)) {
+    applier.store.read.visitKeys(boundsOf(interval), (key, version) => {
+      if (budget.isSpent) next = key;
+      budget.onStep(key.length);
+      goesOn = next === undefined && visit(key, version);
+      return goesOn;
+    });
+    if (!goesOn) break;
+  }
+  return next;
+}
+
+/** The folder directly below the prefix that holds a key, if there is one. */
+function folderOf(key: string, { prefix, separator }: RequestOf<"List">): string | undefined {
+  const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
+  return at < 0 ? undefined : key.slice(0, at + separator.length);
+}
+
+function countKeys({ applier, access }: Look, bounds: Interval, withDeleted: boolean): number {
+  let count = 0;
+  for (const interval of clip(access.readable(), bounds)) {
+    const { all, dead } = applier.store.read.countDead(boundsOf(interval));
+    count += withDeleted ? all : all - dead;
+  }
+  return count;
+}
+
+function entryOf({ budget }: Look, key: string, version: KeyVersion | undefined): KeyEntry {
+  budget.onItem(key.length);
+  return { kind: version === undefined ? "deleted" : "key", key };
+}
+
+function boundsOf({ from, to }: Interval): KeyBounds {
+  return { from: fromLatin1(from), to: to === undefined ? undefined : fromLatin1(to) };
+}

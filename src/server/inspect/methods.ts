@@ -1,0 +1,152 @@
+// All that a page's WebSocket may call: some methods of etcd, and those of protocol.ts.
+
+import { utf8Bytes } from "../../base/bytes.ts";
+import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../../base/errors.ts";
+import type { Access } from "../../state/auth/access.ts";
+import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../api/call.ts";
+import type { BoundMethods } from "../api/methods.ts";
+import { Activity, type ActivityParts } from "./activity.ts";
+import { Budget } from "./budget.ts";
+import { historyOf, listKeys, searchKeys } from "./keys.ts";
+import { listLeases, listQueues } from "./leases.ts";
+import { type AnswerOf, type CallName, type Harm, inspectPath, type Order } from "./protocol.ts";
+import { LookQueue } from "./queryQueue.ts";
+import { JsonRequest } from "./request.ts";
+import { listUsers } from "./users.ts";
+import type { Look } from "./view.ts";
+import { listWatchers } from "./watchers.ts";
+
+export interface InspectParts extends ActivityParts {
+  readonly methods: BoundMethods;
+  readonly mayWrite: boolean;
+  /**
+   * Asks the process that runs all members; without an order only for the faults in force.
+   * Undefined if the members run in several processes. Rejects with an EtcdError.
+   */
+  readonly askOwner: ((order: Order | undefined) => Promise<Harm>) | undefined;
+  readonly onMistake: (error: unknown) => void;
+}
+
+const readPaths: ReadonlySet<string> = new Set([
+  "/etcdserverpb.Auth/Authenticate",
+  "/etcdserverpb.KV/Range",
+  "/etcdserverpb.KV/RangeStream",
+  "/etcdserverpb.Lease/LeaseTimeToLive",
+  "/etcdserverpb.Watch/Watch",
+  "/grpc.health.v1.Health/Check",
+]);
+const writePaths: ReadonlySet<string> = new Set([
+  "/etcdserverpb.KV/Put",
+  "/etcdserverpb.KV/Txn",
+  "/etcdserverpb.Lease/LeaseRevoke",
+  inspectPath("Order"),
+]);
+
+const errReadOnly = new EtcdError(
+  StatusCode.permissionDenied,
+  "the page may only read: see --ui of the server",
+);
+const errNoFaults = new EtcdError(
+  StatusCode.failedPrecondition,
+  "only the members of quorlet dev can be harmed on purpose",
+);
+
+export function pageMethods(parts: InspectParts): MethodTable {
+  const { methods, mayWrite } = parts;
+  const activity = new Activity(parts);
+  const queue = new LookQueue();
+  const own = methods.bindMore(({ access }) => {
+    const stream: StreamMethod = (call) => activity.open(call, access);
+    return {
+      unary: callsOf(parts, access, queue),
+      stream: new Map([[inspectPath("Activity"), stream]]),
+    };
+  });
+  const isOffered = ([path]: readonly [string, unknown]): boolean =>
+    readPaths.has(path) || writePaths.has(path);
+  const unary = new Map([...[...methods.unary].filter(isOffered), ...own.unary]);
+  if (!mayWrite) for (const path of writePaths) unary.set(path, (call) => call.fail(errReadOnly));
+  return { unary, stream: new Map([...[...methods.stream].filter(isOffered), ...own.stream]) };
+}
+
+function callsOf(
+  parts: InspectParts,
+  access: Access,
+  queue: LookQueue,
+): ReadonlyMap<string, UnaryMethod> {
+  const { member, clock, mayWrite, askOwner, onMistake } = parts;
+
+  function looking<Name extends CallName>(
+    name: Name,
+    answer: (look: Look, request: JsonRequest) => AnswerOf<Name>,
+  ): [string, UnaryMethod] {
+    return method(name, async (request, call) => {
+      // A stranger takes no place in the queue, and a user may be deleted while its call waits.
+      refuse(access.existingUser());
+      await queue.turn(request.bytes);
+      // The member may have closed its doors and its store meanwhile.
+      if (call.cancelled) throw errCanceled;
+      refuse(access.existingUser() ?? (member.status().isRefilling ? errNoLeader : undefined));
+      return answer({ ...member.insides, access, budget: new Budget(clock) }, request);
+    });
+  }
+
+  function ask(order: Order | undefined): Promise<Harm> {
+    refuse(order === undefined ? access.existingUser() : access.root());
+    if (askOwner === undefined) throw errNoFaults;
+    return askOwner(order);
+  }
+
+  function method<Name extends CallName>(
+    name: Name,
+    answer: (request: JsonRequest, call: UnaryCall) => AnswerOf<Name> | Promise<AnswerOf<Name>>,
+  ): [string, UnaryMethod] {
+    const serve: UnaryMethod = async (call, message) => {
+      try {
+        call.respond(utf8Bytes(JSON.stringify(await answer(new JsonRequest(message), call))));
+      } catch (error) {
+        if (error instanceof EtcdError) call.fail(error);
+        else onMistake(error);
+      }
+    };
+    return [inspectPath(name), serve];
+  }
+
+  return new Map([
+    method("Hello", () => ({
+      clusterId: member.clusterId.toString(16),
+      id: member.id.toString(16),
+      mayWrite,
+      hasFaults: askOwner !== undefined,
+    })),
+    looking("List", (look, request) =>
+      listKeys(look, {
+        prefix: request.latin1("prefix"),
+        separator: request.pattern("separator"),
+        from: request.latin1("from"),
+        withDeleted: request.flag("withDeleted"),
+      }),
+    ),
+    looking("Search", (look, request) =>
+      searchKeys(look, {
+        text: request.pattern("text"),
+        inValues: request.flag("inValues"),
+        from: request.latin1("from"),
+        withDeleted: request.flag("withDeleted"),
+      }),
+    ),
+    looking("History", (look, request) =>
+      historyOf(look, { key: request.latin1("key"), from: request.natural("from") }),
+    ),
+    looking("Leases", (look, request) => listLeases(look, { from: request.natural("from") })),
+    looking("Queues", (look, request) => listQueues(look, { from: request.natural("from") })),
+    looking("Watchers", listWatchers),
+    looking("Users", listUsers),
+    method("Harm", () => ask(undefined)),
+    method("Order", (request) => ask(request.order())),
+  ]);
+}
+
+function refuse(error: EtcdError | undefined): void {
+  if (error !== undefined) throw error;
+}

@@ -1,0 +1,74 @@
+// Observes one member: counts its messages by peer and kind, and times its batches.
+import { LogIndex, type MemberId } from "../../base/brand.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { MemberObserver } from "../../member/internals.ts";
+import type { Member } from "../../member/member.ts";
+import type { Message } from "../../raft/message.ts";
+import type { Work } from "./protocol.ts";
+import { type Flight, type RaftView, tailEntriesMax } from "./scene.ts";
+
+export class Probe implements MemberObserver {
+  readonly #self: MemberId;
+  readonly #clock: Clock;
+  readonly #sent = new Map<MemberId, Map<Message["kind"], number>>();
+  #batchCommands = { total: 0, count: 0 };
+  #latencyMs = { total: 0, count: 0 };
+  /** One batch is timed at a time. */
+  #timed: { readonly sequence: number; readonly sinceMs: number } | undefined;
+
+  constructor(self: MemberId, clock: Clock) {
+    this.#self = self;
+    this.#clock = clock;
+  }
+
+  onMessages(messages: readonly Message[]): void {
+    for (const { to, kind } of messages) {
+      const counts = this.#sent.get(to) ?? new Map<Message["kind"], number>();
+      this.#sent.set(to, counts.set(kind, (counts.get(kind) ?? 0) + 1));
+    }
+  }
+
+  onBatch(sequence: number, commands: number): void {
+    this.#batchCommands.total += commands;
+    this.#batchCommands.count++;
+    this.#timed ??= { sequence, sinceMs: this.#clock.nowMs() };
+  }
+
+  onOutcome(sequence: number): void {
+    const timed = this.#timed;
+    if (timed === undefined || sequence < timed.sequence) return;
+    this.#timed = undefined;
+    // The outcome of a later batch means that the timed one was lost.
+    if (sequence > timed.sequence) return;
+    this.#latencyMs.total += this.#clock.nowMs() - timed.sinceMs;
+    this.#latencyMs.count++;
+  }
+
+  /** The messages since the last call. */
+  takeFlights(): Flight[] {
+    const from = this.#self.toString(16);
+    const flights = [...this.#sent].flatMap(([peer, counts]) =>
+      [...counts].map(([kind, count]) => ({ from, to: peer.toString(16), kind, count })),
+    );
+    this.#sent.clear();
+    return flights;
+  }
+
+  /** The batches since the last call. */
+  takeBatches(): Omit<Work, "syncMs"> {
+    const taken = { batchCommands: this.#batchCommands, latencyMs: this.#latencyMs };
+    this.#batchCommands = { total: 0, count: 0 };
+    this.#latencyMs = { total: 0, count: 0 };
+    return taken;
+  }
+}
+
+export function raftViewOf(member: Member): RaftView {
+  const { role, isLearner, term, commit, applied } = member.status();
+  const { raftLog } = member.insides;
+  const last = raftLog.lastIndex();
+  const first = Math.max(raftLog.firstIndex(), last - tailEntriesMax + 1);
+  const tail: number[] = [];
+  for (let index = first; index <= last; index++) tail.push(raftLog.term(LogIndex(index)) ?? 0);
+  return { role: isLearner ? "learner" : role, term, last, commit, applied, tail };
+}

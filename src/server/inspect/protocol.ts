@@ -1,0 +1,159 @@
+// The calls that the page has beside etcd's. They travel as JSON within the typed client's batches.
+// Keys are latin1 strings: one character for each byte. A page and its members are of one release.
+import type { Interval } from "../../base/rangeTree.ts";
+import type { Flight, Id, Link, RaftView } from "./scene.ts";
+
+export const inspectPath = (name: CallName | "Activity"): string => `/quorlet.Inspect/${name}`;
+
+/** Interval of the messages in the stream "Activity". */
+export const pulseMs = 200;
+
+interface Calls {
+  /** The only call that needs no user. */
+  Hello(request: Nothing): Hello;
+  List(request: ListRequest): Slice<KeyEntry, string>;
+  Search(request: SearchRequest): Slice<KeyEntry, string>;
+  /** Newest first. `from` is a revision; 0 is the current one. */
+  History(request: { key: string; from: number }): Slice<KeyRevision, number>;
+  Leases(request: { from: number }): Slice<LeaseEntry, number>;
+  /** Names of locks and elections; they may repeat. */
+  Queues(request: { from: number }): Slice<string, number>;
+  Watchers(request: Nothing): WatcherList;
+  Users(request: Nothing): UserList;
+  Harm(request: Nothing): Harm;
+  Order(request: Order): Harm;
+}
+
+type Nothing = Readonly<Record<string, never>>;
+export type CallName = keyof Calls;
+export type RequestOf<Name extends CallName> = Parameters<Calls[Name]>[0];
+export type AnswerOf<Name extends CallName> = ReturnType<Calls[Name]>;
+
+/** A part of a list. It may be empty although more follows, since each call has little time. */
+export interface Slice<Item, Cursor> {
+  readonly items: readonly Item[];
+  /** `from` of the next call; undefined at the end. */
+  readonly next: Cursor | undefined;
+}
+
+export interface Hello {
+  readonly clusterId: string;
+  readonly id: Id;
+  readonly mayWrite: boolean;
+  /** Whether all members run in one process, which can harm them on purpose. */
+  readonly hasFaults: boolean;
+}
+
+/** What a member did since its last pulse. */
+export interface Pulse {
+  readonly raft: RaftView;
+  readonly revision: number;
+  readonly roster: readonly RosterEntry[];
+  readonly alarms: readonly string[];
+  readonly flights: readonly Flight[];
+  readonly work: Work;
+  /** A sample: the newest changes, as far as the user may read their keys. */
+  readonly changes: readonly KeyChange[];
+  /** Whether the user may do everything. */
+  readonly isRoot: boolean;
+}
+
+export interface RosterEntry {
+  readonly id: Id;
+  readonly name: string;
+  readonly clientUrls: readonly string[];
+}
+
+/** Some observed values, from which a mean follows. */
+export interface Sum {
+  readonly total: number;
+  readonly count: number;
+}
+
+export interface Work {
+  readonly batchCommands: Sum;
+  /** From closing a batch to answering its callers. */
+  readonly latencyMs: Sum;
+  readonly syncMs: Sum;
+}
+
+export interface KeyChange {
+  readonly key: string;
+  readonly revision: number;
+  readonly isDeleted: boolean;
+}
+
+export interface ListRequest {
+  readonly prefix: string;
+  /** Empty: no folders. */
+  readonly separator: string;
+  readonly from: string;
+  /** Include deleted keys whose history is not compacted. */
+  readonly withDeleted: boolean;
+}
+
+export interface SearchRequest {
+  readonly text: string;
+  readonly inValues: boolean;
+  readonly from: string;
+  readonly withDeleted: boolean;
+}
+
+export type KeyEntry =
+  | { readonly kind: "key" | "deleted"; readonly key: string }
+  /** `key` ends with the separator. */
+  | { readonly kind: "folder"; readonly key: string; readonly count: number };
+
+export interface KeyRevision {
+  readonly revision: number;
+  /** 0 for a deletion. */
+  readonly version: number;
+  /** A revision that shows this version and is not compacted. */
+  readonly readAt: number;
+}
+
+export interface LeaseEntry {
+  /** In decimal. */
+  readonly id: string;
+  readonly ttlSec: number;
+  readonly keyCount: number;
+  /** Some of them. */
+  readonly keys: readonly string[];
+}
+
+export interface WatcherList {
+  readonly watchers: readonly WatcherEntry[];
+  readonly isComplete: boolean;
+}
+
+export interface WatcherEntry {
+  readonly keys: Interval;
+  /** The client's; only root sees it. */
+  readonly address: string | undefined;
+  readonly isBehind: boolean;
+}
+
+export interface UserList {
+  readonly isEnabled: boolean;
+  readonly users: readonly { readonly name: string; readonly roles: readonly string[] }[];
+  readonly roles: readonly { readonly name: string; readonly grants: readonly Grant[] }[];
+}
+
+export interface Grant {
+  readonly keys: Interval;
+  readonly mayRead: boolean;
+  readonly mayWrite: boolean;
+}
+
+/** What the page asks of the process that runs all members. */
+export type Order =
+  | { readonly kind: "kill" | "restart" | "pause" | "isolate" | "remove"; readonly member: Id }
+  | { readonly kind: "cut" | "cutOneWay"; readonly member: Id; readonly peer: Id }
+  | { readonly kind: "mend" | "add" };
+
+/** The faults in force. */
+export interface Harm {
+  readonly down: readonly Id[];
+  readonly paused: readonly Id[];
+  readonly cuts: readonly Link[];
+}

@@ -1,0 +1,85 @@
+// Reads the fields of a request in JSON. Each reader throws an EtcdError for a field of another type.
+import { utf8Text } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import type { Order } from "./protocol.ts";
+
+const errInvalid = (why: string): EtcdError =>
+  new EtcdError(StatusCode.invalidArgument, `invalid request: ${why}`);
+
+/** Node searches for a longer text in a time that grows with the product of both lengths. */
+const patternBytesMax = 250;
+/** Bytes outside of strings. Megabytes of brackets would take a second to parse. */
+const syntaxBytesMax = 1_024;
+const quote = 0x22;
+const backslash = 0x5c;
+
+export class JsonRequest {
+  readonly bytes: number;
+  readonly #fields: Readonly<Record<string, unknown>>;
+
+  constructor(message: Uint8Array) {
+    this.bytes = message.length;
+    if (hasTooMuchSyntax(message)) throw errInvalid("it has too many parts");
+    try {
+      this.#fields = Object(JSON.parse(utf8Text(message)));
+    } catch {
+      throw errInvalid("it is no JSON");
+    }
+  }
+
+  latin1(name: string): string {
+    const value = this.#fields[name];
+    if (typeof value === "string" && !/[\u0100-\uffff]/.test(value)) return value;
+    throw errInvalid(`${name} must be a latin1 string`);
+  }
+
+  /** A text to search for. */
+  pattern(name: string): string {
+    const value = this.latin1(name);
+    if (value.length <= patternBytesMax) return value;
+    throw errInvalid(`${name} must have at most ${patternBytesMax} bytes`);
+  }
+
+  natural(name: string): number {
+    const value = this.#fields[name];
+    if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
+    throw errInvalid(`${name} must be a whole number from 0`);
+  }
+
+  flag(name: string): boolean {
+    const value = this.#fields[name];
+    if (typeof value === "boolean") return value;
+    throw errInvalid(`${name} must be true or false`);
+  }
+
+  order(): Order {
+    const { kind } = this.#fields;
+    switch (kind) {
+      case "kill":
+      case "restart":
+      case "pause":
+      case "isolate":
+      case "remove":
+        return { kind, member: this.latin1("member") };
+      case "cut":
+      case "cutOneWay":
+        return { kind, member: this.latin1("member"), peer: this.latin1("peer") };
+      case "mend":
+      case "add":
+        return { kind };
+      default:
+        throw errInvalid("kind names no order");
+    }
+  }
+}
+
+function hasTooMuchSyntax(json: Uint8Array): boolean {
+  let syntaxBytes = 0;
+  let isInString = false;
+  for (let at = 0; at < json.length; at++) {
+    if (!isInString && ++syntaxBytes > syntaxBytesMax) return true;
+    if (json[at] === backslash) at++;
+    else if (json[at] === quote) isInString = !isInString;
+  }
+  return false;
+}

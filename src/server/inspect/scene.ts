@@ -1,0 +1,74 @@
+// One moment of a cluster as the page draws it. A live cluster and the simulator both produce it.
+import type { Message } from "../../raft/message.ts";
+import type { RaftRole } from "../../raft/types.ts";
+
+/** A member's id in hexadecimal. */
+export type Id = string;
+
+export interface Scene {
+  readonly atMs: number;
+  readonly members: readonly SceneMember[];
+  /** Messages sent since the scene before. */
+  readonly flights: readonly Flight[];
+  readonly cuts: readonly Link[];
+}
+
+export interface SceneMember {
+  readonly id: Id;
+  readonly name: string;
+  /** "silent": the page hears nothing of it and does not know why. */
+  readonly health: "up" | "paused" | "down" | "silent";
+  /** The last that is known; undefined if the member was never heard. */
+  readonly raft: RaftView | undefined;
+}
+
+export interface RaftView {
+  readonly role: RaftRole | "learner";
+  readonly term: number;
+  readonly last: number;
+  readonly commit: number;
+  readonly applied: number;
+  /** Terms of up to `tailEntriesMax` entries that end at `last`. */
+  readonly tail: readonly number[];
+}
+
+export const tailEntriesMax = 16;
+
+/** One direction between two members. */
+export interface Link {
+  readonly from: Id;
+  readonly to: Id;
+}
+
+export interface Flight extends Link {
+  readonly kind: Message["kind"];
+  readonly count: number;
+}
+
+/** A scene of the simulator, after one event. */
+export interface Step extends Scene {
+  /** What `npm run sim -- --trace` prints for the event. */
+  readonly lines: readonly string[];
+}
+
+/** The steps [first, last] of the tour, and what they teach. */
+export interface Chapter {
+  readonly title: string;
+  readonly text: string;
+  readonly first: number;
+  readonly last: number;
+}
+
+/** A whole run of the simulator. */
+export interface Recording {
+  readonly steps: readonly Step[];
+  /** Steps before the first one that were dropped, since the run was too long. */
+  readonly droppedSteps: number;
+  /** Empty for a seed. */
+  readonly chapters: readonly Chapter[];
+  /** The promise that the last step broke. */
+  readonly failure: string | undefined;
+}
+
+/** A seed, or the guided tour. */
+export type RunName = number | "tour";

@@ -1,0 +1,27 @@
+// Lists users and roles: all of them for root, the own ones for everybody else.
+
+import { type Permission, PermissionKind } from "../../protocol/proto/auth.ts";
+import { intervalOf } from "../../state/auth/keySet.ts";
+import type { Grant, UserList } from "./protocol.ts";
+import type { Look } from "./view.ts";
+
+export function listUsers({ applier: { auth }, access }: Look): UserList {
+  return {
+    isEnabled: auth.isEnabled,
+    users: [...auth.users.values()]
+      .filter(({ name }) => access.user(name) === undefined)
+      .map(({ name, roles }) => ({ name, roles })),
+    roles: [...auth.roles.values()]
+      .filter(({ name }) => access.role(name) === undefined)
+      .map(({ name, permissions }) => ({ name, grants: permissions.map(grantOf) })),
+  };
+}
+
+function grantOf(permission: Permission): Grant {
+  const isBoth = permission.kind === PermissionKind.readWrite;
+  return {
+    keys: intervalOf(permission),
+    mayRead: isBoth || permission.kind === PermissionKind.read,
+    mayWrite: isBoth || permission.kind === PermissionKind.write,
+  };
+}

@@ -1,0 +1,22 @@
+// Lists who watches on this member, as far as the user may read the watched keys.
+import { Pace } from "../../state/watch/watcher.ts";
+import type { WatcherEntry, WatcherList } from "./protocol.ts";
+import type { Look } from "./view.ts";
+
+export function listWatchers({ hub, access, budget }: Look): WatcherList {
+  const guard = access.guard();
+  const isRoot = access.root() === undefined;
+  const watchers: WatcherEntry[] = [];
+  for (const stream of hub.streams) {
+    const address = isRoot ? stream.sink.address : undefined;
+    for (const { span, pace } of stream.watchers.values()) {
+      if (budget.isSpent) return { watchers, isComplete: false };
+      const { from, to } = span.interval;
+      budget.onStep(from.length);
+      if (guard(span.interval) !== undefined) continue;
+      watchers.push({ keys: { from, to }, address, isBehind: pace !== Pace.live });
+      budget.onItem(from.length + (to?.length ?? 0));
+    }
+  }
+  return { watchers, isComplete: true };
+}

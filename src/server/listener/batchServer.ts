@@ -1,0 +1,82 @@
+// The door for clients that send their calls in batches: threads of this process, and programs
+// behind a WebSocket.
+
+import type { MemberId, Term } from "../../base/brand.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { LeaderNews } from "../../protocol/batch/callBatch.ts";
+import type { MethodTable } from "../api/call.ts";
+import { defaultSessionLimits, Session, type SessionHost, type SessionLimits } from "./session.ts";
+import type { DoorPort } from "./sessionPort.ts";
+
+export interface EmbeddedDoorOptions {
+  /** Called when there is output, at least once between two flushes. */
+  requestFlush(): void;
+  /** Receives an error that is not a refusal, thrown by a method. */
+  onMistake(error: unknown): void;
+  readonly clock?: Clock;
+  /** The member behind the door, for clients that do not know which member they have reached. */
+  readonly self?: bigint;
+  readonly limits?: Partial<SessionLimits>;
+}
+
+export class EmbeddedDoor {
+  readonly #host: SessionHost;
+  readonly #limits: SessionLimits;
+  readonly #sessions = new Set<Session>();
+  #methods: MethodTable | undefined;
+  #news: LeaderNews;
+
+  constructor(options: EmbeddedDoorOptions) {
+    this.#limits = { ...defaultSessionLimits, ...options.limits };
+    this.#host = {
+      requestFlush: () => options.requestFlush(),
+      onMistake: (error) => options.onMistake(error),
+      onClosed: (session) => void this.#sessions.delete(session),
+      clock: options.clock ?? { nowMs: () => performance.now() },
+    };
+    this.#news = { leader: 0n, term: 0, self: options.self ?? 0n };
+  }
+
+  /** Number of connected clients. */
+  get clientCount(): number {
+    return this.#sessions.size;
+  }
+
+  /**
+   * Adds a client. Its calls wait in the port until `serve`.
+   * @param methods other methods than those of `serve`; only after it.
+   * @returns a function that sends the client a sign of life while nothing else is sent.
+   */
+  attach(
+    port: DoorPort,
+    limits: SessionLimits = this.#limits,
+    methods = this.#methods,
+  ): { tellLeader(): void } {
+    const session = new Session(port, this.#host, limits);
+    this.#sessions.add(session);
+    if (methods !== undefined) session.open(methods, this.#news);
+    return { tellLeader: () => session.tellLeader(this.#news) };
+  }
+
+  /** Starts to answer. */
+  serve(methods: MethodTable): void {
+    this.#methods = methods;
+    for (const session of this.#sessions) session.open(methods, this.#news);
+  }
+
+  /** Tells all clients the leader; 0 if it is unknown. */
+  tellLeader(leader: MemberId, term: Term): void {
+    this.#news = { ...this.#news, leader, term };
+    if (this.#methods === undefined) return;
+    for (const session of this.#sessions) session.tellLeader(this.#news);
+  }
+
+  /** Sends the answers of this turn, in one batch per client. */
+  flush(): void {
+    for (const session of this.#sessions) session.flush();
+  }
+
+  close(): void {
+    for (const session of [...this.#sessions]) session.close();
+  }
+}

@@ -1,0 +1,53 @@
+// Everything that a member serves over HTTP besides gRPC: JSON gateway, pages, upgrades.
+
+import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
+import type { MethodTable } from "../api/call.ts";
+import { type AccessRules, openAccess } from "../gateway/access.ts";
+import { defaultGatewayLimits, type GatewayLimits } from "../gateway/exchange.ts";
+import { Http1Server, type UpgradeHandler } from "../gateway/http1.ts";
+import { versionPage } from "../gateway/pages.ts";
+import { Gateway, type Page } from "../gateway/server.ts";
+import { GrpcStats } from "../grpc/stats.ts";
+
+export interface HttpDoorOptions {
+  readonly methods: MethodTable;
+  /** Whether to serve the JSON gateway. Default: true. */
+  readonly json?: boolean;
+  readonly access?: AccessRules;
+  readonly limits?: Partial<GatewayLimits>;
+  readonly timers?: Timers;
+  /** Pages besides `/version`, by path. */
+  readonly pages?: ReadonlyMap<string, Page>;
+  /** Handlers by path. */
+  readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;
+  /** Counts the calls. */
+  readonly stats?: GrpcStats;
+  /**
+   * Asks the owner to flush the door once, at the end of the turn; by default setImmediate does.
+   */
+  readonly requestFlush?: () => void;
+  /** Use node:http for all of HTTP/1.1; tests compare our own reader with it. */
+  readonly isSlow?: boolean;
+  readonly onMistake: (error: unknown) => void;
+}
+
+export interface HttpDoor {
+  readonly gateway: Gateway;
+  readonly http1: Http1Server;
+}
+
+export function openHttpDoor(options: HttpDoorOptions): HttpDoor {
+  const gateway = new Gateway({
+    methods: options.json === false ? undefined : options.methods,
+    pages: new Map([["/version", versionPage], ...(options.pages ?? [])]),
+    access: options.access ?? openAccess,
+    limits: { ...defaultGatewayLimits, ...options.limits },
+    timers: options.timers ?? systemTimers,
+    stats: options.stats ?? new GrpcStats(),
+    onMistake: options.onMistake,
+  });
+  const { upgrades = new Map(), requestFlush, isSlow = false } = options;
+  const flushing = requestFlush && { requestFlush };
+  const http1 = new Http1Server({ gateway, upgrades, isSlow, ...flushing });
+  return { gateway, http1 };
+}

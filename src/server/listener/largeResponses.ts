@@ -1,0 +1,64 @@
+// The long answers and stream messages of one client, sent in parts. Calls take turns; the messages
+// of one stream keep their order.
+import { emptyBytes, totalBytes } from "../../base/bytes.ts";
+
+/** The record that completes something: an answer, a message of a stream, or the stream itself. */
+type LastKind = "answer" | "message" | "end";
+
+interface LongAnswer {
+  /** Unsent parts, in reverse order. */
+  readonly parts: Uint8Array[];
+  readonly kind: LastKind;
+}
+
+export interface AnswerPart {
+  readonly id: number;
+  readonly bytes: Uint8Array;
+  readonly kind: LastKind | "part";
+}
+
+export class LongAnswers {
+  /** By call; the next one to send is first. */
+  readonly #waiting = new Map<number, LongAnswer[]>();
+  #bytes = 0;
+
+  /** Bytes that were not sent yet. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.size === 0;
+  }
+
+  has(id: number): boolean {
+    return this.#waiting.has(id);
+  }
+
+  add(id: number, kind: LastKind, parts: readonly Uint8Array[]): void {
+    this.#bytes += totalBytes(parts);
+    const answers = this.#waiting.get(id) ?? [];
+    answers.push({ parts: parts.toReversed(), kind });
+    this.#waiting.set(id, answers);
+  }
+
+  /** Drops what the client no longer needs. */
+  drop(id: number): void {
+    for (const { parts } of this.#waiting.get(id) ?? []) this.#bytes -= totalBytes(parts);
+    this.#waiting.delete(id);
+  }
+
+  next(): AnswerPart | undefined {
+    const [[id, answers] = [0, []]] = this.#waiting;
+    const [answer] = answers;
+    if (answer === undefined) return undefined;
+    const bytes = answer.parts.pop() ?? emptyBytes;
+    const isLast = answer.parts.length === 0;
+    this.#bytes -= bytes.length;
+    if (isLast) answers.shift();
+    // Move the call to the end of the queue.
+    this.#waiting.delete(id);
+    if (answers.length > 0) this.#waiting.set(id, answers);
+    return { id, bytes, kind: isLast ? answer.kind : "part" };
+  }
+}

@@ -1,0 +1,74 @@
+// Derives the limits of a member's doors from the limits of requests. With etcd's defaults, the
+// doors keep their own defaults.
+import { messageBytesMax, type RequestLimits } from "../../base/requestLimits.ts";
+import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
+import { defaultGatewayLimits, type GatewayLimits } from "../gateway/exchange.ts";
+import type { GrpcLimits } from "../grpc/exchange.ts";
+import { defaultSessionLimits, type SessionLimits } from "./session.ts";
+import { defaultWsDoorLimits, type WsDoorLimits } from "./webSocketServer.ts";
+
+export interface DoorLimits {
+  readonly http2: Partial<Http2Limits>;
+  readonly grpc: Partial<GrpcLimits>;
+  readonly gateway: Partial<GatewayLimits>;
+  readonly sockets: Partial<WsDoorLimits>;
+  readonly embedded: Partial<SessionLimits>;
+}
+
+/**
+ * Limits for several messages have room for this many of the longest ones, such as values and the
+ * values that they replaced.
+ */
+const messagesBeside = 4;
+
+export function doorLimitsFor(requests: RequestLimits): DoorLimits {
+  const messageBytes = messageBytesMax(requests);
+  const atLeast = (usualBytes: number): number =>
+    Math.max(usualBytes, messagesBeside * messageBytes);
+  const { session } = defaultWsDoorLimits;
+  return {
+    http2: {
+      queuedBytesPerConnectionMax: atLeast(defaultHttp2Limits.queuedBytesPerConnectionMax),
+      queuedBytesServerMax: atLeast(defaultHttp2Limits.queuedBytesServerMax),
+      heldBytesPerConnectionMax: atLeast(defaultHttp2Limits.heldBytesPerConnectionMax),
+      heldBytesServerMax: atLeast(defaultHttp2Limits.heldBytesServerMax),
+    },
+    grpc: { messageBytesMax: messageBytes },
+    gateway: gatewayLimitsFor(messageBytes, atLeast),
+    sockets: {
+      // The frame also contains calls that the client made earlier in the same turn.
+      frameBytesMax: messageBytes + callsBesideBytes,
+      backlogBytesMax: atLeast(defaultWsDoorLimits.backlogBytesMax),
+      session: {
+        ...session,
+        overdraftBytesMax: atLeast(session.overdraftBytesMax),
+        answerBytesMax: atLeast(session.answerBytesMax),
+      },
+    },
+    embedded: {
+      overdraftBytesMax: atLeast(defaultSessionLimits.overdraftBytesMax),
+      answerBytesMax: atLeast(defaultSessionLimits.answerBytesMax),
+    },
+  };
+}
+
+const callsBesideBytes = 6 << 20;
+
+function gatewayLimitsFor(
+  messageBytes: number,
+  atLeast: (usualBytes: number) => number,
+): Partial<GatewayLimits> {
+  const usual = defaultGatewayLimits;
+  const times = messageBytes / usual.messageBytesMax;
+  return {
+    messageBytesMax: messageBytes,
+    // Base64 and white space make a body longer than its message.
+    bodyBytesMax: 2 * messageBytes,
+    // A longer body may need more time.
+    requestMsMax: Math.ceil(usual.requestMsMax * Math.max(1, times)),
+    heldBytesMax: atLeast(usual.heldBytesMax),
+    answerBytesMax: atLeast(usual.answerBytesMax),
+    wholeAnswerBytesMax: atLeast(usual.wholeAnswerBytesMax),
+    streamBacklogBytesEnd: atLeast(usual.streamBacklogBytesEnd),
+  };
+}

@@ -1,0 +1,338 @@
+// The single port of a member. It is bound early and served later, and the first bytes of a
+// connection determine its protocol.
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { type Log, silentLog } from "../../base/ports.ts";
+import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { connectionPreface } from "../../protocol/http2/frames.ts";
+import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
+import type { RequestHead } from "../../protocol/http2/requestHead.ts";
+import { literalFields } from "../../protocol/http2/responseBlocks.ts";
+import { Http2Server } from "../../protocol/http2/server.ts";
+import type { RequestHandler } from "../../protocol/http2/stream.ts";
+import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
+import type { MethodTable } from "../api/call.ts";
+import type { Http1Server } from "../gateway/http1.ts";
+import { gatewayRoute } from "../gateway/http2.ts";
+import type { Gateway } from "../gateway/server.ts";
+import { defaultGrpcLimits, type GrpcLimits } from "../grpc/exchange.ts";
+import { GrpcServer } from "../grpc/server.ts";
+import { GrpcStats } from "../grpc/stats.ts";
+import { usualFields } from "../grpc/status.ts";
+import { TlsDoor } from "../tls/clientTls.ts";
+import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
+import type { HttpDoor } from "./httpServer.ts";
+
+export interface ListenerOptions {
+  /** Receives an error that is not a refusal, thrown by a method; by default it is rethrown. */
+  readonly onMistake?: (error: unknown) => void;
+  /** Asks the owner to call `flush` once, at the end of the turn; by default setImmediate does. */
+  readonly requestFlush?: () => void;
+  readonly http2?: Partial<Http2Limits>;
+  /** Limit of connections, if the process can hold fewer than `http2` allows. */
+  readonly connectionsMax?: number;
+  readonly grpc?: Partial<GrpcLimits>;
+  /** Counts the calls. */
+  readonly stats?: GrpcStats;
+  readonly timers?: Timers;
+  readonly log?: Log;
+}
+
+export interface ListenAddress {
+  readonly host: string;
+  /** 0 for any free port. */
+  readonly port: number;
+  /** Allow other processes to listen on the same address, if Node supports it. */
+  readonly reusePort?: boolean;
+}
+
+export interface BoundAddress extends ListenAddress {
+  /** Releases this address; only before `serve`. */
+  close(): Promise<void>;
+}
+
+export interface UnixAddress {
+  readonly path: string;
+}
+
+/** What one address serves. */
+export interface DoorRules {
+  /** With it, only TLS is accepted; missing: only plain text. */
+  readonly tls?: ServerTlsSettings | AutoTls;
+  /**
+   * "grpc" and "http" exclude each other, as with etcd's --listen-client-http-urls; "metrics"
+   * serves only metrics and health over HTTP/1.1, as with --listen-metrics-urls.
+   */
+  readonly serves?: Serves;
+}
+
+type Serves = "all" | "grpc" | "http" | "metrics";
+
+/** Three bytes are enough to recognize HTTP/2; with fewer, wait for more. */
+const http2Mark = connectionPreface.subarray(0, 3);
+const http1Start = /^[A-Za-z]{1,20}( |$)/;
+const http1Refusal =
+  "HTTP/1.1 505 HTTP Version Not Supported\r\n" +
+  "content-type: text/plain\r\nconnection: close\r\ncontent-length: 27\r\n\r\n" +
+  "this port speaks gRPC only\n";
+const keepAliveAfterMs = 60_000;
+
+export class Listener {
+  readonly #options: ListenerOptions;
+  readonly #http2Limits: Http2Limits;
+  readonly #timers: Timers;
+  readonly #log: Log;
+  readonly #connectionsMax: number;
+  readonly #refusals: SeldomLog;
+  readonly #servers: Server[] = [];
+  /** Accepted connections whose protocol is not known yet, with the bytes read so far. */
+  readonly #fresh = new Map<Socket, Fresh>();
+  /** All sockets that are not closed. */
+  readonly #sockets = new Set<Socket>();
+  #http2: Http2Server | undefined;
+  #http1: Http1Server | undefined;
+
+  constructor(options: ListenerOptions = {}) {
+    this.#options = options;
+    this.#http2Limits = { ...defaultHttp2Limits, ...options.http2 };
+    this.#timers = options.timers ?? systemTimers;
+    this.#log = options.log ?? silentLog;
+    this.#refusals = new SeldomLog(this.#log, this.#timers);
+    const { connectionsMax } = this.#http2Limits;
+    this.#connectionsMax = Math.min(connectionsMax, options.connectionsMax ?? connectionsMax);
+  }
+
+  /**
+   * Binds one more address. Connections wait, unread, until `serve`.
+   * @returns the bound address.
+   * @throws the system's error, such as EADDRINUSE, or an error for unusable certificates.
+   */
+  async listen(address: ListenAddress, rules: DoorRules = {}): Promise<BoundAddress> {
+    const server = await this.#listen(address, rules);
+    const bound = server.address() as AddressInfo;
+    const close = async (): Promise<void> => {
+      this.#servers.splice(this.#servers.indexOf(server), 1);
+      // Do not wait for clients that have already connected.
+      server.close();
+    };
+    return { host: bound.address, port: bound.port, close };
+  }
+
+  /**
+   * The same for a unix socket. The caller must first remove a socket file that is no longer in
+   * use.
+   */
+  async listenUnix(address: UnixAddress, rules: DoorRules = {}): Promise<void> {
+    await this.#listen(address, rules);
+  }
+
+  async #listen(address: ListenAddress | UnixAddress, rules: DoorRules): Promise<Server> {
+    const { serves = "all" } = rules;
+    const secure =
+      rules.tls &&
+      new TlsDoor({
+        settings: rules.tls,
+        handshakeMsMax: this.#http2Limits.handshakeMsMax,
+        log: this.#log,
+        clock: this.#timers,
+        onSecure: (socket, callerName) => {
+          socket.allowHalfOpen = true;
+          this.#welcome(socket, { serves, secure: undefined, callerName });
+        },
+      });
+    // Delayed packets (Nagle's algorithm) would slow down a server that writes once per turn.
+    // Half-open connections are allowed because a client that has sent everything may still wait
+    // for its answer.
+    const server = createServer({ noDelay: true, pauseOnConnect: true, allowHalfOpen: true });
+    server.on("connection", (socket) => this.#onConnection(socket, { serves, secure }));
+    await new Promise<void>((resolve, reject) => {
+      server.once("error", reject);
+      server.listen({ ...address }, () => {
+        server.off("error", reject);
+        server.on("error", (error) => this.#log.warn("accept failed", { why: `${error}` }));
+        resolve();
+      });
+    });
+    this.#servers.push(server);
+    return server;
+  }
+
+  /**
+   * Starts to answer, beginning with the connections that are waiting. Called once.
+   * @param http serves HTTP/1; without it such connections are refused.
+   */
+  serve(methods: MethodTable, http?: HttpDoor): void {
+    this.#http1 = http?.http1;
+    const timers = this.#timers;
+    const grpc = new GrpcServer({
+      methods,
+      limits: { ...defaultGrpcLimits, ...this.#options.grpc },
+      timers,
+      stats: this.#options.stats ?? new GrpcStats(),
+      onMistake: this.#options.onMistake ?? throwOn,
+    });
+    this.#http2 = new Http2Server({
+      handler: http === undefined ? grpc : besideGateway(grpc, http.gateway),
+      usual: usualFields,
+      limits: this.#http2Limits,
+      timers,
+      requestFlush: this.#options.requestFlush ?? (() => setImmediate(() => this.flush())),
+    });
+    for (const [socket, { way }] of [...this.#fresh]) this.#begin(socket, way);
+  }
+
+  /** Serves HTTP/2 on a stream that came through no address; only after `serve`. */
+  acceptHttp2(stream: Duplex): void {
+    this.#http2?.accept(stream, Buffer.alloc(0));
+  }
+
+  /** Writes the output of the turn, once per connection. */
+  flush(): void {
+    this.#http2?.flush();
+    this.#http1?.flush();
+  }
+
+  /**
+   * Stops accepting connections, lets open calls finish for at most `graceMs`, then closes
+   * everything. Resolves when nothing is open any more.
+   */
+  async close(options: { readonly graceMs: number }): Promise<void> {
+    const stopped = Promise.all(
+      this.#servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve()))),
+    );
+    const drained = new Promise<void>((resolve) => {
+      if (this.#http2 === undefined) resolve();
+      else this.#http2.shutdown(options.graceMs, resolve);
+    });
+    await Promise.all([drained, this.#http1?.close(options.graceMs)]);
+    for (const socket of this.#sockets) socket.destroy();
+    await stopped;
+  }
+
+  #onConnection(socket: Socket, way: Way): void {
+    if (this.#sockets.size >= this.#connectionsMax) {
+      const connections = this.#connectionsMax;
+      this.#refusals.warn("full", "refused a client: too many connections", {
+        connections,
+      });
+      socket.destroy();
+      return;
+    }
+    this.#sockets.add(socket);
+    socket.on("close", () => this.#sockets.delete(socket));
+    // For errors before the protocol is known; later owners add their own listeners.
+    socket.on("error", () => socket.destroy());
+    socket.setKeepAlive(true, keepAliveAfterMs);
+    this.#welcome(socket, way);
+  }
+
+  // Handles a readable socket, either plain or after its handshake.
+  #welcome(socket: Socket, way: Way): void {
+    this.#fresh.set(socket, { first: Buffer.alloc(0), way });
+    socket.on("error", () => socket.destroy());
+    socket.once("close", () => this.#fresh.delete(socket));
+    if (this.#http2 !== undefined) this.#begin(socket, way);
+  }
+
+  #begin(socket: Socket, way: Way): void {
+    if (way.secure === undefined) this.#sniff(socket, way);
+    else {
+      this.#fresh.delete(socket);
+      // Close at once if the client leaves during the handshake.
+      socket.allowHalfOpen = false;
+      way.secure.accept(socket);
+    }
+  }
+
+  #sniff(socket: Socket, way: Way): void {
+    const cancelDeadline = this.#timers.after(this.#http2Limits.handshakeMsMax, () =>
+      socket.destroy(),
+    );
+    const onData = (chunk: Buffer): void => {
+      const first = Buffer.concat([this.#fresh.get(socket)?.first ?? Buffer.alloc(0), chunk]);
+      const kind = kindOf(first);
+      this.#fresh.set(socket, { first, way });
+      if (kind === "unknown") return;
+      cancelDeadline();
+      socket.off("data", onData).off("end", onEnd);
+      this.#fresh.delete(socket);
+      this.#handOver(socket, isServed(kind, way) ? kind : "garbage", { first, way });
+    };
+    const onEnd = (): void => void socket.destroy();
+    socket.on("data", onData);
+    socket.once("end", onEnd);
+    socket.once("close", cancelDeadline);
+    socket.resume();
+  }
+
+  #handOver(socket: Socket, kind: "http2" | "http1" | "garbage", { first, way }: Fresh): void {
+    if (kind === "http2") {
+      this.#http2?.accept(socket, first, way.callerName);
+    } else if (kind === "garbage") {
+      socket.destroy();
+    } else if (this.#http1 !== undefined) {
+      socket.pause();
+      this.#http1.accept(socket, first, { pagesOnly: way.serves === "metrics" });
+    } else {
+      socket.end(http1Refusal, () => socket.destroy());
+    }
+  }
+}
+
+/** How to handle the connections of one address. */
+interface Way {
+  readonly serves: Serves;
+  /** Performs the TLS handshake; undefined for plain text. */
+  readonly secure: TlsDoor | undefined;
+  /** Name in the client's verified certificate. */
+  readonly callerName?: string | undefined;
+}
+
+interface Fresh {
+  readonly first: Buffer;
+  readonly way: Way;
+}
+
+function isServed(kind: "http2" | "http1" | "garbage", { serves }: Way): boolean {
+  if (serves === "metrics") return kind === "http1";
+  return kind !== "http1" || serves !== "grpc";
+}
+
+function kindOf(first: Buffer): "http2" | "http1" | "garbage" | "unknown" {
+  const known = first.subarray(0, http2Mark.length);
+  if (known.equals(http2Mark.subarray(0, known.length))) {
+    return known.length === http2Mark.length ? "http2" : "unknown";
+  }
+  const start = first.subarray(0, 21).toString("latin1");
+  if (!http1Start.test(start)) return "garbage";
+  return start.includes(" ") ? "http1" : "unknown";
+}
+
+// One port and one protocol for two kinds of requests, distinguished by their content type.
+function besideGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
+  const isGrpc = (head: RequestHead): boolean =>
+    head.get("content-type")?.startsWith("application/grpc") === true;
+  return {
+    route(head, isSecure, caller) {
+      // Do not pass the caller's name to JSON calls: the caller may be a proxy that uses its own
+      // certificate for other users.
+      const json = isGrpc(head)
+        ? undefined
+        : gatewayRoute(gateway, head, { isSecure, address: caller.address });
+      return json ?? grpc.route(head, isSecure, caller);
+    },
+    refuse(head, stream) {
+      if (isGrpc(head)) grpc.refuse(head, stream);
+      else {
+        stream.begin(tooManyRequests);
+        stream.finish();
+      }
+    },
+  };
+}
+
+const tooManyRequests = literalFields([[":status", "429"]]);
+
+function throwOn(error: unknown): never {
+  throw error;
+}

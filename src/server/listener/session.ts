@@ -1,0 +1,375 @@
+// One client that sends its calls in batches: its open calls and streams, and the answers of the
+// turn.
+
+import { copyBytes, totalBytes } from "../../base/bytes.ts";
+import {
+  EtcdError,
+  errServiceNotServed,
+  errTooManyRequests,
+  errUnknownMethod,
+} from "../../base/errors.ts";
+import type { Clock } from "../../base/ports.ts";
+import {
+  type BatchedCallHead,
+  BatchWriter,
+  type CallVisitor,
+  type LeaderNews,
+  messageCostBytes,
+  type OpenHead,
+  readCalls,
+} from "../../protocol/batch/callBatch.ts";
+import { AnswerLine, type InLine, takenTimes } from "../../protocol/http2/responseQueue.ts";
+import {
+  type MethodTable,
+  type StreamMethod,
+  type UnaryMethod,
+  wholeBytesMax,
+} from "../api/call.ts";
+import { errAnswerBacklog, errNotStream, errNotUnary } from "../grpc/errors.ts";
+import { LongAnswers } from "./largeResponses.ts";
+import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";
+import { type DoorPort, postedBytesMax } from "./sessionPort.ts";
+
+export interface SessionLimits {
+  /** Open calls of one client; further ones are refused at once. */
+  readonly callsMax: number;
+  /** Open streams of one client; further ones are refused at once. */
+  readonly streamsMax: number;
+  /** Different paths that one client may use; the client is disconnected if it uses more. */
+  readonly methodsMax: number;
+  /** Headers of one client, and bytes of each; the client is disconnected if it sends more. */
+  readonly headersMax: number;
+  readonly headerBytesMax: number;
+  /** Credit of a stream; the client is disconnected if it grants more. */
+  readonly creditBytesMax: number;
+  /**
+   * Bytes that a method may send without credit, in reply to requests; beyond this the stream ends.
+   */
+  readonly overdraftBytesMax: number;
+  /**
+   * Unsent answers for one client. Above this, no read is started for it; long reads already stop
+   * at a quarter. Answers to reads under way may use up to twice as much, and fail beyond.
+   */
+  readonly answerBytesMax: number;
+  /** A batch of this size is sent before the turn ends. */
+  readonly batchBytesMax: number;
+}
+
+export const defaultSessionLimits: SessionLimits = {
+  callsMax: 65_536,
+  streamsMax: 1_024,
+  methodsMax: 256,
+  headersMax: 16,
+  headerBytesMax: 8_192,
+  creditBytesMax: 64 << 20,
+  overdraftBytesMax: 64 << 20,
+  answerBytesMax: 256 << 20,
+  batchBytesMax: 1 << 20,
+};
+
+/** A turn sends parts until they reach this size. */
+const turnBytesMin = 32_768;
+
+/** Shared by all clients of a door. */
+export interface SessionHost {
+  requestFlush(): void;
+  /** Receives an error that is not a refusal, thrown by a method. */
+  onMistake(error: unknown): void;
+  onClosed(session: Session): void;
+  readonly clock: Clock;
+}
+
+type Route =
+  | { readonly kind: "unary"; readonly method: UnaryMethod }
+  | { readonly kind: "stream"; readonly method: StreamMethod }
+  | { readonly kind: "none"; readonly refusal: EtcdError };
+
+export class Session implements CallVisitor, CallOwner {
+  readonly #port: DoorPort;
+  readonly #host: SessionHost;
+  readonly #limits: SessionLimits;
+  readonly #answers = new BatchWriter();
+  readonly #calls = new Map<number, SessionCall>();
+  readonly #streams = new Map<number, SessionStream>();
+  readonly #long = new LongAnswers();
+  /** Reads that wait for room, by call. */
+  readonly #line: AnswerLine<number>;
+  /** Whether the next part of a long answer is planned for the next turn. */
+  #isSending = false;
+  readonly #headers = new Map<string, string>();
+  /** By the client's number of the path. */
+  readonly #routes: (Route | undefined)[] = [];
+  #table: MethodTable | undefined;
+  #nowMs = 0;
+  #closed = false;
+
+  constructor(port: DoorPort, host: SessionHost, limits: SessionLimits) {
+    this.#port = port;
+    this.#host = host;
+    this.#limits = limits;
+    this.#line = new AnswerLine(() => this.#waitingBytes, limits.answerBytesMax);
+    port.onClose(() => this.#onClose());
+    port.onRoom(() => {
+      this.#line.onTaken();
+      this.#sendPartLater();
+    });
+  }
+
+  open(table: MethodTable, news: LeaderNews): void {
+    this.#table = table;
+    // Do not listen earlier: until then, the port keeps its messages.
+    this.#port.listen((batch) => this.#onBatch(batch));
+    this.tellLeader(news);
+  }
+
+  tellLeader(news: LeaderNews): void {
+    this.#requestFlushOnce();
+    this.#answers.leader(news);
+  }
+
+  flush(): void {
+    if (this.#answers.isEmpty || this.#closed) return;
+    this.#port.post(this.#answers.finish());
+    this.#line.onTaken();
+  }
+
+  close(): void {
+    this.#port.close();
+    this.#onClose();
+  }
+
+  onDefine(method: number, path: string): void {
+    if (method >= this.#limits.methodsMax || this.#table === undefined) this.close();
+    else this.#routes[method] = routeOf(path, this.#table);
+  }
+
+  onHeader(name: string, value: string): void {
+    const { headersMax, headerBytesMax } = this.#limits;
+    const full = this.#headers.size >= headersMax && !this.#headers.has(name);
+    if (full || name.length + value.length > headerBytesMax) this.close();
+    else this.#headers.set(name, value);
+  }
+
+  onCall(head: BatchedCallHead, message: Uint8Array): void {
+    const route = this.#routes[head.method];
+    if (route === undefined || this.#isUsed(head.id)) this.close();
+    else if (route.kind === "none") this.onFailed(head.id, route.refusal);
+    else if (route.kind === "stream") this.onFailed(head.id, errNotUnary);
+    else if (this.#calls.size >= this.#limits.callsMax) this.onFailed(head.id, errTooManyRequests);
+    else this.#run(route.method, head, message);
+  }
+
+  onOpen(head: OpenHead): void {
+    const route = this.#routes[head.method];
+    const { streamsMax, creditBytesMax } = this.#limits;
+    if (route === undefined || this.#isUsed(head.id) || head.creditBytes > creditBytesMax) {
+      this.close();
+    } else if (route.kind === "none") this.onFailed(head.id, route.refusal);
+    else if (route.kind === "unary") this.onFailed(head.id, errNotStream);
+    else if (this.#streams.size >= streamsMax) this.onFailed(head.id, errTooManyRequests);
+    else {
+      const stream = new SessionStream(this, head, this.#limits);
+      this.#streams.set(head.id, stream);
+      this.guard(stream, () => stream.start(route.method));
+    }
+  }
+
+  // Ignore messages to a stream that has ended here: the client may not know that yet.
+  onMessage(id: number, message: Uint8Array): void {
+    this.#streams.get(id)?.onMessage(message);
+  }
+
+  onHalfClose(id: number): void {
+    this.#streams.get(id)?.onHalfClose();
+  }
+
+  onCredit(id: number, bytes: number): void {
+    if (this.#streams.get(id)?.onCredit(bytes) === false) this.close();
+  }
+
+  onCancel(id: number): void {
+    this.#calls.get(id)?.cancel();
+    this.#calls.delete(id);
+    this.#long.drop(id);
+    this.#line.leave(id);
+    const stream = this.#streams.get(id);
+    this.#streams.delete(id);
+    stream?.cancel();
+  }
+
+  onAnswered(id: number, message: Uint8Array): void {
+    this.#calls.delete(id);
+    if (this.#isFull(message.length)) {
+      this.onFailed(id, errAnswerBacklog);
+      return;
+    }
+    this.#requestFlushOnce();
+    this.#answers.answer(id, message);
+    this.#postIfLarge();
+  }
+
+  onAnsweredInParts(id: number, parts: readonly Uint8Array[]): void {
+    const bytes = totalBytes(parts);
+    if (this.#isFull(bytes)) this.onFailed(id, errAnswerBacklog);
+    else if (bytes < wholeBytesMax) this.onAnswered(id, Buffer.concat(parts));
+    else {
+      this.#calls.delete(id);
+      this.#sendInParts(id, "answer", parts);
+    }
+  }
+
+  onFailed(id: number, error: EtcdError): void {
+    this.#calls.delete(id);
+    this.#streams.delete(id);
+    this.#long.drop(id);
+    this.#requestFlushOnce();
+    this.#answers.failure(id, error);
+  }
+
+  onStreamMessage(id: number, message: Uint8Array): void {
+    if (this.#long.has(id)) {
+      this.#sendInParts(id, "message", [copyBytes(message)]);
+      return;
+    }
+    this.#requestFlushOnce();
+    this.#answers.message(id, message);
+    this.#postIfLarge();
+  }
+
+  onStreamMessageInParts(id: number, parts: readonly Uint8Array[]): boolean {
+    if (this.#isFull(totalBytes(parts))) return false;
+    this.#sendInParts(id, "message", parts);
+    return true;
+  }
+
+  onStreamEnded(id: number): void {
+    this.#streams.delete(id);
+    this.#requestFlushOnce();
+    if (this.#long.has(id)) this.#sendInParts(id, "end", []);
+    else this.#answers.end(id);
+  }
+
+  get isOwner(): boolean {
+    return this.#port.isOwner === true;
+  }
+
+  get address(): string {
+    return this.#port.address ?? "";
+  }
+
+  get answerBytesMax(): number {
+    return this.#limits.answerBytesMax;
+  }
+
+  mustWait(id: number, isLong: boolean, read: InLine): boolean {
+    return this.#line.join(id, isLong, read);
+  }
+
+  nowMs(): number {
+    return this.#host.clock.nowMs();
+  }
+
+  header(name: string): string | undefined {
+    return this.#headers.get(name);
+  }
+
+  guard(stream: SessionStream | undefined, run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      if (error instanceof EtcdError && stream !== undefined) stream.breakOff(error);
+      else this.#host.onMistake(error);
+    }
+  }
+
+  #onBatch(batch: Uint8Array | undefined): void {
+    this.#nowMs = this.nowMs();
+    if (batch === undefined || !readCalls(batch, this)) this.close();
+  }
+
+  #run(method: UnaryMethod, { id, timeoutMs }: BatchedCallHead, message: Uint8Array): void {
+    const call = new SessionCall(this, { id, deadlineMs: this.#nowMs + timeoutMs });
+    this.#calls.set(id, call);
+    try {
+      method(call, message);
+    } catch (error) {
+      if (error instanceof EtcdError) call.fail(error);
+      else this.#host.onMistake(error);
+    }
+  }
+
+  #isUsed(id: number): boolean {
+    const isOpen = this.#calls.has(id) || this.#streams.has(id) || this.#long.has(id);
+    return this.#closed || isOpen;
+  }
+
+  get #waitingBytes(): number {
+    return this.#answers.bytes + this.#port.backlogBytes + this.#long.bytes;
+  }
+
+  #isFull(bytes: number): boolean {
+    return this.#waitingBytes + bytes > takenTimes * this.#limits.answerBytesMax;
+  }
+
+  #sendInParts(...answer: Parameters<LongAnswers["add"]>): void {
+    this.#long.add(...answer);
+    this.#sendPartLater();
+  }
+
+  // Sends one part per turn, or several short ones, as long as the client reads them.
+  #sendPart(): void {
+    this.#isSending = false;
+    if (this.#closed || this.#port.backlogBytes > postedBytesMax) return;
+    for (let sentBytes = 0; sentBytes < turnBytesMin; ) {
+      const part = this.#long.next();
+      if (part === undefined) break;
+      this.#requestFlushOnce();
+      this.#answers[part.kind](part.id, part.bytes);
+      sentBytes += messageCostBytes(part.bytes);
+    }
+    this.#postIfLarge();
+    this.#sendPartLater();
+  }
+
+  #sendPartLater(): void {
+    if (this.#isSending || this.#long.isEmpty) return;
+    this.#isSending = true;
+    setImmediate(() => this.#sendPart());
+  }
+
+  #postIfLarge(): void {
+    if (this.#answers.bytes >= this.#limits.batchBytesMax) this.flush();
+  }
+
+  #requestFlushOnce(): void {
+    if (this.#answers.isEmpty) this.#host.requestFlush();
+  }
+
+  #onClose(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#host.onClosed(this);
+    for (const call of this.#calls.values()) call.cancel();
+    this.#calls.clear();
+    const streams = [...this.#streams.values()];
+    this.#streams.clear();
+    for (const stream of streams) stream.cancel();
+  }
+}
+
+function routeOf(path: string, table: MethodTable): Route {
+  const unary = table.unary.get(path);
+  if (unary !== undefined) return { kind: "unary", method: unary };
+  const stream = table.stream.get(path);
+  if (stream !== undefined) return { kind: "stream", method: stream };
+  return { kind: "none", refusal: refusalFor(path, table) };
+}
+
+function refusalFor(path: string, table: MethodTable): EtcdError {
+  const slash = path.lastIndexOf("/");
+  const service = path.slice(1, slash);
+  const isServed = [...table.unary.keys(), ...table.stream.keys()].some((known) =>
+    known.startsWith(`/${service}/`),
+  );
+  return isServed ? errUnknownMethod(service, path.slice(slash + 1)) : errServiceNotServed(service);
+}

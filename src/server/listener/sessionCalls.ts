@@ -1,0 +1,237 @@
+// One call or stream of a client that uses batches, as its method sees it.
+
+import { joinBytes, totalBytes } from "../../base/bytes.ts";
+import type { EtcdError } from "../../base/errors.ts";
+import { messageCostBytes, type OpenHead, StreamFlag } from "../../protocol/batch/callBatch.ts";
+import type { InLine } from "../../protocol/http2/responseQueue.ts";
+import type { StreamCall, StreamHandler, StreamMethod, UnaryCall } from "../api/call.ts";
+import { errAnswerBacklog } from "../grpc/errors.ts";
+
+/** The session as its calls and streams see it. */
+export interface CallOwner {
+  readonly isOwner: boolean;
+  readonly address: string;
+  readonly answerBytesMax: number;
+  /** Like `UnaryCall.mustWait`. */
+  mustWait(id: number, isLong: boolean, read: InLine): boolean;
+  nowMs(): number;
+  header(name: string): string | undefined;
+  onAnswered(id: number, message: Uint8Array): void;
+  onAnsweredInParts(id: number, parts: readonly Uint8Array[]): void;
+  onFailed(id: number, error: EtcdError): void;
+  onStreamMessage(id: number, message: Uint8Array): void;
+  /** @returns false if too much is waiting for the client. */
+  onStreamMessageInParts(id: number, parts: readonly Uint8Array[]): boolean;
+  onStreamEnded(id: number): void;
+  /**
+   * Runs a method's code. An exception ends the stream if it is a refusal, and is a mistake
+   * otherwise.
+   */
+  guard(stream: SessionStream | undefined, run: () => void): void;
+}
+
+export class SessionCall implements UnaryCall {
+  readonly #owner: CallOwner;
+  readonly #id: number;
+  readonly #deadlineMs: number;
+  #ended = false;
+  #onCancel: (() => void) | undefined;
+
+  constructor(owner: CallOwner, { id, deadlineMs }: { id: number; deadlineMs: number }) {
+    this.#owner = owner;
+    this.#id = id;
+    this.#deadlineMs = deadlineMs;
+  }
+
+  get isOwner(): boolean {
+    return this.#owner.isOwner;
+  }
+
+  get address(): string {
+    return this.#owner.address;
+  }
+
+  get answerBytesMax(): number {
+    return this.#owner.answerBytesMax;
+  }
+
+  get cancelled(): boolean {
+    return this.#ended || this.#owner.nowMs() >= this.#deadlineMs;
+  }
+
+  mustWait(isLong: boolean, read: InLine): boolean {
+    return !this.#ended && this.#owner.mustWait(this.#id, isLong, read);
+  }
+
+  /** A deadline does not call the listener by itself: the client measures it and then cancels. */
+  onCancel(listener: () => void): void {
+    if (!this.cancelled) this.#onCancel = listener;
+  }
+
+  metadata(name: string): string | undefined {
+    return this.#owner.header(name);
+  }
+
+  respond(message: Uint8Array): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#owner.onAnswered(this.#id, message);
+  }
+
+  respondInParts(parts: readonly Uint8Array[]): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#owner.onAnsweredInParts(this.#id, parts);
+  }
+
+  fail(error: EtcdError): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#owner.onFailed(this.#id, error);
+  }
+
+  cancel(): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#onCancel?.();
+  }
+}
+
+/**
+ * A stream needs credit: each message uses some, and the client grants more as it reads. Without
+ * credit the method is told to stop; further messages are still sent, up to a limit.
+ */
+export class SessionStream implements StreamCall {
+  readonly id: number;
+  readonly #owner: CallOwner;
+  readonly #requiresLeader: boolean;
+  readonly #takesParts: boolean;
+  readonly #overdraftBytesMax: number;
+  readonly #creditBytesMax: number;
+  #handler: StreamHandler | undefined;
+  #creditBytes: number;
+  /** Of messages in parts since there was credit. The limit of answers bounds them, not the overdraft. */
+  #partsBytes = 0;
+  #stalled = false;
+  #ended = false;
+
+  constructor(
+    owner: CallOwner,
+    head: OpenHead,
+    limits: { readonly overdraftBytesMax: number; readonly creditBytesMax: number },
+  ) {
+    this.id = head.id;
+    this.#owner = owner;
+    this.#requiresLeader = (head.flags & StreamFlag.requiresLeader) !== 0;
+    this.#takesParts = (head.flags & StreamFlag.takesParts) !== 0;
+    this.#creditBytes = head.creditBytes;
+    this.#creditBytesMax = limits.creditBytesMax;
+    this.#overdraftBytesMax = limits.overdraftBytesMax;
+  }
+
+  start(method: StreamMethod): void {
+    this.#handler = method(this);
+  }
+
+  get isOwner(): boolean {
+    return this.#owner.isOwner;
+  }
+
+  get address(): string {
+    return this.#owner.address;
+  }
+
+  get cancelled(): boolean {
+    return this.#ended;
+  }
+
+  get backlogBytes(): number {
+    return Math.max(0, -this.#creditBytes);
+  }
+
+  metadata(name: string): string | undefined {
+    if (name === "hasleader" && this.#requiresLeader) return "true";
+    return this.#owner.header(name);
+  }
+
+  write(message: Uint8Array): boolean {
+    if (this.#ended) return false;
+    this.#creditBytes -= messageCostBytes(message);
+    if (-this.#creditBytes > this.#overdraftBytesMax + this.#partsBytes) {
+      this.breakOff(errAnswerBacklog);
+      return false;
+    }
+    this.#owner.onStreamMessage(this.id, message);
+    return this.#hasCredit();
+  }
+
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    if (this.#ended) return false;
+    if (!this.#takesParts) return this.write(joinBytes(parts));
+    if (!this.#owner.onStreamMessageInParts(this.id, parts)) {
+      this.breakOff(errAnswerBacklog);
+      return false;
+    }
+    const length = totalBytes(parts);
+    this.#creditBytes -= messageCostBytes({ length });
+    if (this.#creditBytes <= 0) this.#partsBytes += length;
+    return this.#hasCredit();
+  }
+
+  #hasCredit(): boolean {
+    if (this.#creditBytes > 0) return true;
+    this.#stalled = true;
+    return false;
+  }
+
+  end(): void {
+    if (this.#finish()) this.#owner.onStreamEnded(this.id);
+  }
+
+  fail(error: EtcdError): void {
+    if (this.#finish()) this.#owner.onFailed(this.id, error);
+  }
+
+  /** Ends the stream while its method may be running; the method is told afterwards. */
+  breakOff(error: EtcdError): void {
+    if (!this.#finish()) return;
+    this.#owner.onFailed(this.id, error);
+    queueMicrotask(() => this.#run((handler) => handler.onCancel()));
+  }
+
+  onMessage(message: Uint8Array): void {
+    if (!this.#ended) this.#run((handler) => handler.onMessage(message));
+  }
+
+  onHalfClose(): void {
+    if (!this.#ended) this.#run((handler) => handler.onHalfClose());
+  }
+
+  /** @returns false if the client exceeded its limit of credit. */
+  onCredit(bytes: number): boolean {
+    this.#creditBytes += bytes;
+    if (this.#creditBytes > this.#creditBytesMax) return false;
+    if (this.#stalled && this.#creditBytes > 0) {
+      this.#stalled = false;
+      this.#partsBytes = 0;
+      this.#run((handler) => handler.onDrain());
+    }
+    return true;
+  }
+
+  /** Ends the stream on behalf of the client. */
+  cancel(): void {
+    if (this.#finish()) this.#run((handler) => handler.onCancel());
+  }
+
+  #run(call: (handler: StreamHandler) => void): void {
+    const handler = this.#handler;
+    if (handler !== undefined) this.#owner.guard(this, () => call(handler));
+  }
+
+  #finish(): boolean {
+    if (this.#ended) return false;
+    this.#ended = true;
+    return true;
+  }
+}

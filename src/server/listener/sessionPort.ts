@@ -1,0 +1,45 @@
+// The member's side of a connection to one client: a MessagePort or a WebSocket. Both carry whole
+// batches.
+import type { MessagePort } from "node:worker_threads";
+import { postBytes } from "../../protocol/batch/postBytes.ts";
+
+/** No further part of a long answer is sent while more than this is unread. */
+export const postedBytesMax = 1 << 20;
+
+export interface DoorPort {
+  /** Whether the client is the program that runs the member. */
+  readonly isOwner?: boolean;
+  /** The client's address as `host:port`. */
+  readonly address?: string;
+  /**
+   * Starts delivery, including batches that arrived before. Anything except bytes is passed as
+   * undefined.
+   */
+  listen(onBatch: (batch: Uint8Array | undefined) => void): void;
+  /** Called once, for whatever reason the port closes. */
+  onClose(closed: () => void): void;
+  /** Takes ownership of the bytes. */
+  post(batch: Uint8Array): void;
+  /** `hasRoom` is called when few bytes are left unread. */
+  onRoom(hasRoom: () => void): void;
+  /** Bytes that the other side has not read yet, as far as known. */
+  readonly backlogBytes: number;
+  close(): void;
+}
+
+export function overMessagePort(port: MessagePort, isOwner = false): DoorPort {
+  return {
+    isOwner,
+    listen(onBatch) {
+      port.on("message", (message: unknown) =>
+        onBatch(message instanceof Uint8Array ? message : undefined),
+      );
+    },
+    onClose: (closed) => void port.on("close", closed),
+    post: (batch) => postBytes(port, batch),
+    // The other end belongs to this program, so no limit is needed.
+    onRoom: () => {},
+    backlogBytes: 0,
+    close: () => port.close(),
+  };
+}

@@ -1,0 +1,178 @@
+// The WebSocket door of a member, for batches of calls from embedded clients (decision 0010).
+//
+// accept(request: IncomingMessage, socket: Duplex, head: Buffer): void
+//
+// handles an HTTP/1.1 upgrade for /v1/ws, after Host and path were checked. Browsers let any page
+// open a WebSocket to any address, so pages are refused unless their origin is the member's own or
+// allowed.
+import type { IncomingMessage } from "node:http";
+import { Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import type { WebSocket } from "ws";
+import { addressOf } from "../../base/addressOf.ts";
+import { beatMs } from "../../protocol/batch/callBatch.ts";
+import { WebSockets } from "../gateway/webSockets.ts";
+import { defaultSessionLimits, type SessionLimits } from "./session.ts";
+import { type DoorPort, postedBytesMax } from "./sessionPort.ts";
+
+export interface WsDoorLimits {
+  /** A client that sends a longer frame is disconnected. */
+  readonly frameBytesMax: number;
+  /** While more than this is unsent, no further data is read from the client. */
+  readonly pauseBytes: number;
+  /**
+   * A client with more unsent data is disconnected, so the backlog is at most this and one batch.
+   */
+  readonly backlogBytesMax: number;
+  readonly connectionsMax: number;
+  /**
+   * A client without unsent data is pinged at this interval, and disconnected after
+   * `silentBeatsMax` intervals without a byte from it.
+   */
+  readonly beatMs: number;
+  readonly silentBeatsMax: number;
+  /** Time without the client reading any of its unsent data. */
+  readonly stallMsMax: number;
+  readonly session: SessionLimits;
+}
+
+export const defaultWsDoorLimits: WsDoorLimits = {
+  frameBytesMax: 8 << 20,
+  pauseBytes: 4 << 20,
+  backlogBytesMax: 256 << 20,
+  connectionsMax: 10_000,
+  beatMs,
+  silentBeatsMax: 3,
+  stallMsMax: 600_000,
+  session: {
+    ...defaultSessionLimits,
+    callsMax: 16_384,
+    streamsMax: 256,
+    creditBytesMax: 16 << 20,
+    overdraftBytesMax: 16 << 20,
+    answerBytesMax: 64 << 20,
+  },
+};
+
+export interface WsDoorOptions {
+  /**
+   * Adds a client.
+   * @returns a function that sends it a sign of life.
+   */
+  attach(port: DoorPort, limits: SessionLimits): { tellLeader(): void };
+  /** Origins whose pages may connect, besides the member's own; "*": all. */
+  readonly origins?: readonly string[];
+  readonly limits?: Partial<WsDoorLimits>;
+}
+
+interface Connection {
+  readonly session: { tellLeader(): void };
+  /** Its `bytesRead` shows that the client is alive even before a long batch is complete. */
+  readonly stream: Socket;
+  bytesRead: number;
+  silentBeats: number;
+}
+
+export class WsDoor {
+  readonly #options: WsDoorOptions;
+  readonly #limits: WsDoorLimits;
+  readonly #sockets: WebSockets;
+  readonly #connections = new Map<WebSocket, Connection>();
+  #heartbeat: NodeJS.Timeout | undefined;
+
+  constructor(options: WsDoorOptions) {
+    this.#options = options;
+    this.#limits = { ...defaultWsDoorLimits, ...options.limits };
+    this.#sockets = new WebSockets({
+      origins: options.origins ?? [],
+      messageBytesMax: this.#limits.frameBytesMax,
+      connectionsMax: this.#limits.connectionsMax,
+      tellsStrangers: true,
+    });
+  }
+
+  /** By path, for an HTTP server that checks only the path. */
+  get upgrades(): ReadonlyMap<string, WsDoor["accept"]> {
+    return new Map([["/v1/ws", (request, socket, head) => this.accept(request, socket, head)]]);
+  }
+
+  get connectionCount(): number {
+    return this.#sockets.count;
+  }
+
+  /** Handles an HTTP server's `upgrade` event. */
+  accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    this.#sockets.accept(request, socket, head, (opened) => {
+      this.#open(opened, request.socket);
+      if (!(socket instanceof Socket)) return;
+      // Node restarts this timer whenever the client reads a part of the data.
+      socket.setTimeout(this.#limits.stallMsMax);
+      socket.on("timeout", () => {
+        if (opened.bufferedAmount > 0) opened.terminate();
+      });
+    });
+  }
+
+  /** Refuses new clients, and closes the others after sending everything written to them. */
+  goAway(): void {
+    this.#sockets.goAway();
+  }
+
+  close(): void {
+    clearInterval(this.#heartbeat);
+    this.#sockets.close();
+  }
+
+  #open(socket: WebSocket, stream: Socket): void {
+    const port = overSocket(socket, this.#limits, addressOf(stream));
+    const session = this.#options.attach(port, this.#limits.session);
+    this.#connections.set(socket, { session, stream, bytesRead: 0, silentBeats: 0 });
+    socket.on("close", () => this.#connections.delete(socket));
+    this.#heartbeat ??= setInterval(() => this.#beat(), this.#limits.beatMs).unref();
+  }
+
+  #beat(): void {
+    for (const [socket, connection] of this.#connections) {
+      const { bytesRead } = connection.stream;
+      if (bytesRead !== connection.bytesRead) connection.silentBeats = 0;
+      connection.bytesRead = bytesRead;
+      // A ping would wait behind the unsent data of a slow client.
+      if (socket.bufferedAmount > 0) connection.silentBeats = 0;
+      else if (connection.silentBeats >= this.#limits.silentBeatsMax) socket.terminate();
+      else {
+        socket.ping();
+        // A program in a browser does not see pings, so send it a message as well.
+        connection.session.tellLeader();
+        connection.silentBeats++;
+      }
+    }
+  }
+}
+
+function overSocket(socket: WebSocket, limits: WsDoorLimits, address: string): DoorPort {
+  let hasRoom = (): void => {};
+  const onSent = (): void => {
+    if (socket.bufferedAmount <= postedBytesMax) hasRoom();
+    if (socket.isPaused && socket.bufferedAmount <= limits.pauseBytes / 2) socket.resume();
+  };
+  return {
+    address,
+    listen: (onBatch) =>
+      void socket.on("message", (data: Buffer, isBinary: boolean) =>
+        onBatch(isBinary ? data : undefined),
+      ),
+    onClose: (closed) => void socket.on("close", closed),
+    onRoom: (listener) => {
+      hasRoom = listener;
+    },
+    post: (batch) => {
+      socket.send(batch, { binary: true, compress: false }, onSent);
+      if (socket.bufferedAmount > limits.backlogBytesMax) socket.terminate();
+      else if (socket.bufferedAmount > limits.pauseBytes) socket.pause();
+    },
+    get backlogBytes() {
+      return socket.bufferedAmount;
+    },
+    close: () => socket.terminate(),
+  };
+}

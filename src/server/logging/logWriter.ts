@@ -1,0 +1,89 @@
+// The work of the log thread: writes the lines of all feeds to files and streams. A failing target
+// does not affect the others.
+import { writeSync } from "node:fs";
+import { receiveMessageOnPort } from "node:worker_threads";
+import { lineWriter } from "../../base/lineWriter.ts";
+import type { Log } from "../../base/ports.ts";
+import { type LogFormat, systemLog } from "../../base/system.ts";
+import { RotatedFile } from "./logFile.ts";
+import type { NewFeed } from "./logThread.ts";
+import { droppedLinesAt, type LogTarget, waitingBytesAt } from "./outputs.ts";
+
+/**
+ * How long to wait for a reader that is stuck. After a dropped line, the following ones do not
+ * wait.
+ */
+const readerWaitMsMax = 1_000;
+
+export class LogWriter {
+  /** By path, or by the name of the stream. */
+  readonly #places = new Map<string, Place>();
+
+  open(feed: NewFeed): void {
+    const take = this.#takerOf(feed);
+    for (const line of feed.lines) take(line);
+    feed.port?.on("message", take);
+  }
+
+  /** Writes the waiting lines of a feed that was not opened yet. */
+  drain(feed: NewFeed): void {
+    const take = this.#takerOf(feed);
+    for (const line of feed.lines) take(line);
+    while (feed.port !== undefined) {
+      const waiting = receiveMessageOnPort(feed.port);
+      if (waiting === undefined) return;
+      take(waiting.message);
+    }
+  }
+
+  #takerOf({ gauge, outputs }: NewFeed): (line: string) => void {
+    const places = outputs.targets.map((target) => this.#placeOf(target, outputs.format));
+    return (line) => {
+      const dropped = Atomics.exchange(gauge, droppedLinesAt, 0);
+      for (const place of places) place.write(line, dropped);
+      Atomics.sub(gauge, waitingBytesAt, line.length);
+      Atomics.notify(gauge, waitingBytesAt);
+    };
+  }
+
+  #placeOf(target: LogTarget, format: LogFormat): Place {
+    const name = "path" in target ? target.path : target.stream;
+    const place = this.#places.get(name) ?? new Place(writerTo(target), format);
+    this.#places.set(name, place);
+    return place;
+  }
+}
+
+/** One target. Before the next line that it accepts, it logs how many were lost. */
+class Place {
+  readonly #write: (line: string) => boolean;
+  readonly #log: Log;
+  #lostLines = 0;
+
+  constructor(write: (bytes: Uint8Array) => number, format: LogFormat) {
+    this.#write = lineWriter(write, readerWaitMsMax);
+    const sayLost = (line: string): void => {
+      if (this.#write(line)) this.#lostLines = 0;
+    };
+    this.#log = systemLog({ level: "warn", caller: "log", format, write: sayLost });
+  }
+
+  write(line: string, droppedBefore: number): void {
+    this.#lostLines += droppedBefore;
+    if (this.#lostLines > 0) {
+      this.#log.warn("log lines were lost because their target did not accept them", {
+        lines: this.#lostLines,
+      });
+    }
+    if (this.#lostLines > 0 || !this.#write(line)) this.#lostLines++;
+  }
+}
+
+function writerTo(target: LogTarget): (bytes: Uint8Array) => number {
+  if ("stream" in target) {
+    const fd = target.stream === "stdout" ? 1 : 2;
+    return (bytes) => writeSync(fd, bytes);
+  }
+  const file = new RotatedFile(target.path, target.rotation);
+  return (bytes) => file.write(bytes);
+}

@@ -1,0 +1,148 @@
+// Families about leases, snapshots and the leader's work.
+import type { MemberId } from "../../base/brand.ts";
+import type { MemberNumbers } from "../../member/counters.ts";
+import type { MetricsText } from "./text.ts";
+
+export function writeLeases(text: MetricsText, { tally, renewedLeases }: MemberNumbers): void {
+  const { apply } = tally;
+  const lease = "etcd_debugging_lease";
+  text.counter(`${lease}_granted_total`, "Leases granted.", apply.leasesGranted);
+  text.counter(`${lease}_revoked_total`, "Leases revoked or expired.", apply.leasesRevoked);
+  text.counter(
+    `${lease}_renewed_total`,
+    "Leases that this member renewed as leader.",
+    renewedLeases,
+  );
+  text.histogram(`${lease}_ttl_total`, "Seconds for which leases were granted.", apply.leaseTtlSec);
+  const expired = "etcd_debugging_server_lease_expired_total";
+  text.counter(expired, "Leases that expired.", apply.leasesExpired);
+}
+
+/** Snapshots between members. */
+export function writeSnapshots(text: MetricsText, { tally, ...numbers }: MemberNumbers): void {
+  const { snapshots } = tally;
+  const isReceiving = numbers.receivingFrom !== undefined;
+  const inProgress = "etcd_server_snapshot_apply_in_progress_total";
+  text.gauge(
+    inProgress,
+    "1 while a snapshot from another member is being installed.",
+    isReceiving ? 1 : 0,
+  );
+  const counters = [
+    ["send_success", "To", "Snapshots that another member has installed.", snapshots.sent],
+    [
+      "send_failures",
+      "To",
+      "Snapshots that another member did not install.",
+      snapshots.sendFailures,
+    ],
+    ["receive_success", "From", "Snapshots installed from another member.", snapshots.received],
+    [
+      "receive_failures",
+      "From",
+      "Snapshots from another member that failed.",
+      snapshots.receiveFailures,
+    ],
+  ] as const;
+  for (const [what, label, help, counts] of counters) {
+    writeByPeer(text, {
+      name: `etcd_network_snapshot_${what}`,
+      type: "counter",
+      label,
+      help,
+      counts,
+    });
+  }
+  const inflights = [
+    ["send", "To", "Snapshots that are being sent.", numbers.sendingTo],
+    [
+      "receive",
+      "From",
+      "Snapshots that are being received.",
+      isReceiving ? [numbers.receivingFrom] : [],
+    ],
+  ] as const;
+  for (const [what, label, help, peers] of inflights) {
+    const name = `etcd_network_snapshot_${what}_inflights_total`;
+    // Keep reporting 0 for every peer that was ever involved.
+    const known = what === "send" ? snapshots.sendSec : snapshots.receiveSec;
+    const counts = new Map([...known.keys()].map((peer) => [peer, 0]));
+    for (const peer of peers) if (peer !== undefined) counts.set(peer, 1);
+    writeByPeer(text, { name, type: "gauge", label, help, counts });
+  }
+  const times = [
+    ["send", "To", "Seconds to send a snapshot.", snapshots.sendSec],
+    ["receive", "From", "Seconds to receive a snapshot.", snapshots.receiveSec],
+  ] as const;
+  for (const [what, label, help, histograms] of times) {
+    if (histograms.size === 0) continue;
+    const name = `etcd_network_snapshot_${what}_total_duration_seconds`;
+    text.family(name, "histogram", help);
+    for (const [peer, histogram] of histograms) {
+      text.buckets(name, [[label, peer.toString(16)]], histogram);
+    }
+  }
+  const backend = "etcd_disk_backend_snapshot_duration_seconds";
+  text.histogram(
+    backend,
+    "Seconds for which a snapshot held the state of the store.",
+    snapshots.pinSec,
+  );
+  const saved = "etcd_snap_db_save_total_duration_seconds";
+  text.histogram(saved, "Seconds to build a store from a received snapshot.", snapshots.saveSec);
+  text.histogram(
+    "etcd_snap_db_fsync_duration_seconds",
+    "Seconds of the last sync of that store.",
+    snapshots.syncSec,
+  );
+  text.gauge(
+    "etcd_mvcc_db_open_read_transactions",
+    "Read transactions that hold a state of the store.",
+    numbers.sendingTo.length + numbers.openBackups,
+  );
+}
+
+/** Defragmentation of the store. */
+export function writeDefrag(text: MetricsText, { tally, isDefragmenting }: MemberNumbers): void {
+  const took = "etcd_disk_backend_defrag_duration_seconds";
+  text.histogram(took, "Seconds that a defragmentation took.", tally.defragSec);
+  text.gauge(
+    "etcd_disk_defrag_inflight",
+    "1 while the store is being defragmented.",
+    isDefragmenting ? 1 : 0,
+  );
+}
+
+/** The leader's counters of learners and heartbeats. */
+export function writeLeader(text: MetricsText, { tally }: MemberNumbers): void {
+  const promote = "etcd_server_learner_promote";
+  text.counter(`${promote}_successes`, "Learners that this leader promoted.", tally.promotions);
+  if (tally.promoteFailures.size > 0) {
+    text.family(
+      `${promote}_failures`,
+      "counter",
+      "Learners that could not be promoted, by reason.",
+    );
+    for (const [reason, count] of tally.promoteFailures) {
+      text.sample(`${promote}_failures`, [["Reason", reason]], count);
+    }
+  }
+  const late = "etcd_server_heartbeat_send_failures_total";
+  text.counter(late, "Heartbeats that the leader sent too late.", tally.lateHeartbeats);
+}
+
+export function writeByPeer(
+  text: MetricsText,
+  family: {
+    readonly name: string;
+    readonly type: "counter" | "gauge";
+    readonly label: string;
+    readonly help: string;
+    readonly counts: ReadonlyMap<MemberId, number>;
+  },
+): void {
+  const { name, type, label, help, counts } = family;
+  if (counts.size === 0) return;
+  text.family(name, type, help);
+  for (const [peer, count] of counts) text.sample(name, [[label, peer.toString(16)]], count);
+}

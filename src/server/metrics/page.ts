@@ -1,0 +1,408 @@
+// The page that Prometheus scrapes: etcd's names where etcd has the same metric, quorlet_ for our
+// own. The member's thread renders it from numbers that are already there.
+import { monitorEventLoopDelay } from "node:perf_hooks";
+import { type MemberId, noMember } from "../../base/brand.ts";
+import type { MemberNumbers } from "../../member/counters.ts";
+import type { GrpcStats } from "../grpc/stats.ts";
+import type { CountedLink } from "./countedLink.ts";
+import { type GatedChecks, writeFeatures } from "./features.ts";
+import { writeClients, writeGrpc } from "./grpcFamilies.ts";
+import {
+  writeByPeer,
+  writeDefrag,
+  writeLeader,
+  writeLeases,
+  writeSnapshots,
+} from "./memberFamilies.ts";
+import { readProcess, writeProcess } from "./process.ts";
+import { writeApply, writeRequests } from "./requestFamilies.ts";
+import { Runtime } from "./runtime.ts";
+import { writeStill } from "./still.ts";
+import { type Labels, MetricsText } from "./text.ts";
+import type { DiskTally } from "./timedDisk.ts";
+
+const loopResolutionMs = 20;
+const nsPerSec = 1e9;
+
+export interface HealthNumbers {
+  readonly successes: number;
+  readonly failures: number;
+  /** By "livez name" or "readyz name": result of the last run, and number of runs by result. */
+  readonly checks: ReadonlyMap<
+    string,
+    { readonly last: boolean; readonly successes: number; readonly errors: number }
+  >;
+}
+
+export interface MetricsSources {
+  readonly numbers: () => MemberNumbers;
+  readonly grpc: GrpcStats;
+  readonly disk: DiskTally;
+  readonly link: CountedLink;
+  readonly health: HealthNumbers;
+  readonly alarms: () => readonly { readonly memberId: bigint; readonly kind: number }[];
+  readonly dataChecks: GatedChecks | undefined;
+  readonly id: MemberId;
+  /** Version of etcd whose API this release implements, such as "3.5.30". */
+  readonly etcdVersion: string;
+}
+
+export class MetricsPage {
+  readonly #sources: MetricsSources;
+  readonly #loop = monitorEventLoopDelay({ resolution: loopResolutionMs });
+  readonly #runtime = new Runtime();
+  #scrapes = 0;
+
+  constructor(sources: MetricsSources) {
+    this.#sources = sources;
+    this.#loop.enable();
+  }
+
+  close(): void {
+    this.#loop.disable();
+    this.#runtime.close();
+  }
+
+  render(): string {
+    const text = new MetricsText();
+    const numbers = this.#sources.numbers();
+    writeServer(text, numbers, this.#sources);
+    writeDisk(text, numbers, this.#sources.disk);
+    writeStore(text, numbers);
+    writeApply(text, numbers);
+    writeRequests(text, numbers);
+    writeFeatures(text, this.#sources.dataChecks);
+    writeLeases(text, numbers);
+    writeSnapshots(text, numbers);
+    writeDefrag(text, numbers);
+    writeLeader(text, numbers);
+    writeStill(text);
+    writePeers(text, this.#sources);
+    writeAlarms(text, this.#sources.alarms());
+    const receiveFailures = numbers.tally.badFrames;
+    writeByPeer(text, {
+      name: "etcd_network_peer_received_failures_total",
+      type: "counter",
+      label: "From",
+      help: "Frames from peers that could not be decoded.",
+      counts: receiveFailures,
+    });
+    writeClients(text, this.#sources.grpc);
+    writeGrpc(text, this.#sources.grpc);
+    writeOurs(text, numbers);
+    this.#writeLoop(text);
+    writeProcess(text, readProcess());
+    this.#runtime.write(text);
+    this.#scrapes++;
+    text.family(
+      "promhttp_metric_handler_requests_total",
+      "counter",
+      "Scrapes of these metrics, by HTTP status.",
+    );
+    text.sample("promhttp_metric_handler_requests_total", [["code", "200"]], this.#scrapes);
+    const inFlight = "promhttp_metric_handler_requests_in_flight";
+    text.gauge(inFlight, "Scrapes that are being answered, this one included.", 1);
+    return text.take();
+  }
+
+  // Delay of the event loop since the last scrape. The measured timer includes its own interval,
+  // which is subtracted.
+  #writeLoop(text: MetricsText): void {
+    const name = "quorlet_event_loop_delay_seconds";
+    text.family(
+      name,
+      "summary",
+      "Seconds by which the event loop was late, since the last scrape.",
+    );
+    const floorNs = loopResolutionMs * 1e6;
+    for (const quantile of [0.5, 0.99, 1]) {
+      const lateNs = Math.max(0, this.#loop.percentile(quantile * 100) - floorNs);
+      text.sample(name, [["quantile", `${quantile}`]], lateNs / nsPerSec);
+    }
+    this.#loop.reset();
+  }
+}
+
+function writeServer(text: MetricsText, numbers: MemberNumbers, sources: MetricsSources): void {
+  const { status, tally } = numbers;
+  const server = "etcd_server";
+  const flag = (value: boolean): number => (value ? 1 : 0);
+  text.gauge(
+    `${server}_has_leader`,
+    "1 if the member knows a leader.",
+    flag(status.leader !== noMember),
+  );
+  text.gauge(
+    `${server}_is_leader`,
+    "1 if the member is the leader.",
+    flag(status.role === "leader"),
+  );
+  text.gauge(`${server}_is_learner`, "1 if the member is a learner.", flag(status.isLearner));
+  text.counter(
+    `${server}_leader_changes_seen_total`,
+    "Changes of leader that the member has seen.",
+    tally.leaderChanges,
+  );
+  text.gauge(
+    `${server}_proposals_committed_total`,
+    "Index of the last committed entry.",
+    status.commit,
+  );
+  text.gauge(
+    `${server}_proposals_applied_total`,
+    "Index of the last applied entry.",
+    status.applied,
+  );
+  text.gauge(
+    `${server}_proposals_pending`,
+    "Commands that wait for their outcome.",
+    numbers.pendingCommands,
+  );
+  text.counter(
+    `${server}_proposals_failed_total`,
+    "Commands that failed or timed out.",
+    numbers.failedCommands,
+  );
+  text.counter(
+    `${server}_read_indexes_failed_total`,
+    "Linearizable reads that failed or timed out.",
+    numbers.failedReads,
+  );
+  text.counter(
+    `${server}_slow_read_indexes_total`,
+    "Quorum rounds for reads that had to be repeated.",
+    numbers.slowReads,
+  );
+  text.counter(
+    `${server}_slow_apply_total`,
+    "Times that applying entries took longer than --warning-apply-duration.",
+    tally.slowApplies,
+  );
+  text.gauge("etcd_debugging_auth_revision", "Revision of users and roles.", numbers.authRevision);
+  // With -1 for none, etcd's alert rule about growth would fire at any size.
+  text.gauge(
+    `${server}_quota_backend_bytes`,
+    "Quota of the store in bytes; +Inf for none.",
+    numbers.quota.bytes,
+  );
+  text.counter(
+    `${server}_health_success`,
+    "Answers of /health that said healthy.",
+    sources.health.successes,
+  );
+  text.counter(
+    `${server}_health_failures`,
+    "Answers of /health that said unhealthy.",
+    sources.health.failures,
+  );
+  writeChecks(text, sources.health);
+  const { etcdVersion, id } = sources;
+  labelled(text, `${server}_version`, "Version that the server reports.", [
+    ["server_version", etcdVersion],
+  ]);
+  labelled(text, `${server}_id`, "Id of the member.", [["server_id", id.toString(16)]]);
+  labelled(text, "etcd_cluster_version", "Version of the cluster.", [
+    ["cluster_version", etcdVersion.replace(/\.\d+$/, "")],
+  ]);
+}
+
+function writeChecks(text: MetricsText, { checks }: HealthNumbers): void {
+  if (checks.size === 0) return;
+  const rows = [...checks].map(([key, check]) => {
+    const [type = "", name = ""] = key.split(" ");
+    const labels: Labels = [
+      ["name", name],
+      ["type", type],
+    ];
+    return { labels, check };
+  });
+  const last = "etcd_server_healthcheck";
+  text.family(last, "gauge", "Result of the last run of each health check.");
+  for (const { labels, check } of rows) text.sample(last, labels, check.last ? 1 : 0);
+  const runs = "etcd_server_healthchecks_total";
+  text.family(runs, "counter", "Runs of each health check, by result.");
+  for (const { labels, check } of rows) {
+    text.sample(runs, [...labels, ["status", "success"]], check.successes);
+    text.sample(runs, [...labels, ["status", "error"]], check.errors);
+  }
+}
+
+function writeDisk(text: MetricsText, { tally }: MemberNumbers, disk: DiskTally): void {
+  const name = "etcd_disk";
+  text.histogram(`${name}_wal_fsync_duration_seconds`, "Seconds to sync the log.", disk.syncSec);
+  text.histogram(
+    `${name}_wal_write_duration_seconds`,
+    "Seconds to write to the log.",
+    disk.writeSec,
+  );
+  text.gauge(`${name}_wal_write_bytes_total`, "Bytes written to the log.", disk.writtenBytes);
+  const commit = `${name}_backend_commit_duration_seconds`;
+  text.histogram(commit, "Seconds to write a batch to the store.", tally.storeFlushSec);
+  const write = "etcd_debugging_disk_backend_commit_write_duration_seconds";
+  text.histogram(write, "Seconds to write a batch to the store.", tally.storeFlushSec);
+  text.histogram(
+    "quorlet_store_flush_seconds",
+    "Seconds to write a batch to the store.",
+    tally.storeFlushSec,
+  );
+}
+
+function writeStore(text: MetricsText, numbers: MemberNumbers): void {
+  const { store, status, watch, tally } = numbers;
+  const mvcc = "etcd_mvcc";
+  text.counter(`${mvcc}_range_total`, "Range requests served.", store.ranges);
+  text.counter("etcd_debugging_mvcc_range_total", "Range requests served.", store.ranges);
+  text.counter(`${mvcc}_put_total`, "Puts.", store.puts);
+  text.counter(`${mvcc}_delete_total`, "Delete requests served.", store.deletes);
+  text.counter(`${mvcc}_txn_total`, "Transactions that changed more than one key.", store.txns);
+  text.gauge(`${mvcc}_db_total_size_in_bytes`, "Size of the store in bytes.", status.dbSizeBytes);
+  const inUse = `${mvcc}_db_total_size_in_use_in_bytes`;
+  text.gauge(inUse, "Size of the store in bytes without its free pages.", status.dbSizeInUseBytes);
+  const debugging = "etcd_debugging_mvcc";
+  text.gauge(`${debugging}_keys_total`, "Keys in the index.", numbers.keys);
+  text.gauge(`${debugging}_current_revision`, "Current revision.", status.revision);
+  text.gauge(`${debugging}_compact_revision`, "Compacted revision.", numbers.compactedRevision);
+  text.gauge(
+    `${debugging}_total_put_size_in_bytes`,
+    "Bytes of all keys and values that were put.",
+    store.putBytes,
+  );
+  text.gauge(`${debugging}_watch_stream_total`, "Open watch streams.", watch.streams);
+  text.gauge(`${debugging}_watcher_total`, "Watchers.", watch.watchers);
+  text.gauge(
+    `${debugging}_slow_watcher_total`,
+    "Watchers that have not caught up with the present.",
+    watch.behind,
+  );
+  text.counter(`${debugging}_events_total`, "Events sent to watchers.", watch.events);
+  const pending = "Events that wait to be sent.";
+  text.gauge(`${debugging}_pending_events_total`, pending, watch.pendingEvents);
+  text.histogram(
+    `${debugging}_index_compaction_pause_duration_milliseconds`,
+    "Milliseconds of each step of a compaction.",
+    tally.compactionIndexPauseMs,
+  );
+  const compaction = `${debugging}_db_compaction`;
+  text.counter(`${compaction}_keys_total`, "Rows that compactions removed.", store.compactedRows);
+  text.histogram(
+    `${compaction}_pause_duration_milliseconds`,
+    "Milliseconds of each step of a compaction.",
+    tally.compactionPauseMs,
+  );
+  text.histogram(
+    `${compaction}_total_duration_milliseconds`,
+    "Milliseconds from the start of a compaction until its rows have left the store.",
+    tally.compactionMs,
+  );
+  const agoMs = numbers.nowMs - tally.lastCompactionMs;
+  const lastSec = tally.lastCompactionMs < 0 ? 0 : (Date.now() - agoMs) / 1000;
+  text.gauge(`${compaction}_last`, "Unix time at which the last compaction ended.", lastSec);
+  text.histogram(
+    "etcd_mvcc_hash_rev_duration_seconds",
+    "Seconds to hash the key space.",
+    tally.hashSec,
+  );
+}
+
+/** As etcd 3.6: alarms that are off are not there. */
+function writeAlarms(text: MetricsText, alarms: ReturnType<MetricsSources["alarms"]>): void {
+  if (alarms.length === 0) return;
+  const name = "etcd_debugging_server_alarms";
+  text.family(name, "gauge", "1 for each alarm that is on.");
+  for (const { memberId, kind } of alarms) {
+    const type = alarmTypes[kind] ?? String(kind);
+    text.sample(
+      name,
+      [
+        ["server_id", memberId.toString(16)],
+        ["alarm_type", type],
+      ],
+      1,
+    );
+  }
+}
+
+const alarmTypes: readonly string[] = ["NONE", "NOSPACE", "CORRUPT"];
+
+function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
+  const peers = [...link.peers].map(([peer, tally]) => ({ peer, tally, hex: peer.toString(16) }));
+  if (peers.length === 0) return;
+  const local = ["Local", id.toString(16)] as const;
+  const network = "etcd_network";
+  const active = `${network}_active_peers`;
+  text.family(active, "gauge", "1 for each peer that is connected.");
+  for (const { peer, hex } of peers) {
+    text.sample(active, [local, ["Remote", hex]], link.connected(peer) ? 1 : 0);
+  }
+  const known = `${network}_known_peers`;
+  text.family(known, "gauge", "1 for each peer of the cluster.");
+  for (const { hex } of peers) text.sample(known, [local, ["Remote", hex]], 1);
+  const lost = `${network}_disconnected_peers_total`;
+  text.family(lost, "counter", "Connections to peers that were lost.");
+  for (const { tally, hex } of peers) {
+    text.sample(lost, [local, ["Remote", hex]], tally.disconnects);
+  }
+  const rows = [
+    ["peer_sent_bytes_total", "To", "Bytes sent to peers.", "sentBytes"],
+    ["peer_received_bytes_total", "From", "Bytes received from peers.", "receivedBytes"],
+    ["peer_sent_failures_total", "To", "Frames that could not be sent to a peer.", "sendFailures"],
+  ] as const;
+  for (const [name, label, help, field] of rows) {
+    text.family(`${network}_${name}`, "counter", help);
+    for (const { tally, hex } of peers) {
+      text.sample(`${network}_${name}`, [[label, hex]], tally[field]);
+    }
+  }
+  const trip = `${network}_peer_round_trip_time_seconds`;
+  text.family(trip, "histogram", "Seconds from a frame of the leader to its answer.");
+  for (const { tally, hex } of peers) text.buckets(trip, [["To", hex]], tally.roundTripSec);
+}
+
+function writeOurs(text: MetricsText, numbers: MemberNumbers): void {
+  const { tally, watch } = numbers;
+  text.histogram(
+    "quorlet_batch_commands",
+    "Commands in one entry of the log.",
+    tally.batchCommands,
+  );
+  text.gauge(
+    "quorlet_pending_commands",
+    "Commands that wait for their outcome.",
+    numbers.pendingCommands,
+  );
+  const slow = "quorlet_slow_commands_total";
+  text.counter(
+    slow,
+    "Commands whose outcome took as long as --warning-unary-request-duration.",
+    tally.slowCommands,
+  );
+  text.gauge(
+    "quorlet_pending_reads",
+    "Linearizable reads that wait for their answer.",
+    numbers.pendingReads,
+  );
+  text.gauge(
+    "quorlet_unflushed_bytes",
+    "Bytes that are applied and not yet in the store.",
+    numbers.unflushedBytes,
+  );
+  text.gauge(
+    "quorlet_quota_used_bytes",
+    "Bytes that count for the quota: the store without its free pages, and what is on its way there.",
+    numbers.quota.usedBytes,
+  );
+  text.gauge(
+    "quorlet_quota_reached_seconds",
+    "Seconds until the quota is reached, by the growth of the last 15 minutes.",
+    numbers.quota.secondsLeft,
+  );
+  text.gauge(
+    "quorlet_watch_behind",
+    "Watchers that have not caught up with the present.",
+    watch.behind,
+  );
+}
+
+function labelled(text: MetricsText, name: string, help: string, labels: Labels): void {
+  text.family(name, "gauge", help).sample(name, labels, 1);
+}

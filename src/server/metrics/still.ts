@@ -1,0 +1,51 @@
+// Histograms of etcd that stay empty here. They exist for dashboards that refer to them;
+// each one states the reason.
+import { exponentialBounds, Histogram } from "../../base/histogram.ts";
+import type { MetricsText } from "./text.ts";
+
+export interface StillFamily {
+  readonly name: string;
+  readonly bounds: readonly number[];
+  readonly why: string;
+}
+
+const ms = exponentialBounds(0.001, 2, 14);
+
+export const stillFamilies: readonly StillFamily[] = [
+  {
+    name: "etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
+    bounds: ms,
+    why: "LMDB keeps its trees in balance while it writes; a commit has no such step",
+  },
+  {
+    name: "etcd_debugging_disk_backend_commit_spill_duration_seconds",
+    bounds: ms,
+    why: "LMDB spills no pages apart from its write",
+  },
+  {
+    name: "etcd_debugging_snap_save_marshalling_duration_seconds",
+    bounds: ms,
+    why: "the store is the snapshot: none is marshalled beside it",
+  },
+  {
+    name: "etcd_debugging_snap_save_total_duration_seconds",
+    bounds: ms,
+    why: "the store is the snapshot: no file is saved beside it",
+  },
+  {
+    name: "etcd_snap_fsync_duration_seconds",
+    bounds: ms,
+    why: "the store is the snapshot: no file is synced beside it",
+  },
+  {
+    name: "etcd_mvcc_hash_duration_seconds",
+    bounds: exponentialBounds(0.01, 2, 15),
+    why: "Hash, of the bytes of a store, is not served; HashKV, of its content, is",
+  },
+];
+
+export function writeStill(text: MetricsText): void {
+  for (const { name, bounds, why } of stillFamilies) {
+    text.histogram(name, `Constant: ${why}.`, new Histogram(bounds));
+  }
+}

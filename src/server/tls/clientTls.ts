@@ -1,0 +1,47 @@
+// TLS for clients, on connections that were accepted elsewhere.
+import type { Socket } from "node:net";
+import { createServer, type Server, type TLSSocket } from "node:tls";
+import { CallerGate, type CallerGateOptions } from "./tlsAcceptor.ts";
+
+export interface TlsDoorOptions extends CallerGateOptions {
+  /** Time for the handshake, even if the client sends nothing. */
+  readonly handshakeMsMax: number;
+  /** @param callerName common name in the certificate, if it identifies a user. */
+  readonly onSecure: (socket: TLSSocket, callerName: string | undefined) => void;
+}
+
+/** Protocols that clients may select; without a selection, the first bytes decide. */
+const protocols = ["h2", "http/1.1"];
+
+/** Turns accepted sockets into secure ones, or closes them. */
+export class TlsDoor {
+  readonly #server: Server;
+
+  /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
+  constructor({ handshakeMsMax, onSecure, ...options }: TlsDoorOptions) {
+    const gate = new CallerGate(options);
+    // As in etcd, names count only with clientCertAuth, not if another rule requires the
+    // certificate.
+    const namesUsers = "clientCertAuth" in options.settings && options.settings.clientCertAuth;
+    this.#server = createServer({
+      ...gate.serverOptions,
+      ALPNProtocols: protocols,
+      handshakeTimeout: handshakeMsMax,
+    });
+    gate.guard(this.#server);
+    this.#server.on("secureConnection", (socket) => {
+      if (!socket.destroyed) onSecure(socket, namesUsers ? commonNameOf(socket) : undefined);
+    });
+  }
+
+  /** Takes over the paused socket. */
+  accept(socket: Socket): void {
+    this.#server.emit("connection", socket);
+  }
+}
+
+function commonNameOf(socket: TLSSocket): string | undefined {
+  // Several names are a list, which identifies no user.
+  const name: unknown = socket.getPeerCertificate().subject?.CN;
+  return typeof name === "string" ? name : undefined;
+}

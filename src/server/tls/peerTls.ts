@@ -1,0 +1,71 @@
+// Peer TLS: etcd's --peer-… flags as Node's settings. One certificate serves incoming and outgoing
+// connections, unless there is a separate one for outgoing ones.
+import type { Socket } from "node:net";
+import { type ConnectionOptions, TLSSocket } from "node:tls";
+import type { Log } from "../../base/ports.ts";
+import { steadyClock } from "../transport/steadyClock.ts";
+import { callerAddressFault } from "./peerAddress.ts";
+import { type AutoTls, CallerGate, type ServerTlsSettings } from "./tlsAcceptor.ts";
+import { TlsFiles, type TlsSource } from "./tlsFiles.ts";
+
+/** Issuers, versions and cipher suites apply to both directions. */
+export interface PeerTlsSettings extends ServerTlsSettings {
+  /** Certificate for outgoing connections, in place of `certFile` and `keyFile`. */
+  readonly clientCertFile?: string;
+  readonly clientKeyFile?: string;
+  /** Accept callers' certificates from any address, whatever hosts and addresses they name. */
+  readonly fromAnywhere?: boolean;
+}
+
+const skipFlag = "--experimental-peer-skip-client-san-verification";
+
+export class PeerTls {
+  /** For incoming connections. */
+  readonly gate: CallerGate;
+  readonly #isAuto: boolean;
+  readonly #fromAnywhere: boolean;
+  /** For outgoing connections. */
+  readonly #files: TlsFiles;
+
+  /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
+  constructor(settings: PeerTlsSettings | AutoTls, log: Log) {
+    this.#isAuto = "auto" in settings;
+    this.#fromAnywhere = "fromAnywhere" in settings && settings.fromAnywhere === true;
+    this.gate = new CallerGate({ settings, log, clock: steadyClock });
+    this.#files = new TlsFiles(forCalls(settings), log);
+  }
+
+  /**
+   * Looks up names, so call it only after the TLS handshake, for the caller's first request.
+   * @returns why the certificate does not fit the caller's address.
+   */
+  async addressFault(socket: Socket): Promise<string | undefined> {
+    const isAsked = this.gate.asksCallers && !this.#fromAnywhere;
+    if (!isAsked || !(socket instanceof TLSSocket)) return undefined;
+    const { remoteAddress } = socket;
+    const certificate = socket.getPeerX509Certificate();
+    if (remoteAddress === undefined || certificate === undefined) return "the connection is gone";
+    // Node throws for names that it cannot parse.
+    const why = await callerAddressFault(certificate, remoteAddress).catch((error) => `${error}`);
+    if (why === undefined) return undefined;
+    const fault = `${why} (${skipFlag} lets it in)`;
+    this.gate.warn(socket, fault);
+    return fault;
+  }
+
+  /** Options for one outgoing connection, with the present certificates. */
+  callOptions(): ConnectionOptions {
+    this.#files.refresh();
+    return {
+      secureContext: this.#files.context,
+      ...(this.#isAuto && { rejectUnauthorized: false }),
+    };
+  }
+}
+
+function forCalls(settings: PeerTlsSettings | AutoTls): TlsSource {
+  if ("auto" in settings) return { ...settings, judges: false };
+  const { clientCertFile = settings.certFile, clientKeyFile = settings.keyFile } = settings;
+  const { crlFile: _callersOnly, ...both } = settings;
+  return { ...both, certFile: clientCertFile, keyFile: clientKeyFile, judges: true };
+}

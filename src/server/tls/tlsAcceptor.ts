@@ -1,0 +1,98 @@
+// The TLS side of a server, for clients and peers alike: reloads certificates while it runs, and
+// checks those of callers.
+import type { Server, TLSSocket, TlsOptions } from "node:tls";
+import type { Clock, Log } from "../../base/ports.ts";
+import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import type { CertificatePair } from "./certificateFiles.ts";
+import { asksCallers, type CallerRules, callerFault } from "./certificatePolicy.ts";
+import type { TlsLimits } from "./cipherSuites.ts";
+import { TlsFiles } from "./tlsFiles.ts";
+
+/** Paths of files, which are read again when they change, and the rules for callers. */
+export interface ServerTlsSettings extends CallerRules, TlsLimits {
+  readonly certFile?: string;
+  readonly keyFile?: string;
+}
+
+/**
+ * A self-signed certificate, without certificates of callers: encrypts the traffic, but proves no
+ * identity.
+ */
+export interface AutoTls extends TlsLimits {
+  readonly auto: true;
+  /** Default: 1. */
+  readonly validYears?: number;
+  /** Undefined until it is generated. */
+  readonly own?: CertificatePair;
+}
+
+export interface CallerGateOptions {
+  readonly settings: ServerTlsSettings | AutoTls;
+  readonly log: Log;
+  readonly clock: Clock;
+}
+
+export class CallerGate {
+  /** Undefined if callers need no certificate. */
+  readonly #rules: CallerRules | undefined;
+  readonly #files: TlsFiles;
+  readonly #rejections: SeldomLog;
+
+  /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
+  constructor({ settings, log, clock }: CallerGateOptions) {
+    this.#rules = "auto" in settings || !asksCallers(settings) ? undefined : settings;
+    this.#files = new TlsFiles({ ...settings, judges: this.asksCallers }, log);
+    this.#rejections = new SeldomLog(log, clock);
+  }
+
+  get asksCallers(): boolean {
+    return this.#rules !== undefined;
+  }
+
+  /** Options for a server that is then passed to `guard`. */
+  get serverOptions(): TlsOptions {
+    return {
+      ...this.#files.settings,
+      requestCert: this.asksCallers,
+      // `guard` rejects the caller: Node would close the connection without a log line.
+      rejectUnauthorized: false,
+    };
+  }
+
+  /** Call it before adding other listeners: they then see that a rejected socket is destroyed. */
+  guard(server: Server): void {
+    let { generation } = this.#files;
+    server.prependListener("connection", () => {
+      this.#files.refresh();
+      if (generation === this.#files.generation) return;
+      generation = this.#files.generation;
+      server.setSecureContext(this.#files.settings);
+    });
+    server.on("tlsClientError", (error, socket) => this.#reject(socket, error.message));
+    server.prependListener("secureConnection", (socket: TLSSocket) => {
+      const fault = this.#rules && callerFault(socket, this.#files, this.#rules);
+      if (fault !== undefined) this.#reject(socket, fault);
+    });
+  }
+
+  /** Rate-limited, since any caller can cause it. */
+  warn(socket: TLSSocket, error: string): void {
+    const from = `${socket.remoteAddress}`;
+    const { subject, issuer, serialNumber } = socket.getPeerCertificate() ?? {};
+    this.#rejections.warn(`${from} ${error}`, "rejected connection", {
+      "remote-addr": from,
+      "server-name": `${socket.servername || ""}`,
+      error,
+      ...(serialNumber !== undefined && {
+        subject: `${subject?.CN}`,
+        issuer: `${issuer?.CN}`,
+        serial: serialNumber,
+      }),
+    });
+  }
+
+  #reject(socket: TLSSocket, error: string): void {
+    this.warn(socket, error);
+    socket.destroy();
+  }
+}

@@ -1,0 +1,152 @@
+// A TLS context from files, rebuilt when they change.
+import type { X509Certificate } from "node:crypto";
+import { statSync } from "node:fs";
+import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import type { Log } from "../../base/ports.ts";
+import { CertificateFileError, type CertificatePair, readPair } from "./certificateFiles.ts";
+import { opensslCiphers, type TlsLimits } from "./cipherSuites.ts";
+import { asAnchors, issuersOfFile, issuersOfSystem } from "./issuers.ts";
+import { RevocationLists } from "./revocation.ts";
+
+export interface TlsSource extends TlsLimits {
+  /** Certificate shown to the other side: from files, or given directly in `own`. */
+  readonly certFile?: string | undefined;
+  readonly keyFile?: string | undefined;
+  readonly own?: CertificatePair | undefined;
+  /** Whether the other side's certificate is checked. */
+  readonly judges: boolean;
+  /** File of trusted issuers; missing: the system's. */
+  readonly trustedCaFile?: string | undefined;
+  /** File of revocation lists. */
+  readonly crlFile?: string | undefined;
+}
+
+interface Contents {
+  readonly settings: SecureContextOptions;
+  readonly context: SecureContext;
+  readonly issuers: readonly X509Certificate[];
+}
+
+export class TlsFiles {
+  readonly #source: TlsSource;
+  readonly #log: Log;
+  #stamp: string;
+  #contents: Contents;
+  #revoked: RevocationLists | CertificateFileError | undefined;
+  #generation = 0;
+
+  /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
+  constructor(source: TlsSource, log: Log) {
+    this.#source = source;
+    this.#log = log;
+    this.#stamp = stampOf(source);
+    this.#contents = read(source);
+    this.#revoked = listsOf(source);
+    if (this.#revoked instanceof CertificateFileError) throw this.#revoked;
+  }
+
+  /** For servers, which create a context of their own. */
+  get settings(): SecureContextOptions {
+    return this.#contents.settings;
+  }
+
+  get context(): SecureContext {
+    return this.#contents.context;
+  }
+
+  /** Trusted issuers; empty if no certificates are checked, or if Node's own list applies. */
+  get issuers(): readonly X509Certificate[] {
+    return this.#contents.issuers;
+  }
+
+  /**
+   * Increases when servers must apply `settings` again. That also ends earlier TLS sessions: a
+   * resumed session shows no issuers, and these may have been revoked since.
+   */
+  get generation(): number {
+    return this.#generation;
+  }
+
+  /**
+   * @param shown the other side's certificate, then those of its issuers, if any.
+   * @returns why they may be revoked. While the lists are unreadable, every certificate is
+   * rejected.
+   */
+  revocationFault(shown: readonly X509Certificate[]): string | undefined {
+    if (this.#revoked instanceof CertificateFileError) return this.#revoked.message;
+    const revoked = this.#revoked?.revokedOf(shown);
+    return revoked && `transport: certificate serial ${revoked.serialNumber.toLowerCase()} revoked`;
+  }
+
+  /** Reads changed files. Checking a few timestamps costs nothing beside a handshake. */
+  refresh(): void {
+    const stamp = stampOf(this.#source);
+    if (stamp === this.#stamp) return;
+    this.#stamp = stamp;
+    this.#generation++;
+    this.#revoked = listsOf(this.#source);
+    if (this.#revoked instanceof CertificateFileError) {
+      const why = this.#revoked.message;
+      this.#log.error(
+        "cannot read the revocation lists: new connections are refused until they can be read",
+        { why },
+      );
+    }
+    try {
+      this.#contents = read(this.#source);
+      this.#log.info("read the certificates again");
+    } catch (error) {
+      // A certificate may be replaced some moments before its key.
+      const why = error instanceof Error ? error.message : `${error}`;
+      this.#log.error("cannot read the certificates: the previous ones stay in use", { why });
+    }
+  }
+}
+
+function listsOf({ crlFile }: TlsSource): RevocationLists | CertificateFileError | undefined {
+  try {
+    return crlFile === undefined ? undefined : RevocationLists.read(crlFile);
+  } catch (error) {
+    if (error instanceof CertificateFileError) return error;
+    throw error;
+  }
+}
+
+function read(source: TlsSource): Contents {
+  const { certFile, keyFile, own, judges, trustedCaFile, cipherSuites = [] } = source;
+  const pair = certFile !== undefined && keyFile !== undefined ? readPair(certFile, keyFile) : own;
+  const issuers = judges ? issuersOf(trustedCaFile) : [];
+  const settings: SecureContextOptions = {
+    ...pair,
+    // Node's servers ignore this option; `asAnchors` has the same effect, except for a certificate
+    // that is itself in the list.
+    ...(issuers.length > 0 && { ca: asAnchors(issuers), allowPartialTrustChain: true }),
+    ...(cipherSuites.length > 0 && {
+      ciphers: opensslCiphers(cipherSuites),
+      honorCipherOrder: true,
+    }),
+    minVersion: source.minVersion ?? "TLSv1.2",
+    ...(source.maxVersion !== undefined && { maxVersion: source.maxVersion }),
+  };
+  return { settings, context: createSecureContext(settings), issuers };
+}
+
+function issuersOf(trustedCaFile: string | undefined): readonly X509Certificate[] {
+  return trustedCaFile === undefined ? issuersOfSystem(process.env) : issuersOfFile(trustedCaFile);
+}
+
+// Identifies the files' present state; "missing" for an absent one.
+function stampOf({ certFile, keyFile, trustedCaFile, crlFile }: TlsSource): string {
+  return [certFile, keyFile, trustedCaFile, crlFile]
+    .map((file) => (file === undefined ? "" : stampOfFile(file)))
+    .join();
+}
+
+function stampOfFile(path: string): string {
+  try {
+    const { ino, mtimeMs, size } = statSync(path);
+    return `${ino} ${mtimeMs} ${size}`;
+  } catch {
+    return "missing";
+  }
+}

@@ -1,0 +1,168 @@
+// PeerLink over MessagePorts: one port for each peer in the same process.
+//
+// A port's queue has no bound and cannot be inspected, so the receiver acknowledges what it
+// consumed: it sends back the total number of bytes since the port was attached. Sent but
+// unacknowledged bytes are the backlog. If a peer is stuck or dead the backlog fills up, and
+// further frames are dropped.
+import type { MessagePort } from "node:worker_threads";
+import type { MemberId } from "../../base/brand.ts";
+import { copyBytes } from "../../base/bytes.ts";
+import type { LinkCounters, PeerLink } from "../../member/peer/link.ts";
+import { postBytes } from "../../protocol/batch/postBytes.ts";
+
+export interface PortLinkLimits {
+  /**
+   * No frame is sent while more than this is unacknowledged, so the backlog is at most this and one
+   * frame.
+   */
+  readonly backlogBytesMax: number;
+  /** The same limit for bulk frames. */
+  readonly bulkBacklogBytesMax: number;
+}
+
+export const defaultPortLinkLimits: PortLinkLimits = {
+  backlogBytesMax: 16 * 1_048_576,
+  bulkBacklogBytesMax: 8 * 1_048_576,
+};
+
+/** Added to each frame's size, so that many small frames reach the limit as well. */
+export const frameOverheadBytes = 256;
+
+export class PortLink implements PeerLink {
+  onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
+  readonly #limits: PortLinkLimits;
+  readonly #ports = new Map<MemberId, PeerPort>();
+  /** Peers to which frames are dropped: an injected fault. */
+  #muted: ReadonlySet<MemberId> = new Set();
+  #attachedCount = 0;
+  #droppedFrames = 0;
+  #badFrames = 0;
+
+  constructor(limits: Partial<PortLinkLimits> = {}) {
+    this.#limits = { ...defaultPortLinkLimits, ...limits };
+  }
+
+  get counters(): LinkCounters {
+    return { droppedFrames: this.#droppedFrames, badFrames: this.#badFrames };
+  }
+
+  /** Sets the port of a peer and closes the earlier one, which then delivers nothing. */
+  attach(peer: MemberId, port: MessagePort): void {
+    this.detach(peer);
+    const peerPort = new PeerPort(port, { number: ++this.#attachedCount, limits: this.#limits });
+    this.#ports.set(peer, peerPort);
+    port.on("message", (message: unknown) => this.#onMessage(peer, peerPort, message));
+    port.on("messageerror", () => {
+      this.#badFrames++;
+    });
+    port.on("close", () => {
+      if (this.#ports.get(peer) === peerPort) this.#ports.delete(peer);
+    });
+  }
+
+  /** Closes the port of a peer, if there is one. */
+  detach(peer: MemberId): void {
+    const peerPort = this.#ports.get(peer);
+    this.#ports.delete(peer);
+    peerPort?.close();
+  }
+
+  /** Drops frames to these peers, and to no others, from now on. */
+  mute(peers: ReadonlySet<MemberId>): void {
+    this.#muted = peers;
+  }
+
+  send(to: MemberId, frame: Uint8Array): void {
+    if (this.#muted.has(to)) this.#droppedFrames++;
+    else if (this.#ports.get(to)?.send(frame) !== true) this.#droppedFrames++;
+  }
+
+  sendBulk(to: MemberId, frame: Uint8Array): boolean {
+    const peerPort = this.#muted.has(to) ? undefined : this.#ports.get(to);
+    return peerPort?.sendBulk(frame) ?? false;
+  }
+
+  bulkConnection(peer: MemberId): number {
+    return this.#ports.get(peer)?.number ?? 0;
+  }
+
+  connected(peer: MemberId): boolean {
+    return this.#ports.has(peer);
+  }
+
+  close(): void {
+    for (const peer of [...this.#ports.keys()]) this.detach(peer);
+  }
+
+  #onMessage(peer: MemberId, peerPort: PeerPort, message: unknown): void {
+    if (typeof message === "number") peerPort.onAcknowledged(message);
+    else if (message instanceof Uint8Array) {
+      peerPort.onConsumed(message);
+      this.onFrame?.(peer, message);
+    } else this.#badFrames++;
+  }
+}
+
+const costBytes = (frame: Uint8Array): number => frame.length + frameOverheadBytes;
+
+/** One port with its flow control. All totals count from when it was attached. */
+class PeerPort {
+  /** Counts from 1. */
+  readonly number: number;
+  readonly #port: MessagePort;
+  readonly #limits: PortLinkLimits;
+  readonly #acknowledgeEveryBytes: number;
+  #sentBytes = 0;
+  #acknowledgedBytes = 0;
+  #consumedBytes = 0;
+  #reportedBytes = 0;
+
+  constructor(
+    port: MessagePort,
+    { number, limits }: { readonly number: number; readonly limits: PortLinkLimits },
+  ) {
+    this.number = number;
+    this.#port = port;
+    this.#limits = limits;
+    const { backlogBytesMax, bulkBacklogBytesMax } = limits;
+    this.#acknowledgeEveryBytes = Math.min(backlogBytesMax, bulkBacklogBytesMax) / 4;
+  }
+
+  /** @returns false if the backlog is full: the frame is dropped. */
+  send(frame: Uint8Array): boolean {
+    return this.#sendWithin(this.#limits.backlogBytesMax, frame);
+  }
+
+  /** @returns false if the backlog is too full for a bulk frame. */
+  sendBulk(frame: Uint8Array): boolean {
+    return this.#sendWithin(this.#limits.bulkBacklogBytesMax, frame, copyBytes);
+  }
+
+  /** @param owned returns memory that may be transferred. */
+  #sendWithin(
+    backlogBytesMax: number,
+    frame: Uint8Array,
+    owned = (bytes: Uint8Array): Uint8Array => bytes,
+  ): boolean {
+    if (this.#sentBytes - this.#acknowledgedBytes > backlogBytesMax) return false;
+    this.#sentBytes += costBytes(frame);
+    postBytes(this.#port, owned(frame));
+    return true;
+  }
+
+  onAcknowledged(totalBytes: number): void {
+    const plausible = totalBytes > this.#acknowledgedBytes && totalBytes <= this.#sentBytes;
+    if (plausible) this.#acknowledgedBytes = totalBytes;
+  }
+
+  onConsumed(frame: Uint8Array): void {
+    this.#consumedBytes += costBytes(frame);
+    if (this.#consumedBytes - this.#reportedBytes < this.#acknowledgeEveryBytes) return;
+    this.#reportedBytes = this.#consumedBytes;
+    this.#port.postMessage(this.#consumedBytes);
+  }
+
+  close(): void {
+    this.#port.close();
+  }
+}

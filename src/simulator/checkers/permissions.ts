@@ -1,0 +1,213 @@
+// Who may do what, by a model of its own that reads the committed log: every write and every look at the keys
+// of users must have been allowed, or refused, by the rights of that very place in the log.
+
+import type { MemberId } from "../../base/brand.ts";
+import { EtcdError } from "../../base/errors.ts";
+import { decodePutRequest } from "../../protocol/proto/decodeRequests.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import { type Entry, EntryKind } from "../../raft/types.ts";
+import { readCalled } from "../../state/apply/calledCommand.ts";
+import { batchOrigin, CommandKind, forEachCommand } from "../../state/apply/command.ts";
+import { type AuthChange, decodeAuthChange } from "../../state/auth/changes.ts";
+import { check, Violation } from "../violation.ts";
+import type { AppliedChange } from "./history.ts";
+
+const name = "rights";
+
+/** How the keys begin that only user clients touch. */
+export const guardedFrom = "g/";
+
+/** A read, or an event of a watch, as a member let a user see it. */
+export interface Look {
+  readonly user: string;
+  readonly key: string;
+  /** Last entry that the member had applied. */
+  readonly applied: number;
+  readonly refusal: string | undefined;
+}
+
+type Verdict = "allowed" | string;
+const denied = "etcdserver: permission denied";
+const oldRevision = "etcdserver: revision of auth store is old";
+const nobody = "etcdserver: user name is empty";
+
+export class RightsJudge {
+  /** What each value came to, as its writer was told. */
+  readonly #told = new Map<string, Verdict>();
+  readonly #looks: Look[] = [];
+  /** Values in the order of their revisions. */
+  readonly #written: string[] = [];
+
+  owns(changes: readonly AppliedChange[]): boolean {
+    return changes.every(({ key }) => key.startsWith(guardedFrom));
+  }
+
+  onRevision(changes: readonly AppliedChange[]): void {
+    for (const { pair } of changes) this.#written.push(pair?.value ?? "");
+  }
+
+  onTold(value: string, refusal: string | undefined): void {
+    this.#told.set(value, refusal ?? "allowed");
+  }
+
+  onLook(look: Look): void {
+    this.#looks.push(look);
+  }
+
+  /** @param entries all that is committed; every member has applied it. @returns how much was judged. */
+  finish(entries: readonly Entry[]): { readonly refused: number; readonly allowed: number } {
+    const looks = this.#looks.toSorted((a, b) => a.applied - b.applied);
+    const model = new RightsModel();
+    const allowed: string[] = [];
+    let [refused, next] = [0, 0];
+    const judgeLooks = (index: number): void => {
+      for (let look = looks[next]; look !== undefined && look.applied < index; look = looks[next]) {
+        next++;
+        const wanted = model.verdict(look.user, look.key, "read");
+        if (wanted !== "allowed") refused++;
+        this.#compare(`${look.user} looks at ${look.key} at ${look.applied}`, wanted, look.refusal);
+      }
+    };
+    for (const entry of entries) {
+      judgeLooks(entry.index);
+      model.apply(entry, (value, verdict) => {
+        if (verdict === "allowed") allowed.push(value);
+        else refused++;
+        const told = this.#told.get(value);
+        if (told !== undefined) this.#compare(`the put of ${value}`, verdict, told);
+      });
+    }
+    judgeLooks(Number.POSITIVE_INFINITY);
+    const isSame = `${this.#written}` === `${allowed}`;
+    check(isSame, name, () => `written are ${this.#written}, allowed was ${allowed}`);
+    return { refused, allowed: allowed.length };
+  }
+
+  #compare(what: string, wanted: Verdict, told: Verdict = "allowed"): void {
+    if (told !== wanted) throw new Violation(name, `${what}: "${told}", and not "${wanted}"`);
+  }
+}
+
+type OnPut = (value: string, verdict: Verdict) => void;
+
+/** Users, roles and keys one by one: no ranges, no caches. */
+class RightsModel {
+  #isEnabled = false;
+  #revision = 1;
+  readonly #users = new Map<string, Set<string>>();
+  /** By role, then key: 0 to read, 1 to write, 2 for both. */
+  readonly #roles = new Map<string, Map<string, number>>();
+  readonly #last = new Map<MemberId, readonly [number, number]>();
+
+  apply(entry: Entry, onPut: OnPut): void {
+    if (entry.kind !== EntryKind.normal || entry.data.length === 0) return;
+    const { data } = entry;
+    const { member, incarnation, sequence } = batchOrigin(data);
+    const [life, last] = this.#last.get(member) ?? [0, 0];
+    // Proposed twice, and applied once.
+    if (incarnation < life || (incarnation === life && sequence <= last)) return;
+    this.#last.set(member, [incarnation, sequence]);
+    forEachCommand(data, (kind, from, to) => {
+      if (kind !== CommandKind.called) {
+        this.#run(
+          kind,
+          data.subarray(from, to),
+          { user: "", isOwner: false, authRevision: 0 },
+          onPut,
+        );
+        return;
+      }
+      const called = readCalled(data, from);
+      const { user, authRevision = 0 } = called.caller;
+      const isOwner = data[from + 1] === 1;
+      const body = data.subarray(called.from, to);
+      this.#run(called.kind, body, { user, isOwner, authRevision }, onPut);
+    });
+  }
+
+  verdict(user: string, key: string, right: "read" | "write"): Verdict {
+    if (!this.#isEnabled) return "allowed";
+    if (user === "") return nobody;
+    const other = right === "read" ? 1 : 0;
+    const roles = [...(this.#users.get(user) ?? [])];
+    const kinds = roles.map((role) => this.#roles.get(role)?.get(key));
+    return kinds.some((kind) => kind !== undefined && kind !== other) ? "allowed" : denied;
+  }
+
+  #run(
+    kind: CommandKind,
+    body: Uint8Array,
+    by: { readonly user: string; readonly isOwner: boolean; readonly authRevision: number },
+    onPut: OnPut,
+  ): void {
+    const mayAll = by.isOwner || !this.#isEnabled;
+    if (kind === CommandKind.auth) {
+      const change = decodeAuthChange(body);
+      if (mayAll && !(change instanceof Malformed)) this.#change(change);
+    } else if (kind === CommandKind.put) {
+      const put = decodePutRequest(body);
+      const key = put instanceof Malformed ? "" : Buffer.from(put.key).toString();
+      if (put instanceof Malformed || !key.startsWith(guardedFrom)) return;
+      const isOld = !mayAll && by.user !== "" && by.authRevision < this.#revision;
+      const verdict = mayAll ? "allowed" : this.verdict(by.user, key, "write");
+      onPut(Buffer.from(put.value).toString(), isOld ? oldRevision : verdict);
+    }
+  }
+
+  /** Only what user clients ask for; none of it is refused for another reason than that it is so already. */
+  #change(change: AuthChange): void {
+    const before = JSON.stringify([...this.#users].map(([user, roles]) => [user, [...roles]]));
+    const roles = this.#users.get("name" in change ? change.name : "");
+    switch (change.kind) {
+      case "enable":
+        this.#isEnabled ||= this.#users.get("root")?.has("root") === true;
+        return;
+      case "userAdd":
+        if (!this.#users.has(change.request.name)) this.#users.set(change.request.name, new Set());
+        break;
+      case "userDelete":
+        this.#users.delete(change.name);
+        break;
+      case "userGrant":
+        if (change.role === "root" || this.#roles.has(change.role)) roles?.add(change.role);
+        break;
+      case "userRevoke":
+        roles?.delete(change.role);
+        break;
+      case "roleAdd":
+        if (this.#roles.has(change.name)) return;
+        this.#roles.set(change.name, new Map());
+        this.#revision++;
+        return;
+      case "roleGrant": {
+        const { role, permission } = change.request;
+        const known = this.#roles.get(role);
+        if (known === undefined || permission === undefined) return;
+        known.set(Buffer.from(permission.key).toString(), permission.kind);
+        this.#revision++;
+        return;
+      }
+      case "roleRevoke":
+        if (
+          this.#roles.get(change.request.role)?.delete(Buffer.from(change.request.key).toString())
+        )
+          this.#revision++;
+        return;
+      default:
+        throw new Violation(name, `nobody asks for ${change.kind}`);
+    }
+    const after = JSON.stringify([...this.#users].map(([user, held]) => [user, [...held]]));
+    if (before !== after) this.#revision++;
+  }
+}
+
+/** As a client would tell it. */
+export const refusalOf = (look: () => unknown): string | undefined => {
+  try {
+    look();
+    return undefined;
+  } catch (error) {
+    if (error instanceof EtcdError) return error.message;
+    throw error;
+  }
+};

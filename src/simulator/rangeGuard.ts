@@ -1,0 +1,45 @@
+// A nested txn with a compare over all keys of the load. It reads these keys, so its answer shows
+// whether the compare was decided rightly.
+
+import {
+  CompareResult,
+  CompareTarget,
+  type RangeRequest,
+  type RequestOp,
+} from "../protocol/proto/kv.ts";
+import { rowModRevision } from "../protocol/proto/row.ts";
+import type { TxnOutcome } from "../state/apply/outcome.ts";
+import { describeOperation, type Operation } from "./operation.ts";
+import { check, Violation } from "./violation.ts";
+
+const name = "rangeGuard";
+
+/** Later puts make the first kind fail, and may make the second one hold. */
+const guardOf = ({ id, floor }: Operation) =>
+  id % 2 === 0
+    ? { result: CompareResult.less, value: floor + (id % 5) }
+    : { result: CompareResult.greater, value: floor - (id % 5) };
+
+export function rangeGuardOp(op: Operation, list: RangeRequest): RequestOp {
+  const { result, value } = guardOf(op);
+  const { key, rangeEnd } = list;
+  const operand = { kind: "mod", value } as const;
+  const compare = [{ key, rangeEnd, target: CompareTarget.mod, result, operand }];
+  const read = [{ kind: "range", request: list } as const];
+  return { kind: "txn", request: { compare, success: read, failure: read } };
+}
+
+export function judgeRangeGuard(op: Operation, { results }: TxnOutcome): void {
+  const nested = results.find((result) => result.kind === "txn");
+  const list = nested?.results[0];
+  if (list?.kind !== "range") throw new Violation(name, `${describeOperation(op)} reads no list`);
+  while (list.unread?.isRead === false) list.unread.read(1, 1);
+  const { result, value } = guardOf(op);
+  const revisions = list.rows.length === 0 ? [0] : list.rows.map(rowModRevision);
+  const holds = revisions.every((at) => (result === CompareResult.less ? at < value : at > value));
+  check(
+    holds === nested?.succeeded,
+    name,
+    () => `${describeOperation(op)}: wrong for ${revisions}`,
+  );
+}

@@ -1,0 +1,97 @@
+// Records a run for the live page: a step for each event that the trace tells of. It only reads, so
+// a seed does the same with and without it.
+
+import type { Member } from "../member/member.ts";
+import { Probe, raftViewOf } from "../server/inspect/probe.ts";
+import type { Link, Recording, SceneMember, Step } from "../server/inspect/scene.ts";
+import type { SimCluster } from "./cluster.ts";
+import { runSeed, type SeedOptions } from "./runSeed.ts";
+import type { SimMember } from "./simMember.ts";
+
+export function recordSeed(
+  seed: number,
+  options: SeedOptions = {},
+  recorder = new Recorder(),
+): Recording {
+  const { violation } = runSeed(seed, {
+    ...options,
+    traceSink: recorder.onLine,
+    onCluster: (cluster) => recorder.attach(cluster),
+  });
+  const failure = violation && `${violation.checker}: ${violation.message}`;
+  // The event that broke a promise did not come to its end.
+  if (failure !== undefined) recorder.onLine(failure);
+  recorder.endStep();
+  return { steps: recorder.steps, droppedSteps: recorder.droppedSteps, chapters: [], failure };
+}
+
+export class Recorder {
+  readonly steps: Step[] = [];
+  droppedSteps = 0;
+  readonly #stepsMax: number;
+  /** Of each member's latest life. */
+  readonly #probes = new Map<SimMember, { readonly life: Member; readonly probe: Probe }>();
+  #cluster: SimCluster | undefined;
+  #lines: string[] = [];
+
+  /** @param stepsMax beyond it the older half is dropped: a failure lies at the end. */
+  constructor(stepsMax = 200_000) {
+    this.#stepsMax = stepsMax;
+  }
+
+  readonly onLine = (line: string): void => void this.#lines.push(line);
+
+  attach(cluster: SimCluster): void {
+    this.#cluster = cluster;
+    cluster.queue.afterEach = () => this.endStep();
+  }
+
+  endStep(): void {
+    const cluster = this.#cluster;
+    if (cluster === undefined || this.#lines.length === 0) return;
+    const before = this.steps.at(-1);
+    const members = cluster.members.map((member) => sceneMemberOf(member, before));
+    if (this.steps.length >= this.#stepsMax)
+      this.droppedSteps += this.steps.splice(0, this.#stepsMax / 2).length;
+    this.steps.push({
+      atMs: cluster.queue.nowUs / 1000,
+      members,
+      cuts: shared(before?.cuts, cutsOf(cluster)),
+      flights: [...this.#probes.values()].flatMap(({ probe }) => probe.takeFlights()),
+      lines: this.#lines,
+    });
+    this.#lines = [];
+    for (const member of cluster.members) this.#observe(member);
+  }
+
+  #observe(simulated: SimMember): void {
+    const life = simulated.member;
+    if (life === undefined || this.#probes.get(simulated)?.life === life) return;
+    const probe = new Probe(simulated.id, simulated.clock);
+    life.observe(probe);
+    this.#probes.set(simulated, { life, probe });
+  }
+}
+
+function sceneMemberOf(
+  { id: number, member, isPaused }: SimMember,
+  before: Step | undefined,
+): SceneMember {
+  const [id, name] = [number.toString(16), `m${number}`];
+  const known = before?.members.find((each) => each.id === id);
+  if (member === undefined) return shared(known, { id, name, health: "down", raft: known?.raft });
+  return shared(known, { id, name, health: isPaused ? "paused" : "up", raft: raftViewOf(member) });
+}
+
+function cutsOf({ members, network }: SimCluster): readonly Link[] {
+  return members.flatMap(({ id: from }) =>
+    members
+      .filter(({ id }) => network.isCut(from, id))
+      .map(({ id }) => ({ from: from.toString(16), to: id.toString(16) })),
+  );
+}
+
+/** Most steps change little, and share the rest with the one before. */
+function shared<T>(known: T | undefined, now: T): T {
+  return known !== undefined && JSON.stringify(known) === JSON.stringify(now) ? known : now;
+}

@@ -1,0 +1,60 @@
+// The store home of a member in the simulator: whatever engine is in use is watched, also after a snapshot.
+import type { Engine } from "../storage/engine.ts";
+import type { IncomingStore, StoreHome } from "../storage/storeBackend.ts";
+import type { CrashSite } from "./sites.ts";
+
+export function homeWith(
+  home: StoreHome,
+  wrap: (engine: Engine) => Engine,
+  pass: (site: CrashSite) => void = () => {},
+): StoreHome {
+  let inner = home.engine;
+  let outer = wrap(inner);
+  return {
+    get engine() {
+      if (home.engine !== inner) {
+        inner = home.engine;
+        outer = wrap(inner);
+      }
+      return outer;
+    },
+    begin: () => incomingWith(home.begin(), pass),
+    close: () => home.close(),
+  };
+}
+
+/** Its owner may die at every step. */
+function incomingWith(incoming: IncomingStore, pass: (site: CrashSite) => void): IncomingStore {
+  return {
+    add: (rows, done) => {
+      pass("snapshot.add");
+      incoming.add(rows, done);
+    },
+    change: (batch, done) => {
+      pass("snapshot.add");
+      incoming.change(batch, done);
+    },
+    finish: (at, done) => {
+      pass("snapshot.finish");
+      incoming.finish(at, (error) => {
+        pass("snapshot.finished");
+        done(error);
+      });
+    },
+    commit: (done) => {
+      pass("snapshot.commit");
+      incoming.commit((error) => {
+        pass("snapshot.committed");
+        done(error);
+      });
+    },
+    replace: (done) => {
+      pass("snapshot.commit");
+      incoming.replace((error) => {
+        pass("snapshot.committed");
+        done(error);
+      });
+    },
+    abandon: () => incoming.abandon(),
+  };
+}

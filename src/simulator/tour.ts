@@ -1,0 +1,107 @@
+// The guided tour of the live page: a simulated cluster whose faults follow a script. Each chapter
+// waits until what it tells has happened, so its words stay true when the code changes.
+import { unreachable } from "../base/assert.ts";
+import { Prng } from "../base/prng.ts";
+import type { Chapter, Recording } from "../server/inspect/scene.ts";
+import { SimCluster } from "./cluster.ts";
+import { type Focus, withFocus } from "./focus.ts";
+import { drawOdds } from "./odds.ts";
+import { Recorder } from "./recorder.ts";
+import type { SimMember } from "./simMember.ts";
+
+/** Nothing fails by itself, and messages are slow enough to be followed. */
+const calm: Focus = {
+  members: 5,
+  network: { delayUsMin: 50_000, delayUsMax: 70_000, loss: 0, double: 0, reorder: 0 },
+  disk: { log: "memory", syncUsMax: 5_000, storeUsMax: 500, stall: 0, fail: 0, harm: 0 },
+  faults: { gapUs: 0, splitAtElection: 0 },
+  load: { clients: 0, large: 0, giveUp: 0, leaseClients: 0, lockClients: 0, watchClients: 0 },
+  operator: { gapUs: 0 },
+  driftMax: 0,
+  compactEntries: 0,
+  preVoteFromUs: 0,
+  appendBytesMax: 1 << 20,
+  leaseReads: 0,
+};
+const lookUs = 50_000;
+const restUs = 400_000;
+const tourUsMax = 120_000_000;
+
+export function recordTour(): Recording {
+  const recorder = new Recorder();
+  const random = new Prng(1);
+  const odds = withFocus(drawOdds(random), calm);
+  const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: recorder.onLine });
+  recorder.attach(cluster);
+  const chapters: Chapter[] = [];
+  for (const words of script(cluster)) {
+    cluster.run(restUs);
+    chapters.push({ ...words, first: chapters.at(-1)?.last ?? 0, last: recorder.steps.length - 1 });
+  }
+  return { steps: recorder.steps, droppedSteps: 0, chapters, failure: undefined };
+}
+
+/** Yields the words of each chapter after it has happened. */
+function* script(cluster: SimCluster): Generator<Pick<Chapter, "title" | "text">> {
+  const { members, network } = cluster;
+  cluster.begin();
+  const first = electedAmong(cluster, members);
+  write(cluster, first);
+  yield {
+    title: "The first election",
+    text: `Five members start as followers, and each waits a random time for a leader. m${first.id} runs out of patience, asks whether the others would vote for it, and then asks for their votes. Three of five are a majority, so it leads. It sends each write to all logs; an entry is committed once three of them hold it.`,
+  };
+
+  first.crash("tour");
+  const second = electedAmong(cluster, members);
+  write(cluster, second);
+  yield {
+    title: "A lost leader",
+    text: `m${first.id} dies and its heartbeats stop. After a second of silence the others vote again, and m${second.id} wins a new term. Nobody votes for a log that is behind its own, so the winner has every committed entry. Writes go on without m${first.id}.`,
+  };
+
+  const majority = members.filter((member) => member !== second && member.isUp);
+  for (const { id } of members.filter((member) => member !== second)) {
+    network.cut(second.id, id);
+    network.cut(id, second.id);
+  }
+  cluster.workload.probe(second, () => {});
+  const third = electedAmong(cluster, majority);
+  write(cluster, third);
+  yield {
+    title: "A split",
+    text: `The network cuts m${second.id} off. It still takes a write into its log, but alone it cannot commit it: the entry stays hollow, and no client hears that it succeeded. The other three are a majority. They elect m${third.id} and commit entries of their own.`,
+  };
+
+  network.mend();
+  first.start();
+  until(cluster, () => new Set(members.map(({ applier }) => applier?.applied)).size === 1);
+  yield {
+    title: "Catching up",
+    text: `The network heals and m${first.id} starts again. m${third.id} finds where each log last agrees with its own, and sends the rest. m${first.id} gets what it missed, and the hollow entry of m${second.id} is replaced. All five logs are equal again.`,
+  };
+}
+
+function electedAmong(cluster: SimCluster, members: readonly SimMember[]): SimMember {
+  return until(cluster, () => members.find(({ member }) => member?.status().role === "leader"));
+}
+
+/** Two puts, one after the other. */
+function write(cluster: SimCluster, leader: SimMember): void {
+  for (let i = 0; i < 2; i++) {
+    let isDone = false;
+    cluster.run(restUs);
+    cluster.workload.probe(leader, (state) => {
+      isDone = state === "done";
+    });
+    until(cluster, () => isDone);
+  }
+}
+
+function until<T>(cluster: SimCluster, look: () => T | undefined | false): T {
+  for (; cluster.queue.nowUs < tourUsMax; cluster.run(lookUs)) {
+    const found = look();
+    if (found) return found;
+  }
+  return unreachable("the cluster does not follow the tour");
+}

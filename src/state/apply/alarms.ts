@@ -1,0 +1,153 @@
+// The replicated alarms: which members raised which. They are applied in the order of the log, so
+// that all members refuse the same commands while one is active. Each alarm has one row in
+// Table.alarm:
+//
+//   key    | kind u8 | id of the member u64 BE |
+//   value  | u8 = 1 |
+import { assert } from "../../base/assert.ts";
+import { asBuffer } from "../../base/bytes.ts";
+import { type EtcdError, errCorrupt, errNoSpace, errTooManyAlarms } from "../../base/errors.ts";
+import { decodeTxnRequest } from "../../protocol/proto/decodeRequests.ts";
+import type { RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
+import {
+  AlarmAction,
+  AlarmKind,
+  type AlarmRequest,
+} from "../../protocol/proto/maintenanceCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import { type Engine, type EngineRow, Table } from "../../storage/engine.ts";
+import { readCalled } from "./calledCommand.ts";
+import { CommandKind } from "./command.ts";
+import type { Command, Gate, Gates } from "./gates.ts";
+import type { StageRow } from "./members.ts";
+
+export interface AlarmRecord {
+  /** The member that the request names. As in etcd, it need not exist. */
+  readonly memberId: bigint;
+  /** One of AlarmKind except `none`. */
+  readonly kind: number;
+}
+
+/** A cluster has few members and two kinds of alarms; more can only come from a mistake. */
+export const alarmsMax = 1_024;
+const formatVersion = 1;
+const lowestKey = Buffer.of(0);
+
+export class Alarms {
+  /** Sorted by kind, then by member. */
+  #all: readonly AlarmRecord[] = [];
+  #gates: Gates = {};
+
+  static load(engine: Engine): Alarms {
+    const alarms = new Alarms();
+    const found: AlarmRecord[] = [];
+    engine.scan({ table: Table.alarm, from: lowestKey }, (key, value) => {
+      found.push(alarmOfRow(key, value));
+      return true;
+    });
+    alarms.#replace(found);
+    return alarms;
+  }
+
+  /** Alarms of one kind; with `none`, all alarms. */
+  list(kind: number = AlarmKind.none): readonly AlarmRecord[] {
+    return this.#all.filter((one) => kind === AlarmKind.none || one.kind === kind);
+  }
+
+  /** The gates that commands must pass now. */
+  get gates(): Gates {
+    return this.#gates;
+  }
+
+  /** Whether all writes are forbidden, including the expiry of leases. */
+  get isCorrupt(): boolean {
+    return this.#gates.corrupt !== undefined;
+  }
+
+  /**
+   * Raises or removes an alarm; `none` and queries change nothing.
+   * @returns the affected alarms, as in etcd: including one that was already active.
+   */
+  apply(
+    { action, memberId, alarm }: AlarmRequest,
+    stage: StageRow,
+  ): readonly AlarmRecord[] | EtcdError {
+    if (action === AlarmAction.get) return this.list(alarm);
+    if (alarm === AlarmKind.none) return [];
+    const others = this.#all.filter((one) => one.kind !== alarm || one.memberId !== memberId);
+    const isOn = others.length < this.#all.length;
+    const concerned: AlarmRecord = { memberId, kind: alarm };
+    if (action === AlarmAction.deactivate) {
+      if (!isOn) return [];
+      this.#replace(others);
+      stage(Table.alarm, rowKey(concerned), undefined);
+    } else if (!isOn) {
+      if (others.length >= alarmsMax) return errTooManyAlarms;
+      this.#replace([...others, concerned]);
+      const { key, value } = alarmRow(concerned);
+      stage(Table.alarm, key, value);
+    }
+    return [concerned];
+  }
+
+  #replace(all: readonly AlarmRecord[]): void {
+    this.#all = [...all].sort(
+      (a, b) => a.kind - b.kind || (a.memberId < b.memberId ? -1 : Number(a.memberId > b.memberId)),
+    );
+    const isOn = (kind: number): boolean => all.some((one) => one.kind === kind);
+    this.#gates = {
+      ...(isOn(AlarmKind.corrupt) ? { corrupt: whileCorrupt } : {}),
+      ...(isOn(AlarmKind.noSpace) ? { quota: withoutSpace } : {}),
+    };
+  }
+}
+
+const whileCorrupt: Gate = { refusal: () => errCorrupt };
+
+/** Refuses commands that need more space; others, such as deletions, pass. */
+const withoutSpace: Gate = {
+  refusal: (command) => (takesSpace(command) ? errNoSpace : undefined),
+};
+
+function takesSpace(command: Command): boolean {
+  if (command.kind === "txn") return putsInBranches(command.request);
+  return command.kind === "put" || command.kind === "leaseGrant";
+}
+
+/** The same check for a command that is about to enter the log. */
+export function wouldTakeSpace(kind: CommandKind, body: Uint8Array): boolean {
+  if (kind === CommandKind.called) {
+    const called = readCalled(body, 0);
+    return wouldTakeSpace(called.kind, body.subarray(called.from));
+  }
+  if (kind !== CommandKind.txn) return kind === CommandKind.put || kind === CommandKind.leaseGrant;
+  const request = decodeTxnRequest(body);
+  return !(request instanceof Malformed) && putsInBranches(request);
+}
+
+/**
+ * Checks both branches, whichever is taken. As in etcd 3.5.30, puts in nested txns do not count.
+ */
+function putsInBranches({ success, failure }: TxnRequest): boolean {
+  const isPut = (op: RequestOp): boolean => op.kind === "put";
+  return success.some(isPut) || failure.some(isPut);
+}
+
+/** @throws {Mistake} for an unknown format. */
+export function alarmOfRow(key: Uint8Array, value: Uint8Array): AlarmRecord {
+  assert(key.length === 9 && value[0] === formatVersion, "unknown format of an alarm");
+  return { kind: asBuffer(key).readUInt8(0), memberId: asBuffer(key).readBigUInt64BE(1) };
+}
+
+/** The row of an alarm that is on. */
+export const alarmRow = (alarm: AlarmRecord): EngineRow => ({
+  key: rowKey(alarm),
+  value: Buffer.of(formatVersion),
+});
+
+function rowKey({ kind, memberId }: AlarmRecord): Uint8Array {
+  const key = Buffer.alloc(9);
+  key[0] = kind;
+  key.writeBigUInt64BE(memberId, 1);
+  return key;
+}

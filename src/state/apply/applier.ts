@@ -1,0 +1,546 @@
+// The state machine: committed entries go in, outcomes come out. All state follows from the log
+// alone, so members that applied the same entries have the same state. A snapshot of the whole
+// state (snapshot.ts) may replace it.
+
+import { assert } from "../../base/assert.ts";
+import { LogIndex, type MemberId, type Revision, Term } from "../../base/brand.ts";
+import { latin1Of } from "../../base/bytes.ts";
+import {
+  EtcdError,
+  errCorrupt,
+  errLeaseNotFound,
+  errMalformed,
+  errMemberNotFound,
+  errUnknownAlarm,
+} from "../../base/errors.ts";
+import type { Findings } from "../../protocol/proto/compareResults.ts";
+import {
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeTxnRequest,
+} from "../../protocol/proto/decodeRequests.ts";
+import type {
+  CompactionRequest,
+  DeleteRangeRequest,
+  PutRequest,
+  RangeRequest,
+  TxnRequest,
+} from "../../protocol/proto/kv.ts";
+import type { LeaseGrantRequest, LeaseIdRequest } from "../../protocol/proto/lease.ts";
+import { decodeLeaseGrantRequest, decodeLeaseIdRequest } from "../../protocol/proto/leaseCodec.ts";
+import {
+  AlarmAction,
+  type AlarmRequest,
+  type DowngradeRequest,
+  decodeAlarmRequest,
+  decodeDowngradeRequest,
+  isKnownAlarm,
+} from "../../protocol/proto/maintenanceCodec.ts";
+import { PlainPut } from "../../protocol/proto/plainPut.ts";
+import { Malformed, viewOf } from "../../protocol/proto/reader.ts";
+import { sendBytesMax } from "../../protocol/proto/writer.ts";
+import { type Entry, EntryKind, type Membership } from "../../raft/types.ts";
+import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
+import { AuthState } from "../auth/authState.ts";
+import { decodeAuthChange } from "../auth/changes.ts";
+import { Lessor } from "../lease/lessor.ts";
+import type { HashKind, HashRun } from "../mvcc/hash.ts";
+import { Allowance } from "../mvcc/readBudget.ts";
+import { Store, type StoreOptions } from "../mvcc/store.ts";
+import { Alarms } from "./alarms.ts";
+import { ApplyTally } from "./applyCounters.ts";
+import { bodyOfCalled } from "./calledCommand.ts";
+import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
+import { Downgrade } from "./downgrade.ts";
+import { type Command, firstRefusal, type Gate, type Gates, orderedGates } from "./gates.ts";
+import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseDuties.ts";
+import { checkpoint, expire, grant, grantRefusal, revoke } from "./leases.ts";
+import { hasLongCompares, type LongCompares } from "./longCompares.ts";
+import { beginRange, type LongRange } from "./longRange.ts";
+import { beginTxn, type LongTxn } from "./longTxn.ts";
+import { type ChangeContext, decodeAttributes } from "./memberRecord.ts";
+import { Members, type StageRow } from "./members.ts";
+import { Origins } from "./origins.ts";
+import type {
+  LongRangeOutcome,
+  LongTxnOutcome,
+  Outcome,
+  RangeOutcome,
+  RangePart,
+  TxnOutcome,
+} from "./outcome.ts";
+import { PermissionGate } from "./permissionGate.ts";
+import { range } from "./range.ts";
+import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
+import type { ApplyTimes } from "./slowCommand.ts";
+import { StreamedRange } from "./streamedRange.ts";
+import { txn } from "./txn.ts";
+import { deleteRange, keyRefusal, leaseRefusal, put, putPlain } from "./writes.ts";
+
+export interface ApplierOptions extends StoreOptions {
+  /** It has been given all leases of the engine. */
+  readonly lessor?: Lessor;
+  readonly gates?: Gates;
+  readonly tally?: ApplyTally;
+  /** Measures commands, except plain puts, which cannot be slow by themselves. */
+  readonly times?: ApplyTimes;
+  readonly readBounds?: ReadBounds;
+}
+
+export class Applier {
+  /** The key space. Others read it and listen to its changes; only the applier writes to it. */
+  readonly store: Store;
+  /** The table of members and their attributes. */
+  readonly members: Members;
+  /** The table of leases; only the applier changes it. */
+  readonly lessor: Lessor;
+  readonly alarms: Alarms;
+  /** Users and roles. */
+  readonly auth: AuthState;
+  readonly #permission: PermissionGate;
+  readonly #downgrade: Downgrade;
+  readonly #origins: Origins;
+  readonly #ownGates: Gates;
+  /** Usually empty; then commands are not checked. */
+  #gates: readonly Gate[] = [];
+  /**
+   * Which check applies to a simple put. A permission check needs only its key, other gates the
+   * whole request.
+   */
+  #gateOfPlain: "none" | "permission" | "whole" = "none";
+  readonly #tally: ApplyTally;
+  readonly #times: ApplyTimes | undefined;
+  readonly #readBounds: ReadBounds;
+  readonly #plain = new PlainPut();
+  #applied: LogIndex;
+  #term: Term;
+
+  readonly #stage: StageRow = (table, key, value) => this.store.stage(table, key, value);
+
+  private constructor(
+    store: Store,
+    parts: {
+      members: Members;
+      lessor: Lessor;
+      alarms: Alarms;
+      auth: AuthState;
+      downgrade: Downgrade;
+      origins: Origins;
+      gates: Gates;
+      tally: ApplyTally;
+      times: ApplyTimes | undefined;
+      readBounds: ReadBounds;
+    },
+  ) {
+    const { members, lessor, alarms, auth, origins, gates } = parts;
+    this.#tally = parts.tally;
+    this.#times = parts.times;
+    this.#readBounds = parts.readBounds;
+    this.store = store;
+    this.members = members;
+    this.lessor = lessor;
+    this.alarms = alarms;
+    this.auth = auth;
+    this.#downgrade = parts.downgrade;
+    this.#permission = new PermissionGate(auth, lessor);
+    this.#origins = origins;
+    this.#ownGates = gates;
+    this.#renewGates();
+    this.#applied = store.savedApplied.index;
+    this.#term = store.savedApplied.term;
+  }
+
+  /** Loads the state of the engine's last batch. */
+  static open(engine: Engine, options: ApplierOptions = {}): Applier {
+    // Load leases first, since the store attaches keys to them.
+    const lessor = options.lessor ?? Lessor.load(engine);
+    const store = Store.open(engine, { leases: lessor, ...options });
+    const members = Members.load(engine);
+    const origins = Origins.load(engine, "origin");
+    const alarms = Alarms.load(engine);
+    const auth = AuthState.load(engine);
+    const downgrade = Downgrade.load(engine);
+    const tally = options.tally ?? new ApplyTally();
+    const { times, gates = {}, readBounds = defaultReadBounds } = options;
+    return new Applier(store, {
+      members,
+      lessor,
+      alarms,
+      auth,
+      downgrade,
+      origins,
+      gates,
+      tally,
+      times,
+      readBounds,
+    });
+  }
+
+  /** The last applied batch of this member. */
+  lastBatchOf(member: MemberId): BatchOrigin | undefined {
+    return this.#origins.last(member);
+  }
+
+  /** Index of the last entry whose changes are visible. */
+  get applied(): LogIndex {
+    return this.#applied;
+  }
+
+  get appliedTerm(): Term {
+    return this.#term;
+  }
+
+  get revision(): Revision {
+    return this.store.revision;
+  }
+
+  /** Applied bytes that the engine does not have yet. */
+  get unflushedBytes(): number {
+    return this.store.pendingBytes;
+  }
+
+  /** Number of rows that the next batch would write or delete. */
+  get unflushedRows(): number {
+    return this.store.waitingRows;
+  }
+
+  /** Whether the engine contains only a part of the latest changes. */
+  get isAhead(): boolean {
+    return this.store.isAhead;
+  }
+
+  /** @throws {EtcdError} for a compacted or future revision. */
+  range(request: RangeRequest): RangeOutcome {
+    return range(this.store, request);
+  }
+
+  /**
+   * Returns the answer, or an object for reading it in steps.
+   * @throws {EtcdError} as `range`, and for an answer above `bytesMax`.
+   */
+  beginRange(request: RangeRequest, bytesMax: number): RangeOutcome | LongRange {
+    return beginRange(this.store, request, { bytesMax, bounds: this.#readBounds });
+  }
+
+  /** @returns the answer after the last step, undefined before. */
+  stepRange(range: LongRange): LongRangeOutcome | undefined {
+    return range.step(this.store);
+  }
+
+  beginStream(request: RangeRequest): StreamedRange {
+    return new StreamedRange(request, this.#readBounds.step);
+  }
+
+  stepStream(range: StreamedRange): RangePart {
+    return range.step(this.store);
+  }
+
+  /** The same for a txn that only reads. */
+  beginTxn(request: TxnRequest, bytesMax = sendBytesMax): TxnOutcome | LongTxn {
+    return beginTxn(this.store, request, { bytesMax, bounds: this.#readBounds });
+  }
+
+  stepTxn(txn: LongTxn): LongTxnOutcome | undefined {
+    return txn.step(this.store);
+  }
+
+  hasLongCompares(request: TxnRequest): boolean {
+    return hasLongCompares(this.store, request, this.#readBounds);
+  }
+
+  stepCompares(compares: LongCompares): Findings | undefined {
+    return compares.step(this.store, this.#readBounds.step);
+  }
+
+  /**
+   * Applies the next entry; ignores one at or below `applied`.
+   *
+   * @returns one outcome per command if `wanted`. Undefined otherwise, and if the batch was skipped
+   * because a newer one of the same origin was already applied.
+   */
+  apply(entry: Entry, wanted: boolean): readonly Outcome[] | undefined {
+    if (!this.#advance(entry) || entry.kind !== EntryKind.normal) return undefined;
+    if (!this.#origins.advance(batchOrigin(entry.data))) return undefined;
+    const outcomes: Outcome[] = [];
+    const { data } = entry;
+    forEachCommand(data, (kind, from, to) => {
+      const outcome =
+        kind === CommandKind.called
+          ? this.#runCalled(data, from, to, wanted)
+          : this.#run(kind, data, from, to, wanted);
+      if (outcome !== undefined && wanted) outcomes.push(outcome);
+    });
+    return wanted ? outcomes : undefined;
+  }
+
+  #runCalled(data: Uint8Array, from: number, to: number, wanted: boolean): Outcome | undefined {
+    const bodyFrom = bodyOfCalled(data, from);
+    this.#permission.enter(data, from, bodyFrom);
+    const outcome = this.#run(data[from] as CommandKind, data, bodyFrom, to, wanted);
+    this.#permission.leave();
+    return outcome;
+  }
+
+  #run(
+    kind: CommandKind,
+    data: Uint8Array,
+    from: number,
+    to: number,
+    wanted: boolean,
+  ): Outcome | undefined {
+    const leaseCount = this.lessor.count;
+    const isPlain =
+      kind === CommandKind.put && this.#gateOfPlain !== "whole" && this.#plain.read(data, from, to);
+    const outcome = isPlain
+      ? this.#putPlain(wanted)
+      : this.#timed(kind, viewOf(data, from, to - from), wanted);
+    this.#tally.note(kind, outcome, Math.max(0, leaseCount - this.lessor.count));
+    return outcome;
+  }
+
+  #putPlain(wanted: boolean): Outcome | undefined {
+    if (this.#gateOfPlain === "permission") {
+      const { bytes, from, to } = this.#plain.key;
+      const refusal = this.#permission.access.writeKey(latin1Of(bytes, from, to));
+      if (refusal !== undefined) return refused(refusal);
+    }
+    return putPlain(this.store, this.#plain, wanted);
+  }
+
+  /** Applies the entry that changed raft's membership to `membership`. */
+  applyMembership(entry: Entry, change: ChangeContext & { readonly membership: Membership }): void {
+    if (!this.#advance(entry)) return;
+    const { index } = entry;
+    this.members.apply({ index, membership: change.membership }, change, this.#stage);
+  }
+
+  /** Records an entry that does not concern the state machine. */
+  skip(entry: Entry): void {
+    this.#advance(entry);
+  }
+
+  /**
+   * Returns everything that changed since the last batch; undefined if nothing did. Only one batch
+   * may be under way.
+   */
+  takeBatch(): EngineBatch | undefined {
+    this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));
+    this.members.takeChanged(this.#stage);
+    const applied = { index: this.#applied, term: this.#term };
+    return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
+  }
+
+  /** The last batch taken was written to the engine. */
+  batchWritten(): void {
+    this.store.flushed();
+  }
+
+  /**
+   * Starts to hash history up to `revision` (0: the current one).
+   * @throws {EtcdError} for a compacted or future revision.
+   */
+  hash(revision: number, kind?: HashKind): HashRun {
+    return this.store.hash(revision, kind);
+  }
+
+  /**
+   * One bounded step of the work that long deletions have deferred.
+   * @returns whether there is more to do now.
+   */
+  settle(): boolean {
+    return this.store.settle();
+  }
+
+  /**
+   * One bounded step of deleting compacted rows.
+   * @returns true if there is more to do now.
+   */
+  sweep(unitsMax: number): boolean {
+    return this.store.sweep(unitsMax);
+  }
+
+  /** Whether the rows of the last compaction were deleted from the engine. */
+  get compactionSettled(): boolean {
+    return this.store.compactionSettled;
+  }
+
+  #advance(entry: Entry): boolean {
+    if (entry.index <= this.#applied) return false;
+    assert(entry.index === this.#applied + 1, `entry ${entry.index} after ${this.#applied}`);
+    this.#applied = LogIndex(entry.index);
+    this.#term = Term(entry.term);
+    return true;
+  }
+
+  #timed(kind: CommandKind, body: Uint8Array, wanted: boolean): Outcome | undefined {
+    const times = this.#times;
+    if (times === undefined) return this.#execute(kind, body, wanted);
+    const startMs = times.clock.nowMs();
+    const outcome = this.#execute(kind, body, wanted);
+    const tookMs = times.clock.nowMs() - startMs;
+    if (tookMs > times.slowMsMin) times.onSlow({ kind, body, outcome, tookMs });
+    return outcome;
+  }
+
+  #execute(kind: CommandKind, body: Uint8Array, wanted: boolean): Outcome | undefined {
+    switch (kind) {
+      case CommandKind.put:
+        return this.#put(decodePutRequest(body), wanted);
+      case CommandKind.deleteRange:
+        return this.#deleteRange(decodeDeleteRangeRequest(body), wanted);
+      case CommandKind.txn:
+        return this.#txn(decodeTxnRequest(body), wanted);
+      case CommandKind.compact:
+        return this.#compact(decodeCompactionRequest(body));
+      case CommandKind.leaseGrant:
+        return this.#grant(decodeLeaseGrantRequest(body));
+      case CommandKind.leaseRevoke:
+        return this.#revoke(decodeLeaseIdRequest(body));
+      case CommandKind.leaseCheckpoint:
+        return this.#checkpoint(decodeCheckpoints(body));
+      case CommandKind.leaseExpire:
+        return this.#expire(decodeExpiry(body));
+      case CommandKind.memberPublish:
+        return this.#publish(body);
+      case CommandKind.alarm:
+        return this.#alarm(decodeAlarmRequest(body));
+      case CommandKind.downgrade:
+        return this.#changeDowngrade(decodeDowngradeRequest(body));
+      case CommandKind.auth:
+        return this.#changeAuth(body);
+      default:
+        return refused(errMalformed(`unknown command ${kind}`));
+    }
+  }
+
+  #refusal(command: Command): EtcdError | undefined {
+    return this.#gates.length === 0 ? undefined : firstRefusal(this.#gates, command);
+  }
+
+  #put(request: PutRequest | Malformed, wanted: boolean): Outcome | undefined {
+    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    const { store } = this;
+    const error =
+      this.#refusal({ kind: "put", request }) ??
+      leaseRefusal(store, request) ??
+      keyRefusal(store, request);
+    if (error !== undefined) return refused(error);
+    store.write.begin();
+    const result = put(store, request, wanted);
+    store.write.end();
+    return result;
+  }
+
+  #deleteRange(request: DeleteRangeRequest | Malformed, wanted: boolean): Outcome | undefined {
+    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    const error = this.#refusal({ kind: "deleteRange", request });
+    if (error !== undefined) return refused(error);
+    this.store.write.begin();
+    const allowance = wanted ? new Allowance(this.#readBounds) : undefined;
+    const result = deleteRange(this.store, request, allowance);
+    this.store.write.end();
+    return result;
+  }
+
+  #txn(request: TxnRequest | Malformed, wanted: boolean): Outcome | undefined {
+    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    const error = this.#refusal({ kind: "txn", request });
+    return error === undefined
+      ? txn(this.store, request, wanted, this.#readBounds)
+      : refused(error);
+  }
+
+  #grant(request: LeaseGrantRequest | Malformed): Outcome {
+    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    const error = this.#refusal({ kind: "leaseGrant", request }) ?? grantRefusal(this, request);
+    return error === undefined ? grant(this, request) : refused(error);
+  }
+
+  #revoke(request: LeaseIdRequest | Malformed): Outcome {
+    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    const { id } = request;
+    const exists = this.lessor.exists(id);
+    const error = this.#refusal({ kind: "leaseRevoke", id });
+    if (error !== undefined) return refused(error);
+    return exists ? revoke(this, id) : refused(errLeaseNotFound);
+  }
+
+  #checkpoint(checkpoints: Checkpoints | undefined): Outcome {
+    if (checkpoints === undefined) return refused(errMalformed("not a checkpoint of leases"));
+    return checkpoint(this, checkpoints);
+  }
+
+  #expire(expiry: Expiry | undefined): Outcome {
+    if (expiry === undefined) return refused(errMalformed("not an expiry of leases"));
+    // The leader repeats the command, so these leases expire once the alarm is removed.
+    if (this.alarms.isCorrupt) return refused(errCorrupt);
+    return expire(this, expiry);
+  }
+
+  #publish(body: Uint8Array): Outcome {
+    const member = decodeAttributes(body);
+    if (member === undefined) return refused(errMalformed("not a member's attributes"));
+    const known = this.members.publish(member, this.#stage);
+    const { revision } = this;
+    return known ? { kind: "memberPublished", revision } : refused(errMemberNotFound);
+  }
+
+  #alarm(request: AlarmRequest | Malformed): Outcome {
+    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    if (!isKnownAlarm(request)) return refused(errUnknownAlarm);
+    const isQuestion = request.action === AlarmAction.get;
+    // Skip the other gates: a corrupt cluster must be able to raise the alarm, and a full one to
+    // remove it.
+    const error = this.auth.isEnabled
+      ? this.#permission.refusal({ kind: "alarm", isQuestion })
+      : undefined;
+    if (error !== undefined) return refused(error);
+    const alarms = this.alarms.apply(request, this.#stage);
+    if (alarms instanceof EtcdError) return refused(alarms);
+    this.#renewGates();
+    return { kind: "alarm", revision: this.revision, alarms };
+  }
+
+  #changeDowngrade(request: DowngradeRequest | Malformed): Outcome {
+    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    const error = this.#downgrade.apply(request, this.#stage);
+    return error === undefined ? { kind: "downgrade", revision: this.revision } : refused(error);
+  }
+
+  #changeAuth(body: Uint8Array): Outcome {
+    const change = decodeAuthChange(body);
+    if (change instanceof Malformed) return refused(errMalformed(change.why));
+    // A caller that logs in is not authenticated yet.
+    const isOfToken = change.kind === "logIn" || change.kind === "renew";
+    const error =
+      (isOfToken ? undefined : this.#permission.access.root()) ??
+      this.auth.apply(change, this.#stage);
+    if (error !== undefined) return refused(error);
+    this.#renewGates();
+    return { kind: "auth", revision: this.revision, index: this.#applied };
+  }
+
+  #renewGates(): void {
+    this.#gates = this.#gatesNow();
+    const [first, second] = this.#gates;
+    const isPermissionAlone = first === this.#permission && second === undefined;
+    this.#gateOfPlain = first === undefined ? "none" : isPermissionAlone ? "permission" : "whole";
+  }
+
+  #gatesNow(): readonly Gate[] {
+    const permission = this.auth.isEnabled ? { permission: this.#permission } : {};
+    return orderedGates({ ...this.#ownGates, ...this.alarms.gates, ...permission });
+  }
+
+  #compact(request: CompactionRequest | Malformed): Outcome {
+    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    const error =
+      this.#refusal({ kind: "compact", request }) ?? this.store.compact(request.revision);
+    return error === undefined
+      ? { kind: "compact", revision: this.store.revision }
+      : refused(error);
+  }
+}
+
+const refused = (error: EtcdError): Outcome => ({ kind: "refused", error });

@@ -1,0 +1,31 @@
+// Counters of the state machine, at the cost of a few additions per command. They survive when a
+// snapshot replaces the state.
+import { exponentialBounds, Histogram } from "../../base/histogram.ts";
+import type { CommandKind } from "./command.ts";
+import type { Outcome } from "./outcome.ts";
+
+const kindsMax = 16;
+const ttlBoundsSec = exponentialBounds(1, 2, 24);
+
+export class ApplyTally {
+  /** Number of commands by kind. */
+  readonly done = new Float64Array(kindsMax);
+  readonly refused = new Float64Array(kindsMax);
+  leasesGranted = 0;
+  /** Including expired leases. */
+  leasesRevoked = 0;
+  leasesExpired = 0;
+  readonly leaseTtlSec = new Histogram(ttlBoundsSec);
+
+  /** @param leasesGone number of leases that the command removed. */
+  note(kind: CommandKind, outcome: Outcome | undefined, leasesGone: number): void {
+    const isRefused = outcome?.kind === "refused";
+    const counts = isRefused ? this.refused : this.done;
+    counts[kind] = (counts[kind] ?? 0) + 1;
+    this.leasesRevoked += leasesGone;
+    if (outcome?.kind === "leaseDuty") this.leasesExpired += leasesGone;
+    if (outcome?.kind !== "leaseGrant") return;
+    this.leasesGranted++;
+    this.leaseTtlSec.observe(outcome.ttlSec);
+  }
+}

@@ -1,0 +1,72 @@
+// A command with its caller, used while authentication is enabled:
+//
+//   0      1        2                 8           10
+//   | kind | by u8  | auth revision   | length of | name | body of the command |
+//   | u8   |        | u48             | name u16  |                           little endian
+//
+// `by`: 0 a user, 1 the member itself. Commands without this head have an anonymous caller.
+
+import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { anonymous, type Caller, memberItself } from "../auth/access.ts";
+import type { CommandKind } from "./command.ts";
+
+const headBytes = 10;
+/** Longer commands get a buffer of their own. */
+const keptBytesMax = 4_096;
+
+export interface CalledCommand {
+  readonly kind: CommandKind;
+  readonly caller: Caller;
+  /** Offset of its body. */
+  readonly from: number;
+}
+
+/** Encodes the commands of one caller. */
+export class CalledWriter {
+  readonly #head: Buffer;
+  readonly #authRevision: number | undefined;
+  /** Reused for short commands. */
+  #buffer: Buffer = Buffer.alloc(0);
+
+  constructor(caller: Caller) {
+    const name = utf8Bytes(caller.user);
+    this.#head = Buffer.alloc(headBytes + name.length);
+    this.#head[1] = Number(caller === memberItself);
+    this.#head.writeUInt16LE(name.length, 8);
+    this.#head.set(name, headBytes);
+    this.#authRevision = caller.authRevision;
+  }
+
+  /** @returns bytes that are valid until the next command. */
+  write(kind: CommandKind, body: Uint8Array, authRevision: number): Uint8Array {
+    const head = this.#head;
+    const length = head.length + body.length;
+    const buffer = length > keptBytesMax ? Buffer.allocUnsafe(length) : this.#kept(length);
+    head[0] = kind;
+    head.writeUIntLE(this.#authRevision ?? authRevision, 2, 6);
+    buffer.set(head);
+    buffer.set(body, head.length);
+    return buffer.length === length ? buffer : buffer.subarray(0, length);
+  }
+
+  #kept(length: number): Buffer {
+    if (this.#buffer.length < length) this.#buffer = Buffer.allocUnsafeSlow(2 * length);
+    return this.#buffer;
+  }
+}
+
+/** @returns the offset of the body in the command that starts at `from`. */
+export const bodyOfCalled = (data: Uint8Array, from: number): number =>
+  from + headBytes + (data[from + 8] ?? 0) + 0x100 * (data[from + 9] ?? 0);
+
+/** @param from offset of the head in `data`. */
+export function readCalled(data: Uint8Array, from: number): CalledCommand {
+  const view = new DataView(data.buffer, data.byteOffset + from);
+  const kind = view.getUint8(0) as CommandKind;
+  const authRevision = view.getUint32(2, true) + view.getUint16(6, true) * 0x1_0000_0000;
+  const nameFrom = from + headBytes;
+  const bodyFrom = nameFrom + view.getUint16(8, true);
+  if (view.getUint8(1) === 1) return { kind, caller: memberItself, from: bodyFrom };
+  const user = utf8Text(data.subarray(nameFrom, bodyFrom));
+  return { kind, caller: user === "" ? anonymous : { user, authRevision }, from: bodyFrom };
+}

@@ -1,0 +1,54 @@
+// Decides the compares of a txn from the findings in its command and the changes since (decision
+// 0024). The result is always that of `holds`, which members of earlier releases use.
+
+import { fromLatin1 } from "../../base/bytes.ts";
+import { decodeFindings } from "../../protocol/proto/compareResults.ts";
+import type { Compare, TxnRequest } from "../../protocol/proto/kv.ts";
+import { intervalOf } from "../auth/keySet.ts";
+import { keyRange } from "../mvcc/rangeQuery.ts";
+import type { Store } from "../mvcc/store.ts";
+import { comparesOf, holds, holdsFor, holdsForNone, isWithin } from "./compare.ts";
+
+/** After more changes than this, the index is searched for changed keys instead of the history. */
+export const changedRowsMax = 16_384;
+
+export type Decide = (guard: Compare) => boolean;
+
+/** @returns undefined if the txn has no findings. The function is valid until the store changes. */
+export function byFindings(store: Store, request: TxnRequest): Decide | undefined {
+  const last = request.failure.at(-1);
+  const findings = last?.kind === "none" && last.findings && decodeFindings(last.findings);
+  if (!findings || findings.revision > store.revision) return undefined;
+  const { revision, compares } = findings;
+  const byGuard = new Map(comparesOf(request).map((guard, i) => [guard, compares[i]]));
+  const keys = store.read.keysPutAfter({ revision, rowsMax: changedRowsMax });
+  const isUnchanged = (key: Uint8Array): boolean => {
+    const version = store.read.version(key);
+    return version !== undefined && version.modified <= revision;
+  };
+  return (guard) => {
+    const finding = byGuard.get(guard);
+    if (finding?.failed.some(isUnchanged)) return false;
+    const { all, dead } = store.read.countDead(keyRange(guard.key, guard.rangeEnd));
+    if (all === dead) return holdsForNone(guard);
+    if (finding?.isComplete !== true) return holds(store, guard);
+    return keys ? holdsForKeys(store, guard, keys) : holdsForNewer(store, guard, revision);
+  };
+}
+
+function holdsForKeys(store: Store, guard: Compare, keys: Iterable<string>): boolean {
+  const interval = intervalOf(guard);
+  for (const key of keys) {
+    const version = isWithin(key, interval) ? store.read.version(fromLatin1(key)) : undefined;
+    if (version !== undefined && !holdsFor(store, guard, version)) return false;
+  }
+  return true;
+}
+
+function holdsForNewer(store: Store, guard: Compare, revision: number): boolean {
+  const passed = store.read.every(
+    keyRange(guard.key, guard.rangeEnd),
+    (version) => version.modified <= revision || holdsFor(store, guard, version),
+  );
+  return passed !== false;
+}

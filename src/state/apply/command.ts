@@ -1,0 +1,170 @@
+// Commands in the log. One raft entry is the batch of all commands that a member took in one turn:
+//
+//   0      1          9             15          21         25
+//   | ver  | origin   | incarnation | sequence  | count    | count × command
+//   | u8   | u64      | u48         | u48       | u32      |
+//
+//   command: | kind u8 | length u32 | body |        all integers little endian
+//
+// All releases read version 1. Only batches that contain commands on users, or commands with a
+// caller, have version 2: a member of an older release then stops, instead of ignoring what it does
+// not know.
+//
+// The body of a KV command is the client's protobuf request, unchanged. (origin, incarnation)
+// identifies one start of a member, and its sequence numbers only rise. The applier skips a batch
+// that is not newer than the last one of the same origin, so proposing a batch again is harmless.
+
+import { assert } from "../../base/assert.ts";
+import { MemberId } from "../../base/brand.ts";
+
+/** On disk: never reuse a number. */
+export const CommandKind = {
+  put: 1,
+  deleteRange: 2,
+  txn: 3,
+  compact: 4,
+  /** The leader itself proposes checkpoint and expire; see leaseDuties.ts. */
+  leaseGrant: 5,
+  leaseRevoke: 6,
+  leaseCheckpoint: 7,
+  leaseExpire: 8,
+  /** Name and client URLs of a member that has started; see memberRecord.ts. */
+  memberPublish: 9,
+  alarm: 10,
+  /**
+   * Any other command together with its caller; see calledCommand.ts. This and later kinds need
+   * batches of version 2.
+   */
+  called: 11,
+  /** A change of users, roles or tokens; see state/auth/changes.ts. */
+  auth: 12,
+  /**
+   * See downgrade.ts. Written in batches of version 1: members that do not know the command refuse
+   * it, without losing data.
+   */
+  downgrade: 13,
+} as const;
+export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
+
+export interface BatchOrigin {
+  readonly member: MemberId;
+  /** Rises with every start of the member. */
+  readonly incarnation: number;
+  /** Counts from 1 in each incarnation. */
+  readonly sequence: number;
+}
+
+const formatVersion = 1;
+const formatVersionMax = 2;
+const headerBytes = 25;
+const incarnationAt = 9;
+const sequenceAt = 15;
+const countAt = 21;
+const commandHeaderBytes = 5;
+
+/** Collects the commands of a turn; `finish` returns the data of one entry. */
+export class BatchBuilder {
+  #buffer: Buffer;
+  #offset = headerBytes;
+  #count = 0;
+  #version = formatVersion;
+
+  constructor(capacityBytes = 16_384) {
+    this.#buffer = Buffer.allocUnsafeSlow(capacityBytes);
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Size of the entry that `finish` would return now. */
+  get byteLength(): number {
+    return this.#offset;
+  }
+
+  /** Copies `body`, whose buffer may then be reused. */
+  add(kind: CommandKind, body: Uint8Array): void {
+    const end = this.#offset + commandHeaderBytes + body.length;
+    if (end > this.#buffer.length) this.#grow(end);
+    const buffer = this.#buffer;
+    if (kind === CommandKind.called || kind === CommandKind.auth) this.#version = formatVersionMax;
+    buffer[this.#offset] = kind;
+    buffer.writeUInt32LE(body.length, this.#offset + 1);
+    buffer.set(body, this.#offset + commandHeaderBytes);
+    this.#offset = end;
+    this.#count++;
+  }
+
+  /** @returns an array that owns its memory. The builder is then empty. */
+  finish(origin: BatchOrigin): Uint8Array {
+    const entry = Buffer.allocUnsafeSlow(this.#offset);
+    this.#buffer.copy(entry, headerBytes, headerBytes, this.#offset);
+    entry[0] = this.#version;
+    entry.writeBigUInt64LE(origin.member, 1);
+    entry.writeUIntLE(origin.incarnation, incarnationAt, 6);
+    entry.writeUIntLE(origin.sequence, sequenceAt, 6);
+    entry.writeUInt32LE(this.#count, countAt);
+    this.#offset = headerBytes;
+    this.#count = 0;
+    this.#version = formatVersion;
+    return entry;
+  }
+
+  #grow(neededBytes: number): void {
+    const larger = Buffer.allocUnsafeSlow(Math.max(neededBytes, this.#buffer.length * 2));
+    this.#buffer.copy(larger, 0, 0, this.#offset);
+    this.#buffer = larger;
+  }
+}
+
+/** Copies a batch and gives it another sequence number of the same origin. */
+export function restampBatch(data: Uint8Array, sequence: number): Uint8Array {
+  assert(data.length >= headerBytes, "a batch has a header");
+  const copy = Buffer.allocUnsafeSlow(data.length);
+  copy.set(data);
+  copy.writeUIntLE(sequence, sequenceAt, 6);
+  return copy;
+}
+
+/** The origin of a batch, read without its commands. */
+export function batchOrigin(data: Uint8Array): BatchOrigin {
+  const view = viewOf(data);
+  const version = view.getUint8(0);
+  assert(
+    version >= formatVersion && version <= formatVersionMax,
+    `unknown batch format ${version}`,
+  );
+  return {
+    member: MemberId(view.getBigUint64(1, true)),
+    incarnation: uint48At(view, incarnationAt),
+    sequence: uint48At(view, sequenceAt),
+  };
+}
+
+/** Visits the commands in order; their bodies are bytes [from, to) of `data`. */
+export function forEachCommand(
+  data: Uint8Array,
+  visit: (kind: CommandKind, from: number, to: number) => void,
+): void {
+  const view = viewOf(data);
+  const count = view.getUint32(countAt, true);
+  let offset = headerBytes;
+  for (let position = 0; position < count; position++) {
+    const kind = view.getUint8(offset) as CommandKind;
+    const length = view.getUint32(offset + 1, true);
+    const from = offset + commandHeaderBytes;
+    offset = from + length;
+    assert(offset <= data.length, "a command ends within its batch");
+    visit(kind, from, offset);
+  }
+  assert(offset === data.length, "a batch holds nothing after its commands");
+}
+
+function uint48At(view: DataView, at: number): number {
+  return view.getUint32(at, true) + view.getUint16(at + 4, true) * 0x1_0000_0000;
+}
+
+function viewOf(data: Uint8Array): DataView {
+  assert(data.length >= headerBytes, "a batch has a header");
+  return new DataView(data.buffer, data.byteOffset, data.byteLength);
+}

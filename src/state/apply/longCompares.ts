@@ -1,0 +1,174 @@
+// Checks the compares of a txn in steps before it is proposed (decision 0024). Each step reads the
+// present state and first checks the keys that were put since the last one, so it holds no revision.
+
+import { fromLatin1 } from "../../base/bytes.ts";
+import type { Interval } from "../../base/rangeTree.ts";
+import type { Finding, Findings } from "../../protocol/proto/compareResults.ts";
+import type { Compare, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
+import { intervalOf } from "../auth/keySet.ts";
+import type { KeyVersion } from "../mvcc/keyHistory.ts";
+import { keyRange } from "../mvcc/rangeQuery.ts";
+import type { StepBounds } from "../mvcc/rangeSteps.ts";
+import type { Store } from "../mvcc/store.ts";
+import { comparesOf, holdsFor, holdsForRow, isWithin, readsRows } from "./compare.ts";
+import type { ReadBounds } from "./readBounds.ts";
+
+/** This many rows are compared at once, whatever their size. */
+const rowsAtOnce = 8;
+
+/** Most failed keys of a finding. One is enough, unless it changes before the txn is applied. */
+export const failedKeysMax = 8;
+
+/** False for the usual txn, which compares single keys. Needs no state and allocates nothing. */
+export const mayHaveLongCompares = (request: TxnRequest): boolean =>
+  rowsAtMost(request) > rowsAtOnce;
+
+function rowsAtMost({ compare, success, failure }: TxnRequest): number {
+  let rows = success.reduce(addNestedRows, 0) + failure.reduce(addNestedRows, 0);
+  for (const guard of compare) {
+    if (guard.rangeEnd.length > 0) return Number.POSITIVE_INFINITY;
+    if (readsRows(guard)) rows++;
+  }
+  return rows;
+}
+
+const addNestedRows = (rows: number, op: RequestOp): number =>
+  op.kind === "txn" ? rows + rowsAtMost(op.request) : rows;
+
+/** Whether the compares of all branches visit too many keys or bytes for one turn. */
+export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadBounds): boolean {
+  const guards = comparesOf(request);
+  let keys = 0;
+  let rows = 0;
+  for (const guard of guards) {
+    const { all, dead } = store.read.countDead(keyRange(guard.key, guard.rangeEnd));
+    keys += all;
+    if (keys >= bounds.keysAtOnce) return true;
+    if (readsRows(guard)) rows += all - dead;
+  }
+  if (rows <= rowsAtOnce) return false;
+  // The index does not know the size of a row.
+  let bytes = 0;
+  const fits = (version: KeyVersion): boolean => {
+    bytes += store.read.rowOf(version).length;
+    return bytes <= bounds.bytesAtOnce;
+  };
+  return guards
+    .filter(readsRows)
+    .some(({ key, rangeEnd }) => store.read.every(keyRange(key, rangeEnd), fits) === false);
+}
+
+/** What a step may still do. */
+type Left = { -readonly [Name in keyof StepBounds]: number };
+
+const isSpent = ({ keys, rows, bytes }: Left): boolean => keys <= 0 || rows <= 0 || bytes <= 0;
+
+export class LongCompares {
+  readonly #guards: readonly Compare[];
+  #store: Store | undefined;
+  /** Of the compares that were begun; only the last one may have keys left. */
+  #scans: Scan[] = [];
+  #revision = 0;
+
+  constructor(request: TxnRequest) {
+    this.#guards = comparesOf(request);
+  }
+
+  /**
+   * Call it in every turn: it also reads all changes since the last call.
+   * @param store the present store. After a snapshot it is another one, and checking starts again.
+   * @returns the findings for the present revision, after the last step.
+   */
+  step(store: Store, bounds: StepBounds): Findings | undefined {
+    if (store === this.#store) this.#catchUp(store);
+    else this.#scans = [];
+    this.#store = store;
+    this.#revision = store.revision;
+    for (const left = { ...bounds }; !isSpent(left); left.rows--) {
+      const scan = this.#openScan(store);
+      if (scan === undefined)
+        return { revision: store.revision, compares: this.#scans.map(({ finding }) => finding) };
+      scan.advance(left);
+    }
+    return undefined;
+  }
+
+  #catchUp(store: Store): void {
+    const since = { revision: this.#revision, rowsMax: Number.POSITIVE_INFINITY };
+    for (const key of store.read.keysPutAfter(since) ?? []) {
+      for (const scan of this.#scans) scan.onPut(key);
+    }
+  }
+
+  #openScan(store: Store): Scan | undefined {
+    const last = this.#scans.at(-1);
+    if (last?.isDone === false) return last;
+    const guard = this.#guards[this.#scans.length];
+    if (guard === undefined) return undefined;
+    const scan = new Scan(store, guard);
+    this.#scans.push(scan);
+    return scan;
+  }
+}
+
+/** The check of one compare. Keys are in latin1. */
+class Scan {
+  readonly #store: Store;
+  readonly #guard: Compare;
+  readonly #interval: Interval;
+  readonly #failed = new Set<string>();
+  #hasMoreFailed = false;
+  #next: string | undefined;
+
+  constructor(store: Store, guard: Compare) {
+    this.#store = store;
+    this.#guard = guard;
+    this.#interval = intervalOf(guard);
+    this.#next = this.#interval.from;
+  }
+
+  get isDone(): boolean {
+    return this.#next === undefined || this.#hasMoreFailed;
+  }
+
+  get finding(): Finding {
+    return { failed: [...this.#failed].map(fromLatin1), isComplete: !this.#hasMoreFailed };
+  }
+
+  advance(left: Left): void {
+    if (this.#next === undefined) return;
+    const from = fromLatin1(this.#next);
+    const { to } = keyRange(this.#guard.key, this.#guard.rangeEnd);
+    this.#next = undefined;
+    this.#store.read.visitKeys({ from, to }, (key, version) => {
+      if (isSpent(left)) {
+        this.#next = key;
+        return false;
+      }
+      left.keys--;
+      if (version !== undefined && !this.#passes(version, left)) this.#fail(key);
+      return !this.#hasMoreFailed;
+    });
+  }
+
+  onPut(key: string): void {
+    if (!isWithin(key, this.#interval)) return;
+    const version = this.#store.read.version(fromLatin1(key));
+    if (version === undefined || holdsFor(this.#store, this.#guard, version))
+      this.#failed.delete(key);
+    else this.#fail(key);
+  }
+
+  #passes(version: KeyVersion, left: Left): boolean {
+    if (!readsRows(this.#guard)) return holdsFor(this.#store, this.#guard, version);
+    const row = this.#store.read.rowOf(version);
+    left.rows--;
+    left.bytes -= row.length;
+    return holdsForRow(this.#guard, row);
+  }
+
+  #fail(key: string): void {
+    if (this.#failed.size < failedKeysMax) this.#failed.add(key);
+    else if (!this.#failed.has(key)) this.#hasMoreFailed = true;
+  }
+}

@@ -1,0 +1,88 @@
+// The last applied batch of each member. This is replicated state, so that all members apply a
+// batch once even if it was proposed twice. Membership changes are handled in the same way. Each
+// member has one row per kind, "origin" or "change", in Table.meta:
+//
+//   key  | kind | "/" | member u64 BE |      value  | incarnation u48 BE | sequence u48 BE |
+import { MemberId } from "../../base/brand.ts";
+import { asBuffer } from "../../base/bytes.ts";
+import { type Engine, Table } from "../../storage/engine.ts";
+import type { BatchOrigin } from "./command.ts";
+
+const valueBytes = 12;
+
+/** "origin" for batches, "change" for membership changes. */
+export type OriginKind = "origin" | "change";
+
+export class Origins {
+  readonly #last = new Map<MemberId, BatchOrigin>();
+  readonly #changed = new Set<MemberId>();
+  readonly #prefix: string;
+
+  private constructor(kind: OriginKind) {
+    this.#prefix = `${kind}/`;
+  }
+
+  static load(engine: Engine, kind: OriginKind): Origins {
+    const origins = new Origins(kind);
+    const prefix = origins.#prefix;
+    // "0" is the byte after "/".
+    const range = { table: Table.meta, from: Buffer.from(prefix), to: Buffer.from(`${kind}0`) };
+    engine.scan(range, (key, value) => {
+      const member = MemberId(asBuffer(key).readBigUInt64BE(prefix.length));
+      const bytes = asBuffer(value);
+      const incarnation = bytes.readUIntBE(0, 6);
+      origins.#last.set(member, { member, incarnation, sequence: bytes.readUIntBE(6, 6) });
+      return true;
+    });
+    return origins;
+  }
+
+  last(member: MemberId): BatchOrigin | undefined {
+    return this.#last.get(member);
+  }
+
+  /**
+   * Records a batch.
+   * @returns false if it is not newer than the last one of its origin.
+   */
+  advance(origin: BatchOrigin): boolean {
+    const last = this.#last.get(origin.member);
+    if (last !== undefined && !isNewer(origin, last)) return false;
+    this.#last.set(origin.member, origin);
+    this.#changed.add(origin.member);
+    return true;
+  }
+
+  /** Removes the row of a member that was removed. */
+  forget(member: MemberId, unstage: (key: Uint8Array) => void): void {
+    this.#changed.delete(member);
+    if (this.#last.delete(member)) unstage(this.#keyOf(member));
+  }
+
+  /** Passes the rows that changed since the last call to `stage`, which then owns the arrays. */
+  takeChanged(stage: (key: Uint8Array, value: Uint8Array) => void): void {
+    for (const member of this.#changed) {
+      const origin = this.#last.get(member);
+      if (origin === undefined) continue;
+      const value = Buffer.alloc(valueBytes);
+      value.writeUIntBE(origin.incarnation, 0, 6);
+      value.writeUIntBE(origin.sequence, 6, 6);
+      stage(this.#keyOf(member), value);
+    }
+    // Clearing allocates, and an idle member comes here in every turn.
+    if (this.#changed.size > 0) this.#changed.clear();
+  }
+
+  #keyOf(member: MemberId): Uint8Array {
+    const key = Buffer.alloc(this.#prefix.length + 8);
+    key.write(this.#prefix, "latin1");
+    key.writeBigUInt64BE(member, this.#prefix.length);
+    return key;
+  }
+}
+
+/** Whether `origin` has a later incarnation, or a later sequence number in the same one. */
+export function isNewer(origin: BatchOrigin, last: BatchOrigin): boolean {
+  if (origin.incarnation !== last.incarnation) return origin.incarnation > last.incarnation;
+  return origin.sequence > last.sequence;
+}

@@ -1,0 +1,189 @@
+// Outcomes of commands and reads. Pairs are rows: mvccpb.KeyValue messages that were encoded at the
+// put and are copied into every answer.
+import type { LeaseId, LogIndex, Revision } from "../../base/brand.ts";
+import { totalBytes } from "../../base/bytes.ts";
+import type { EtcdError } from "../../base/errors.ts";
+import type { PreviousRows } from "../mvcc/previousRows.ts";
+import type { AlarmRecord } from "./alarms.ts";
+
+export interface RangeOutcome {
+  readonly kind: "range";
+  /**
+   * Revision for the header: the store's current one at the time of the read (for txns see
+   * semantics.md).
+   */
+  readonly revision: Revision;
+  readonly rows: readonly Uint8Array[];
+  readonly more: boolean;
+  readonly count: number;
+  /** In a txn that writes: the other fields are complete only after this was read. */
+  readonly unread?: Unread;
+}
+
+/** A range with very many keys. */
+export interface LongRangeOutcome {
+  readonly kind: "longRange";
+  readonly revision: Revision;
+  readonly rowCount: number;
+  /** Consecutive rows, encoded as in the answer (protocol/proto/rangeParts.ts). */
+  readonly parts: readonly Uint8Array[];
+  readonly more: boolean;
+  readonly count: number;
+}
+
+/** A txn that was read in steps, with its ranges in order. */
+export interface LongTxnOutcome {
+  readonly kind: "longTxn";
+  readonly revision: Revision;
+  readonly succeeded: boolean;
+  readonly results: readonly LongRangeOutcome[];
+}
+
+export interface PutOutcome {
+  readonly kind: "put";
+  readonly revision: Revision;
+  readonly prevRow: Uint8Array | undefined;
+  /** In a txn that has read much already: the previous row, in place of `prevRow`. */
+  readonly unread?: Unread;
+}
+
+/** Rows of a long deletion or range, which are read in steps. */
+export type Unread = Pick<PreviousRows, "rows" | "isRead" | "read" | "close">;
+
+export interface DeleteRangeOutcome {
+  readonly kind: "deleteRange";
+  readonly revision: Revision;
+  readonly deleted: number;
+  readonly prevRows: readonly Uint8Array[];
+  /** Further rows for `prevRows`, which must be read before the answer is sent. */
+  readonly unread?: Unread;
+}
+
+export interface TxnOutcome {
+  readonly kind: "txn";
+  readonly revision: Revision;
+  readonly succeeded: boolean;
+  readonly results: readonly OpOutcome[];
+}
+
+export type OpOutcome = RangeOutcome | PutOutcome | DeleteRangeOutcome | TxnOutcome;
+
+export interface CompactResult {
+  readonly kind: "compact";
+  readonly revision: Revision;
+}
+
+export interface LeaseGrantResult {
+  readonly kind: "leaseGrant";
+  readonly revision: Revision;
+  readonly id: LeaseId;
+  readonly ttlSec: number;
+}
+
+export interface LeaseRevokeResult {
+  readonly kind: "leaseRevoke";
+  readonly revision: Revision;
+}
+
+/** Result of a leader's expiry or checkpoint. */
+export interface LeaseDutyResult {
+  readonly kind: "leaseDuty";
+  readonly revision: Revision;
+  /** False if it was applied in a later term than proposed, and therefore did nothing. */
+  readonly inTerm: boolean;
+}
+
+/** The member's name and client URLs were stored. */
+export interface MemberPublishedResult {
+  readonly kind: "memberPublished";
+  readonly revision: Revision;
+}
+
+export interface AlarmResult {
+  readonly kind: "alarm";
+  readonly revision: Revision;
+  /** The alarms that were raised, removed or requested. */
+  readonly alarms: readonly AlarmRecord[];
+}
+
+/** The downgrade was started or cancelled, or would be possible. */
+export interface DowngradeResult {
+  readonly kind: "downgrade";
+  readonly revision: Revision;
+}
+
+/** Users, roles or tokens were changed. */
+export interface AuthResult {
+  readonly kind: "auth";
+  readonly revision: Revision;
+  /** Index of the entry; members that have applied it know the change. */
+  readonly index: LogIndex;
+}
+
+export interface RefusedResult {
+  readonly kind: "refused";
+  readonly error: EtcdError;
+}
+
+/** Outcome of one command from the log. */
+export type Outcome =
+  | PutOutcome
+  | DeleteRangeOutcome
+  | TxnOutcome
+  | CompactResult
+  | LeaseGrantResult
+  | LeaseRevokeResult
+  | LeaseDutyResult
+  | MemberPublishedResult
+  | AlarmResult
+  | AuthResult
+  | DowngradeResult
+  | RefusedResult;
+
+/** Gives up the rows that were not read. Compaction waits for them until then. */
+export function closeUnread(outcome: Outcome): void {
+  for (let op = unreadOf(outcome); op; op = unreadOf(outcome)) op.unread?.close();
+}
+
+/**
+ * @returns the first operation whose rows must be read before the outcome can be encoded;
+ * undefined if there is none.
+ */
+export function unreadOf(outcome: Outcome | OpOutcome): Exclude<OpOutcome, TxnOutcome> | undefined {
+  if (outcome.kind === "deleteRange" || outcome.kind === "range" || outcome.kind === "put")
+    return outcome.unread?.isRead === false ? outcome : undefined;
+  if (outcome.kind !== "txn") return undefined;
+  for (const inner of outcome.results) {
+    const unread = unreadOf(inner);
+    if (unread !== undefined) return unread;
+  }
+  return undefined;
+}
+
+/** Size of all rows in the answer. */
+export function rowBytesOf(result: OpOutcome): number {
+  switch (result.kind) {
+    case "range":
+      return totalBytes(result.rows);
+    case "deleteRange":
+      return totalBytes(result.prevRows);
+    case "put":
+      return result.prevRow?.length ?? 0;
+    case "txn":
+      return result.results.reduce((sum, inner) => sum + rowBytesOf(inner), 0);
+  }
+}
+
+/** A part of a range that is sent as a stream. */
+export interface RangePart {
+  readonly rows: readonly Uint8Array[];
+  /** Set only in the last part. */
+  readonly end: RangeEnd | undefined;
+}
+
+export interface RangeEnd {
+  /** Revision of the store when the stream started. */
+  readonly revision: number;
+  readonly more: boolean;
+  readonly count: number;
+}

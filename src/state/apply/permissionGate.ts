@@ -1,0 +1,95 @@
+// Checks every command against the permissions of its caller while authentication is enabled.
+
+import { latin1Of } from "../../base/bytes.ts";
+import type { EtcdError } from "../../base/errors.ts";
+import { Access, anonymous, type Caller } from "../auth/access.ts";
+import type { AuthState } from "../auth/authState.ts";
+import type { Lessor } from "../lease/lessor.ts";
+import { readCalled } from "./calledCommand.ts";
+import type { Command, Gate } from "./gates.ts";
+
+/** Most cached callers. Each has its own view of the permissions. */
+const callersMax = 1_000;
+
+export class PermissionGate implements Gate {
+  readonly #state: AuthState;
+  readonly #lessor: Lessor;
+  readonly #forNobody: Access;
+  /** By the caller's encoded head in the log, without the kind of the command. */
+  readonly #known = new Map<string, Access>();
+  #access: Access;
+  /** Consecutive commands mostly have one caller, who is then found without a new string. */
+  #lastHead = "";
+  #lastAccess: Access;
+
+  constructor(state: AuthState, lessor: Lessor) {
+    this.#state = state;
+    this.#lessor = lessor;
+    this.#forNobody = this.#accessOf(anonymous);
+    this.#access = this.#forNobody;
+    this.#lastAccess = this.#forNobody;
+  }
+
+  /**
+   * Uses the permissions of this command's caller until `leave`.
+   * @param from start of the command's head, which ends before `to`.
+   */
+  enter(data: Uint8Array, from: number, to: number): void {
+    if (!spells(this.#lastHead, data, from + 1, to)) {
+      const head = latin1Of(data, from + 1, to);
+      this.#lastHead = head;
+      this.#lastAccess = this.#known.get(head) ?? this.#meet(head, readCalled(data, from).caller);
+    }
+    this.#access = this.#lastAccess;
+  }
+
+  /** Commands without a head have no identified caller. */
+  leave(): void {
+    this.#access = this.#forNobody;
+  }
+
+  #meet(head: string, caller: Caller): Access {
+    const access = this.#accessOf(caller);
+    if (this.#known.size >= callersMax) this.#known.clear();
+    this.#known.set(head, access);
+    return access;
+  }
+
+  get access(): Access {
+    return this.#access;
+  }
+
+  refusal(command: Command): EtcdError | undefined {
+    switch (command.kind) {
+      case "put":
+        return this.#access.put(command.request);
+      case "deleteRange":
+        return this.#access.deleteRange(command.request);
+      case "txn":
+        return this.#access.txn(command.request);
+      case "compact":
+        return this.#access.root();
+      case "leaseGrant":
+        return this.#access.anyUser();
+      case "leaseRevoke":
+        return this.#access.anyUser() ?? this.#access.writeLease(command.id);
+      case "alarm":
+        return command.isQuestion ? this.#access.anyUser() : this.#access.root();
+    }
+  }
+
+  #accessOf(caller: Caller): Access {
+    return new Access(
+      () => this.#state,
+      caller,
+      (id, keys) => this.#lessor.isWithin(id, keys),
+    );
+  }
+}
+
+/** Whether bytes [from, to) are the text in latin1. */
+function spells(text: string, bytes: Uint8Array, from: number, to: number): boolean {
+  if (text.length !== to - from) return false;
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) !== bytes[from + i]) return false;
+  return true;
+}

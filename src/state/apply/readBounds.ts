@@ -1,0 +1,28 @@
+// How much of a read is done at once. The rest of a longer one is done in later turns, so that
+// other requests need not wait for all of it.
+
+import { partBytesMin } from "../../protocol/proto/rangeParts.ts";
+import type { StepBounds } from "../mvcc/rangeSteps.ts";
+import { AnswerBytes, ReadBytes } from "../mvcc/responseBytes.ts";
+
+export interface ReadBounds {
+  /**
+   * Reads that visit fewer keys than this, including deleted ones, are done at once, unless they
+   * return many bytes.
+   */
+  readonly keysAtOnce: number;
+  /** A read that exceeds this starts again in steps. */
+  readonly bytesAtOnce: number;
+  readonly step: StepBounds;
+}
+
+/** A step takes about a millisecond; a put beside it waits for one in each of its turns. */
+export const defaultReadBounds: ReadBounds = {
+  keysAtOnce: 2_048,
+  bytesAtOnce: 2 * partBytesMin,
+  step: { keys: 1_024, rows: 128, bytes: partBytesMin },
+};
+
+/** Measures a read that is tried at once, for an answer of at most `bytesMax`. */
+export const bytesOfAttempt = (bytesMax: number, { bytesAtOnce }: ReadBounds): AnswerBytes =>
+  bytesMax <= bytesAtOnce ? new AnswerBytes(bytesMax) : new ReadBytes(bytesAtOnce);

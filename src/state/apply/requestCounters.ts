@@ -1,0 +1,71 @@
+// Durations of requests, for the metrics of etcd 3.6 and 3.7. Writes read the clock once a batch.
+
+import { exponentialBounds, Histogram } from "../../base/histogram.ts";
+import { CommandKind, forEachCommand } from "./command.ts";
+
+const requestBoundsSec = exponentialBounds(0.001, 2, 14);
+const rangeBoundsSec = exponentialBounds(0.0001, 2, 20);
+
+/** Seconds of what succeeded, and of what did not. */
+export class Durations {
+  readonly done: Histogram;
+  readonly refused: Histogram;
+
+  constructor(boundsSec = requestBoundsSec) {
+    this.done = new Histogram(boundsSec);
+    this.refused = new Histogram(boundsSec);
+  }
+
+  observe(tookMs: number, isDone: boolean, times = 1): void {
+    (isDone ? this.done : this.refused).observe(tookMs / 1_000, times);
+  }
+}
+
+export class RequestTally {
+  /** From a request to its answer. */
+  readonly ranges = new Durations();
+  readonly readOnlyTxns = new Durations();
+  readonly commands = new Map<number, Durations>();
+  /** Reading a range or a part of a stream, without the wait for a quorum. */
+  readonly rangeReads = new Durations(rangeBoundsSec);
+  /** Seconds to send the events of a turn, the same for each event, and single other messages. */
+  readonly watchSec = {
+    turn: new Histogram(requestBoundsSec),
+    event: new Histogram(requestBoundsSec),
+    control: new Histogram(requestBoundsSec),
+    progress: new Histogram(requestBoundsSec),
+  };
+
+  /**
+   * Counts each command of a batch with the wait of its first one.
+   * @param isApplied as in etcd, a command that the state machine refuses has succeeded here.
+   */
+  onBatch(data: Uint8Array, tookMs: number, isApplied: boolean): void {
+    let runKind = 0;
+    let runCount = 0;
+    forEachCommand(data, (outer, from) => {
+      const kind = outer === CommandKind.called ? (data[from] ?? 0) : outer;
+      if (kind !== runKind && runCount > 0) {
+        this.#commandsOf(runKind).observe(tookMs, isApplied, runCount);
+        runCount = 0;
+      }
+      runKind = kind;
+      runCount++;
+    });
+    this.#commandsOf(runKind).observe(tookMs, isApplied, runCount);
+  }
+
+  onEventsSent(count: number, tookMs: number): void {
+    this.watchSec.turn.observe(tookMs / 1_000);
+    this.watchSec.event.observe(tookMs / 1_000 / count);
+  }
+
+  #commandsOf(kind: number): Durations {
+    let durations = this.commands.get(kind);
+    if (durations === undefined) {
+      durations = new Durations();
+      this.commands.set(kind, durations);
+    }
+    return durations;
+  }
+}

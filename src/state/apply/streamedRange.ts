@@ -1,0 +1,53 @@
+// A range that is read in parts, all of which show one revision. Nothing is held between two parts,
+// so a slow client keeps neither memory nor history. As in etcd, a compaction of the revision ends
+// the stream.
+import { errCompacted, errLeaderChanged } from "../../base/errors.ts";
+import type { RangeRequest } from "../../protocol/proto/kv.ts";
+import { withoutLease } from "../../protocol/proto/row.ts";
+import { Order, Target } from "../mvcc/rangeQuery.ts";
+import type { RangeSteps, StepBounds } from "../mvcc/rangeSteps.ts";
+import type { Store } from "../mvcc/store.ts";
+import type { RangePart } from "./outcome.ts";
+
+interface Begun {
+  readonly store: Store;
+  readonly steps: RangeSteps;
+  /** The revision that all parts show. */
+  readonly at: number;
+  readonly revision: number;
+}
+
+export class StreamedRange {
+  readonly request: RangeRequest;
+  readonly #bounds: StepBounds;
+  #begun: Begun | undefined;
+
+  constructor(request: RangeRequest, bounds: StepBounds) {
+    this.request = { ...request, sortOrder: Order.none, sortTarget: Target.key };
+    this.#bounds = bounds;
+  }
+
+  /**
+   * @param store the current store.
+   * @throws {EtcdError} if the revision is compacted or in the future.
+   */
+  step(store: Store): RangePart {
+    this.#begun ??= this.#begin(store);
+    const { steps, at, revision, ...begun } = this.#begun;
+    // A snapshot has replaced the store after parts of the old one were sent.
+    if (store !== begun.store) throw errLeaderChanged;
+    if (at < store.compactedRevision) throw errCompacted;
+    const rows: Uint8Array[] = [];
+    const hasMore = steps.step(this.#bounds, rows);
+    const end = hasMore ? undefined : { revision, more: steps.more, count: steps.count };
+    return { rows: this.request.keysOnly ? rows.map(withoutLease) : rows, end };
+  }
+
+  #begin(store: Store): Begun {
+    const refusal = store.read.refusalAt(this.request.revision);
+    if (refusal !== undefined) throw refusal;
+    const { revision } = store;
+    const at = this.request.revision > 0 ? this.request.revision : revision;
+    return { store, steps: store.read.steps(this.request, at), at, revision };
+  }
+}

@@ -1,0 +1,163 @@
+// Executes a txn completely or not at all, in three steps: choose all branches by the state before
+// it, check everything in the chosen ones, then execute them. The last step cannot fail.
+
+import { Revision } from "../../base/brand.ts";
+import { type EtcdError, errCompacted, errFutureRevision } from "../../base/errors.ts";
+import type { RangeRequest, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
+import { Allowance } from "../mvcc/readBudget.ts";
+import { type AnswerBytes, ReadBytes } from "../mvcc/responseBytes.ts";
+import type { Store } from "../mvcc/store.ts";
+import { byFindings, type Decide } from "./checkedCompares.ts";
+import { allHold } from "./compare.ts";
+import { keysToLookAt } from "./longRange.ts";
+import type { OpOutcome, RefusedResult, TxnOutcome } from "./outcome.ts";
+import { range } from "./range.ts";
+import type { ReadBounds } from "./readBounds.ts";
+import { UnreadRange } from "./unreadRange.ts";
+import { deleteRange, keyRefusal, leaseRefusal, put, putWithPrevious } from "./writes.ts";
+
+/** The chosen branch, and the plans of the nested txns in it. */
+interface Plan {
+  readonly succeeded: boolean;
+  readonly steps: readonly Step[];
+}
+type Step = Exclude<RequestOp, { kind: "txn" }> | { readonly kind: "txn"; readonly plan: Plan };
+
+interface Wish {
+  /** Whether the results are needed. */
+  readonly wanted: boolean;
+  /**
+   * Counts the size of all ranges. Undefined for txns from the log, whose result must not depend on
+   * a member's limits.
+   */
+  readonly answer?: AnswerBytes;
+  /** For txns from the log: longer ranges are read after the txn. */
+  readonly bounds?: ReadBounds;
+  /** For txns from the log whose results are needed. */
+  readonly allowance?: Allowance | undefined;
+}
+
+/** As in etcd, headers of nested txns are empty. */
+const noRevision = Revision(0);
+
+/** @returns undefined if the outcome is not needed. A refused txn has changed nothing. */
+export function txn(
+  store: Store,
+  request: TxnRequest,
+  wanted: boolean,
+  bounds: ReadBounds,
+): TxnOutcome | RefusedResult | undefined {
+  const plan = planOf(store, request, byFindings(store, request));
+  const error = putRefusal(store, plan) ?? rangeRefusal(store, plan);
+  if (error !== undefined) return wanted ? { kind: "refused", error } : undefined;
+  store.write.begin();
+  const allowance = wanted ? new Allowance(bounds) : undefined;
+  const results = execute(store, plan, { wanted, bounds, allowance });
+  const revision = store.write.end();
+  if (!wanted) return undefined;
+  return { kind: "txn", revision, succeeded: plan.succeeded, results };
+}
+
+/**
+ * Executes a txn without writes on the present state.
+ * @throws {EtcdError} for a compacted or future revision, or if the answer becomes too large.
+ */
+export function readTxn(store: Store, request: TxnRequest, answer: AnswerBytes): TxnOutcome {
+  const plan = planOf(store, request);
+  const error = rangeRefusal(store, plan);
+  if (error !== undefined) throw error;
+  const results = execute(store, plan, { wanted: true, answer });
+  return { kind: "txn", revision: store.revision, succeeded: plan.succeeded, results };
+}
+
+function planOf(store: Store, request: TxnRequest, decide?: Decide): Plan {
+  const succeeded = decide ? request.compare.every(decide) : allHold(store, request.compare);
+  const ops = succeeded ? request.success : request.failure;
+  return { succeeded, steps: ops.map((op) => stepOf(store, op, decide)) };
+}
+
+function stepOf(store: Store, op: RequestOp, decide: Decide | undefined): Step {
+  return op.kind === "txn" ? { kind: "txn", plan: planOf(store, op.request, decide) } : op;
+}
+
+/** etcd's order: check all puts before any range, and the key before the lease. */
+function putRefusal(store: Store, plan: Plan): EtcdError | undefined {
+  for (const step of plan.steps) {
+    let error: EtcdError | undefined;
+    if (step.kind === "txn") error = putRefusal(store, step.plan);
+    else if (step.kind === "put") {
+      error = keyRefusal(store, step.request) ?? leaseRefusal(store, step.request);
+    }
+    if (error !== undefined) return error;
+  }
+  return undefined;
+}
+
+function rangeRefusal(store: Store, plan: Plan): EtcdError | undefined {
+  for (const step of plan.steps) {
+    let error: EtcdError | undefined;
+    if (step.kind === "txn") error = rangeRefusal(store, step.plan);
+    else if (step.kind === "range") error = revisionRefusal(store, step.request.revision);
+    if (error !== undefined) return error;
+  }
+  return undefined;
+}
+
+/**
+ * Unlike a separate range, one in a txn must not have a negative revision below the compacted one.
+ */
+export function revisionRefusal(
+  store: Pick<Store, "revision" | "compactedRevision">,
+  revision: number,
+): EtcdError | undefined {
+  if (revision === 0) return undefined;
+  if (revision > store.revision) return errFutureRevision;
+  return revision < store.compactedRevision ? errCompacted : undefined;
+}
+
+/** @returns one result per step, or fewer if they are not needed. */
+function execute(store: Store, plan: Plan, wish: Wish): readonly OpOutcome[] {
+  const results: OpOutcome[] = [];
+  for (const step of plan.steps) {
+    const result = executeStep(store, step, wish);
+    if (result !== undefined) results.push(result);
+  }
+  return results;
+}
+
+function executeStep(store: Store, step: Step, wish: Wish): OpOutcome | undefined {
+  const { wanted, allowance } = wish;
+  switch (step.kind) {
+    case "range":
+      return wanted ? rangeWithin(store, step.request, wish) : undefined;
+    case "put":
+      if (allowance && step.request.prevKv) return putWithPrevious(store, step.request, allowance);
+      return put(store, step.request, wanted);
+    case "deleteRange":
+      return deleteRange(store, step.request, allowance);
+    case "txn": {
+      const results = execute(store, step.plan, wish);
+      return { kind: "txn", revision: noRevision, succeeded: step.plan.succeeded, results };
+    }
+    case "none":
+      // The doors refuse an empty operation. In the log it carries findings, and does nothing.
+      return undefined;
+  }
+}
+
+function rangeWithin(store: Store, request: RangeRequest, wish: Wish): OpOutcome {
+  const { answer, bounds, allowance } = wish;
+  if (bounds === undefined || allowance === undefined) return range(store, request, answer);
+  if (allowance.takeKeys(keysToLookAt(store, request))) {
+    const isOneKey = request.rangeEnd.length === 0;
+    const read = new ReadBytes(isOneKey ? Number.POSITIVE_INFINITY : allowance.bytes);
+    try {
+      return range(store, request, read);
+    } catch (error) {
+      if (!read.isOver) throw error;
+    } finally {
+      allowance.noteBytes(read.bytes);
+    }
+  } else store.read.noteRange();
+  return new UnreadRange(store, request, bounds.step.keys);
+}

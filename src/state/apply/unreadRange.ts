@@ -1,0 +1,62 @@
+// A long range within a txn that writes. Only the member that answers needs its rows. It
+// reads them in steps after the txn, as they were at the range's place among the txn's changes.
+import type { Revision } from "../../base/brand.ts";
+import { totalBytes } from "../../base/bytes.ts";
+import { errTimeoutLeaderFail } from "../../base/errors.ts";
+import type { RangeRequest } from "../../protocol/proto/kv.ts";
+import type { RangeSteps } from "../mvcc/rangeSteps.ts";
+import type { Store } from "../mvcc/store.ts";
+import type { RangeOutcome, Unread } from "./outcome.ts";
+
+export class UnreadRange implements RangeOutcome, Unread {
+  readonly kind = "range";
+  readonly revision: Revision;
+  readonly rows: Uint8Array[] = [];
+  readonly #store: Store;
+  readonly #steps: RangeSteps;
+  readonly #stepKeys: number;
+  #letGo: (() => void) | undefined;
+
+  /** Call it within the transaction, after the request's revision was checked. */
+  constructor(store: Store, request: RangeRequest, stepKeys: number) {
+    const { read, write } = store;
+    const isOfNow = request.revision <= 0;
+    this.revision = store.revision;
+    this.#store = store;
+    this.#stepKeys = stepKeys;
+    this.#letGo = store.hold(isOfNow ? write.before : request.revision);
+    this.#steps = isOfNow
+      ? read.steps(request, store.revision, write.changed ? write.nextSub : undefined)
+      : read.steps(request, request.revision);
+  }
+
+  get unread(): Unread {
+    return this;
+  }
+
+  get isRead(): boolean {
+    return this.#letGo === undefined;
+  }
+
+  get more(): boolean {
+    return this.#steps.more;
+  }
+
+  get count(): number {
+    return this.#steps.count;
+  }
+
+  /** @see PreviousRows.read */
+  read(rowsMax: number, bytesMax: number): number {
+    if (this.#store.isReplaced) throw errTimeoutLeaderFail;
+    const from = this.rows.length;
+    const bounds = { keys: this.#stepKeys, rows: rowsMax, bytes: bytesMax };
+    if (!this.#steps.step(bounds, this.rows)) this.close();
+    return totalBytes(this.rows.slice(from));
+  }
+
+  close(): void {
+    this.#letGo?.();
+    this.#letGo = undefined;
+  }
+}

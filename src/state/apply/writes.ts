@@ -1,0 +1,92 @@
+// Put and deleteRange within an open transaction, and the checks before a put.
+
+import { noLease } from "../../base/brand.ts";
+import { emptyBytes } from "../../base/bytes.ts";
+import { type EtcdError, errKeyNotFound, errLeaseNotFound } from "../../base/errors.ts";
+import type { DeleteRangeRequest, PutRequest } from "../../protocol/proto/kv.ts";
+import type { PlainPut } from "../../protocol/proto/plainPut.ts";
+import { pairOf, rowLease, rowValue } from "../../protocol/proto/row.ts";
+import { PreviousRows } from "../mvcc/previousRows.ts";
+import { keyRange } from "../mvcc/rangeQuery.ts";
+import type { Allowance } from "../mvcc/readBudget.ts";
+import type { Store } from "../mvcc/store.ts";
+import type { DeleteRangeOutcome, PutOutcome } from "./outcome.ts";
+
+const noRows: readonly Uint8Array[] = [];
+
+/** Refuses a put with a lease that does not exist. */
+export function leaseRefusal(store: Store, request: PutRequest): EtcdError | undefined {
+  if (request.lease === noLease || store.leases.exists(request.lease)) return undefined;
+  return errLeaseNotFound;
+}
+
+/** Refuses a put that keeps the value or lease of a key that does not exist. */
+export function keyRefusal(store: Store, request: PutRequest): EtcdError | undefined {
+  if (!request.ignoreValue && !request.ignoreLease) return undefined;
+  return store.read.version(request.key) === undefined ? errKeyNotFound : undefined;
+}
+
+/** @returns undefined if the outcome is not needed. */
+export function put(store: Store, request: PutRequest, wanted: boolean): PutOutcome | undefined {
+  let { value, lease } = request;
+  let prevRow: Uint8Array | undefined;
+  if (request.ignoreValue || request.ignoreLease || (request.prevKv && wanted)) {
+    const version = store.read.version(request.key);
+    prevRow = version && store.read.rowOf(version);
+    // A missing pair is only possible if a txn deletes the key before this put. The checks cannot
+    // see that, and it must not stop the member.
+    if (request.ignoreValue) value = prevRow === undefined ? emptyBytes : rowValue(prevRow);
+    if (request.ignoreLease) lease = prevRow === undefined ? noLease : rowLease(prevRow);
+  }
+  store.write.put(pairOf(request.key, value), lease);
+  if (!wanted) return undefined;
+  return {
+    kind: "put",
+    revision: store.revision,
+    prevRow: request.prevKv ? prevRow : undefined,
+  };
+}
+
+/** A put whose previous row is wanted, among other operations that return rows. */
+export function putWithPrevious(
+  store: Store,
+  request: PutRequest,
+  allowance: Allowance,
+): PutOutcome {
+  const previous = new PreviousRows(allowance);
+  store.write.notePrevious(request.key, previous);
+  put(store, request, false);
+  const outcome = { kind: "put", revision: store.revision, prevRow: previous.rows[0] } as const;
+  return previous.isRead ? outcome : { ...outcome, unread: previous };
+}
+
+/**
+ * Executes a put as a complete transaction.
+ * @returns undefined if the outcome is not needed.
+ */
+export function putPlain(store: Store, plain: PlainPut, wanted: boolean): PutOutcome | undefined {
+  const { write } = store;
+  write.begin();
+  write.put(plain, noLease);
+  const revision = write.end();
+  return wanted ? { kind: "put", revision, prevRow: undefined } : undefined;
+}
+
+/** @param allowance undefined if the outcome is not needed. */
+export function deleteRange(
+  store: Store,
+  request: DeleteRangeRequest,
+  allowance: Allowance | undefined,
+): DeleteRangeOutcome | undefined {
+  const prev = request.prevKv && allowance ? new PreviousRows(allowance) : undefined;
+  const deleted =
+    request.rangeEnd.length === 0
+      ? store.write.deleteKey(request.key, prev)
+      : store.write.deleteRange(keyRange(request.key, request.rangeEnd), prev);
+  if (allowance === undefined) return undefined;
+  const { revision } = store;
+  const prevRows = prev?.rows ?? noRows;
+  if (prev === undefined || prev.isRead)
+    return { kind: "deleteRange", revision, deleted, prevRows };
+  return { kind: "deleteRange", revision, deleted, prevRows, unread: prev };
+}

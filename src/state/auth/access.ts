@@ -1,0 +1,225 @@
+// Checks the permissions of a caller against the current users and roles, with etcd's errors in
+// etcd's order.
+import type { LeaseId } from "../../base/brand.ts";
+import { emptyBytes, toLatin1 } from "../../base/bytes.ts";
+import {
+  type EtcdError,
+  errAuthOldRevision,
+  errInvalidAuthToken,
+  errPermissionDenied,
+  errUserEmpty,
+} from "../../base/errors.ts";
+import type { Interval } from "../../base/rangeTree.ts";
+import type { KeySpan } from "../../protocol/proto/auth.ts";
+import type {
+  DeleteRangeRequest,
+  PutRequest,
+  RequestOp,
+  TxnRequest,
+} from "../../protocol/proto/kv.ts";
+import type { AuthState } from "./authState.ts";
+import { intervalOf, KeySet } from "./keySet.ts";
+
+export interface Caller {
+  /** Empty if the caller is not identified. */
+  readonly user: string;
+  /**
+   * Revision of users and roles for which the caller's token is valid; undefined if it stays valid
+   * after changes.
+   */
+  readonly authRevision: number | undefined;
+  /** The error for all requests of a caller with an invalid token. */
+  readonly refusal?: EtcdError;
+}
+
+export const anonymous: Caller = { user: "", authRevision: undefined };
+/** The member's own commands need no permission. */
+export const memberItself: Caller = { user: "", authRevision: 0 };
+
+type Right = "read" | "write";
+
+/** Whether a set contains all keys of a lease; true if the lease is unknown. */
+export type IsLeaseWithin = (id: LeaseId, keys: KeySet) => boolean;
+
+const noKeys = KeySet.of([]);
+
+export class Access {
+  readonly #state: () => AuthState;
+  readonly #caller: Caller;
+  readonly #isLeaseWithin: IsLeaseWithin;
+
+  constructor(state: () => AuthState, caller: Caller, isLeaseWithin: IsLeaseWithin) {
+    this.#state = state;
+    this.#caller = caller;
+    this.#isLeaseWithin = isLeaseWithin;
+  }
+
+  /** Whether the caller may do everything. */
+  get isOpen(): boolean {
+    return !this.#state().isEnabled || this.#caller === memberItself;
+  }
+
+  get refusal(): EtcdError | undefined {
+    return this.isOpen ? undefined : this.#caller.refusal;
+  }
+
+  /** Refuses users without the role root. */
+  root(): EtcdError | undefined {
+    if (this.isOpen) return undefined;
+    if (this.#caller.user === "") return this.#caller.refusal ?? errUserEmpty;
+    const rights = this.#state().rightsOf(this.#caller.user);
+    return rights?.isRoot ? undefined : errPermissionDenied;
+  }
+
+  /** Refuses callers who are not logged in. */
+  anyUser(): EtcdError | undefined {
+    if (this.isOpen || this.#caller.user !== "") return undefined;
+    return this.#caller.refusal ?? errUserEmpty;
+  }
+
+  /** Also refuses a user who was deleted after the login. */
+  existingUser(): EtcdError | undefined {
+    if (this.isOpen || this.#state().users.has(this.#caller.user)) return undefined;
+    return this.anyUser() ?? errInvalidAuthToken;
+  }
+
+  /**
+   * All keys that the caller may read, in order.
+   * @throws {EtcdError} if the caller is not identified, or its token is too old.
+   */
+  readable(): readonly Interval[] {
+    const refusal = this.isOpen ? undefined : this.#oldness();
+    if (refusal !== undefined) throw refusal;
+    if (this.root() === undefined) return [{ from: "", to: undefined }];
+    return this.#state().rightsOf(this.#caller.user)?.read.intervals ?? [];
+  }
+
+  /** Allows the user itself and root. */
+  user(name: string): EtcdError | undefined {
+    return this.#caller.user === name && name !== "" ? undefined : this.root();
+  }
+
+  /** Allows users with this role and root. */
+  role(name: string): EtcdError | undefined {
+    const user = this.#state().users.get(this.#caller.user);
+    return user?.roles.includes(name) ? undefined : this.root();
+  }
+
+  read(span: KeySpan): EtcdError | undefined {
+    return this.isOpen ? undefined : this.#refusal(span, "read");
+  }
+
+  write(span: KeySpan): EtcdError | undefined {
+    return this.isOpen ? undefined : this.#refusal(span, "write");
+  }
+
+  /** @param key in latin1. */
+  writeKey(key: string): EtcdError | undefined {
+    return this.isOpen ? undefined : this.#keyRefusal(key, "write");
+  }
+
+  put({ key, lease, prevKv }: PutRequest): EtcdError | undefined {
+    const span = { key, rangeEnd: emptyBytes };
+    return this.write(span) ?? this.writeLease(lease) ?? (prevKv ? this.read(span) : undefined);
+  }
+
+  deleteRange(request: DeleteRangeRequest): EtcdError | undefined {
+    return this.write(request) ?? (request.prevKv ? this.read(request) : undefined);
+  }
+
+  /** Checks both branches and all comparisons, since the answer reveals their result. */
+  txn({ compare, success, failure }: TxnRequest): EtcdError | undefined {
+    return (
+      first(compare, (one) => this.read(one)) ??
+      first(success, (op) => this.#op(op)) ??
+      first(failure, (op) => this.#op(op))
+    );
+  }
+
+  /**
+   * A caller needs write permission for all keys of a lease to revoke it, which deletes them, or to
+   * renew it.
+   */
+  writeLease(id: LeaseId): EtcdError | undefined {
+    return this.isOpen ? undefined : this.#leaseRefusal(id, "write");
+  }
+
+  readLease(id: LeaseId): EtcdError | undefined {
+    return this.isOpen ? undefined : this.#leaseRefusal(id, "read");
+  }
+
+  /**
+   * Permission check for a running watch. It ignores the age of the caller's token, and fails only
+   * when the permission is gone.
+   */
+  guard(): (interval: Interval) => EtcdError | undefined {
+    return (interval) => (this.isOpen ? undefined : this.#lack(interval, "read"));
+  }
+
+  #op(op: RequestOp): EtcdError | undefined {
+    switch (op.kind) {
+      case "range":
+        return this.read(op.request);
+      case "put":
+        return this.put(op.request);
+      case "deleteRange":
+        return this.deleteRange(op.request);
+      case "txn":
+        return this.txn(op.request);
+      case "none":
+        return undefined;
+    }
+  }
+
+  #refusal(span: KeySpan, right: Right): EtcdError | undefined {
+    // Almost all spans are single keys.
+    return span.rangeEnd.length === 0
+      ? this.#keyRefusal(toLatin1(span.key), right)
+      : (this.#oldness() ?? this.#lack(intervalOf(span), right));
+  }
+
+  /** A lease without keys is refused to nobody. */
+  #leaseRefusal(id: LeaseId, right: Right): EtcdError | undefined {
+    const refusal = this.#oldness();
+    const rights = refusal === undefined ? this.#state().rightsOf(this.#caller.user) : undefined;
+    if (rights?.isRoot || this.#isLeaseWithin(id, rights?.[right] ?? noKeys)) return undefined;
+    return refusal ?? errPermissionDenied;
+  }
+
+  #keyRefusal(key: string, right: Right): EtcdError | undefined {
+    const refusal = this.#oldness();
+    if (refusal !== undefined) return refusal;
+    const rights = this.#state().rightsOf(this.#caller.user);
+    const isAllowed = rights !== undefined && (rights.isRoot || rights[right].has(key));
+    return isAllowed ? undefined : errPermissionDenied;
+  }
+
+  /**
+   * Refuses callers who are not identified, or whose token was issued for older users and roles.
+   */
+  #oldness(): EtcdError | undefined {
+    const { user, authRevision, refusal = errUserEmpty } = this.#caller;
+    if (user === "") return refusal;
+    const isOld = authRevision !== undefined && authRevision < this.#state().revision;
+    return isOld ? errAuthOldRevision : undefined;
+  }
+
+  #lack(interval: Interval, right: Right): EtcdError | undefined {
+    const { user, refusal = errUserEmpty } = this.#caller;
+    if (user === "") return refusal;
+    const rights = this.#state().rightsOf(user);
+    const isAllowed = rights !== undefined && (rights.isRoot || rights[right].covers(interval));
+    return isAllowed ? undefined : errPermissionDenied;
+  }
+}
+
+function first<T>(
+  items: readonly T[],
+  refusalOf: (item: T) => EtcdError | undefined,
+): EtcdError | undefined {
+  for (const item of items) {
+    const refusal = refusalOf(item);
+    if (refusal !== undefined) return refusal;
+  }
+  return undefined;
+}

@@ -1,0 +1,162 @@
+// Users, roles, tokens, and whether authentication is enabled. This state is replicated and applied
+// in the order of the log.
+import { EtcdError } from "../../base/errors.ts";
+import { PermissionKind, type Role, type User } from "../../protocol/proto/auth.ts";
+import { type Engine, Table } from "../../storage/engine.ts";
+import {
+  readAuthRow,
+  roleKey,
+  roleRow,
+  switchKey,
+  switchRow,
+  tokenKey,
+  tokenRow,
+  userKey,
+  userRow,
+} from "./authRows.ts";
+import type { AuthChange, TokenRecord } from "./changes.ts";
+import { type AuthTables, type Edit, editOf, rootName } from "./edit.ts";
+import { KeySet } from "./keySet.ts";
+import { type StageToken, TokenTable } from "./tokens.ts";
+
+/** Writes or deletes a row with the next batch for the store. */
+export type StageAuthRow = (
+  table: typeof Table.auth,
+  key: Uint8Array,
+  value: Uint8Array | undefined,
+) => void;
+
+/** The combined permissions of a user's roles. */
+export interface Rights {
+  readonly isRoot: boolean;
+  readonly read: KeySet;
+  readonly write: KeySet;
+}
+
+/** Revision of a store whose users and roles were never changed. */
+export const firstAuthRevision = 1;
+const lowestKey = Buffer.of(0);
+
+export class AuthState implements AuthTables {
+  #isEnabled = false;
+  #revision = firstAuthRevision;
+  #changes = 0;
+  readonly #users = new Map<string, User>();
+  readonly #roles = new Map<string, Role>();
+  #tokens = new TokenTable();
+  /** Cached rights of the users that have made calls since the last change. */
+  readonly #rights = new Map<string, Rights>();
+
+  static load(engine: Engine): AuthState {
+    const state = new AuthState();
+    const tokens: TokenRecord[] = [];
+    engine.scan({ table: Table.auth, from: lowestKey }, (key, value) => {
+      const row = readAuthRow(key, value);
+      if (row.kind === "user") state.#users.set(row.user.name, row.user);
+      else if (row.kind === "role") state.#roles.set(row.role.name, row.role);
+      else if (row.kind === "token") tokens.push(row.token);
+      else {
+        state.#isEnabled = row.isEnabled;
+        state.#revision = row.revision;
+      }
+      return true;
+    });
+    state.#tokens = TokenTable.of(tokens);
+    return state;
+  }
+
+  get isEnabled(): boolean {
+    return this.#isEnabled;
+  }
+
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /**
+   * Number of changes since the start of the member. A caller that remembers it can tell whether
+   * rights may have changed.
+   */
+  get changes(): number {
+    return this.#changes;
+  }
+
+  /**
+   * Whether users or roles were ever changed. Then the store has rows that older releases do not
+   * know.
+   */
+  get isUsed(): boolean {
+    return this.#revision > firstAuthRevision;
+  }
+
+  get users(): ReadonlyMap<string, User> {
+    return this.#users;
+  }
+
+  get roles(): ReadonlyMap<string, Role> {
+    return this.#roles;
+  }
+
+  get tokens(): Pick<TokenTable, "get" | "count"> {
+    return this.#tokens;
+  }
+
+  /** @returns undefined if the user is unknown. */
+  rightsOf(name: string): Rights | undefined {
+    const known = this.#rights.get(name);
+    if (known !== undefined) return known;
+    const user = this.#users.get(name);
+    if (user === undefined) return undefined;
+    const rights = this.#rightsOfRoles(user.roles);
+    this.#rights.set(name, rights);
+    return rights;
+  }
+
+  /** Computes the effect of a change without applying it. */
+  judge(change: AuthChange): Edit | EtcdError {
+    return editOf(this, change);
+  }
+
+  /** @returns the error if the change is refused. */
+  apply(change: AuthChange, stage: StageAuthRow): EtcdError | undefined {
+    const edit = editOf(this, change);
+    if (edit instanceof EtcdError) return edit;
+    const { users = [], roles = [], isEnabled = this.#isEnabled } = edit;
+    const stageToken: StageToken = (hash, token) =>
+      stage(Table.auth, tokenKey(hash), token && tokenRow(token));
+    for (const [name, user] of users) {
+      replace(this.#users, name, user);
+      stage(Table.auth, userKey(name), user && userRow(user));
+    }
+    for (const [name, role] of roles) {
+      replace(this.#roles, name, role);
+      stage(Table.auth, roleKey(name), role && roleRow(role));
+    }
+    if (edit.token !== undefined) this.#tokens.apply(edit.token, stageToken);
+    if (edit.loggedOut !== undefined) this.#tokens.drop(edit.loggedOut, stageToken);
+    const isOff = this.#isEnabled && !isEnabled;
+    if (isOff) this.#tokens.drop(undefined, stageToken);
+    // As in etcd, enabling authentication does not change the revision.
+    const isRevised = users.length > 0 || roles.length > 0 || isOff;
+    if (!isRevised && isEnabled === this.#isEnabled) return undefined;
+    if (isRevised) this.#revision++;
+    this.#isEnabled = isEnabled;
+    this.#rights.clear();
+    this.#changes++;
+    stage(Table.auth, switchKey, switchRow(isEnabled, this.#revision));
+    return undefined;
+  }
+
+  #rightsOfRoles(names: readonly string[]): Rights {
+    const permissions = names.flatMap((name) => this.#roles.get(name)?.permissions ?? []);
+    const { read, write, readWrite } = PermissionKind;
+    const allowing = (kind: number): KeySet =>
+      KeySet.of(permissions.filter((one) => one.kind === kind || one.kind === readWrite));
+    return { isRoot: names.includes(rootName), read: allowing(read), write: allowing(write) };
+  }
+}
+
+function replace<T>(table: Map<string, T>, name: string, item: T | undefined): void {
+  if (item === undefined) table.delete(name);
+  else table.set(name, item);
+}

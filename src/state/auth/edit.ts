@@ -1,0 +1,217 @@
+// Computes the effect of a change of users and roles before it is applied, with etcd's errors in
+// etcd's order.
+import { asBuffer, compareBytes, equalBytes, utf8Bytes } from "../../base/bytes.ts";
+import {
+  EtcdError,
+  errAuthNameTooLong,
+  errAuthNotEnabled,
+  errAuthOldRevision,
+  errInvalidAuthManagement,
+  errPermissionNotGiven,
+  errPermissionNotGranted,
+  errRoleAlreadyExist,
+  errRoleEmpty,
+  errRoleNotFound,
+  errRoleNotGranted,
+  errRootRoleNotExist,
+  errRootUserNotExist,
+  errUserAlreadyExist,
+  errUserEmpty,
+  errUserNotFound,
+} from "../../base/errors.ts";
+import type {
+  GrantRequest,
+  KeySpan,
+  RevokeRequest,
+  Role,
+  User,
+  UserAddRequest,
+} from "../../protocol/proto/auth.ts";
+import type { AuthChange, TokenChange } from "./changes.ts";
+import { intervalOf } from "./keySet.ts";
+
+/** The user and the role that may do everything. */
+export const rootName = "root";
+/** Longer names do not fit into the key of a row. */
+export const nameBytesMax = 500;
+
+export interface AuthTables {
+  readonly isEnabled: boolean;
+  /** Increases with every change of users and roles. */
+  readonly revision: number;
+  readonly users: ReadonlyMap<string, User>;
+  readonly roles: ReadonlyMap<string, Role>;
+}
+
+/** The rows to store. undefined deletes the user or role. */
+export interface Edit {
+  readonly isEnabled?: boolean;
+  readonly users?: readonly (readonly [string, User | undefined])[];
+  readonly roles?: readonly (readonly [string, Role | undefined])[];
+  /** User whose tokens become invalid. */
+  readonly loggedOut?: string;
+  readonly token?: TokenChange;
+}
+
+/** The change has no effect. */
+export const nothingToDo: Edit = {};
+
+export function editOf(tables: AuthTables, change: AuthChange): Edit | EtcdError {
+  switch (change.kind) {
+    case "enable":
+      return enable(tables);
+    case "disable":
+      return tables.isEnabled ? { isEnabled: false } : nothingToDo;
+    case "userAdd":
+      return addUser(tables, change.request);
+    case "userDelete":
+      return deleteUser(tables, change.name);
+    case "userPassword":
+      return changePassword(tables, change.name, change.passwordHash);
+    case "userGrant":
+      return grantRole(tables, change);
+    case "userRevoke":
+      return revokeRole(tables, change);
+    case "roleAdd":
+      return addRole(tables, change.name);
+    case "roleDelete":
+      return deleteRole(tables, change.name);
+    case "roleGrant":
+      return grantPermission(tables, change.request);
+    case "roleRevoke":
+      return revokePermission(tables, change.request);
+    case "logIn":
+    case "renew":
+      return keepToken(tables, change);
+  }
+}
+
+function enable({ isEnabled, users }: AuthTables): Edit | EtcdError {
+  if (isEnabled) return nothingToDo;
+  const root = users.get(rootName);
+  if (root === undefined) return errRootUserNotExist;
+  return root.roles.includes(rootName) ? { isEnabled: true } : errRootRoleNotExist;
+}
+
+function addUser(
+  { users }: AuthTables,
+  { name, passwordHash, hasNoPassword }: UserAddRequest,
+): Edit | EtcdError {
+  if (name === "") return errUserEmpty;
+  if (isTooLong(name)) return errAuthNameTooLong;
+  if (users.has(name)) return errUserAlreadyExist;
+  return { users: [[name, { name, passwordHash, roles: [], hasNoPassword }]] };
+}
+
+function deleteUser({ isEnabled, users }: AuthTables, name: string): Edit | EtcdError {
+  if (isEnabled && name === rootName) return errInvalidAuthManagement;
+  if (!users.has(name)) return errUserNotFound;
+  return { users: [[name, undefined]], loggedOut: name };
+}
+
+/** A user without a password stays without one. */
+function changePassword(
+  { users }: AuthTables,
+  name: string,
+  passwordHash: string,
+): Edit | EtcdError {
+  const user = users.get(name);
+  if (user === undefined) return errUserNotFound;
+  const changed = user.hasNoPassword ? user : { ...user, passwordHash };
+  return { users: [[name, changed]], loggedOut: name };
+}
+
+interface RoleOfUser {
+  readonly name: string;
+  readonly role: string;
+}
+
+function grantRole({ users, roles }: AuthTables, { name, role }: RoleOfUser): Edit | EtcdError {
+  const user = users.get(name);
+  if (user === undefined) return errUserNotFound;
+  if (role !== rootName && !roles.has(role)) return errRoleNotFound;
+  if (user.roles.includes(role)) return nothingToDo;
+  return { users: [[name, { ...user, roles: [...user.roles, role].sort(byBytes) }]] };
+}
+
+function revokeRole(
+  { isEnabled, users }: AuthTables,
+  { name, role }: RoleOfUser,
+): Edit | EtcdError {
+  if (isEnabled && name === rootName && role === rootName) return errInvalidAuthManagement;
+  const user = users.get(name);
+  if (user === undefined) return errUserNotFound;
+  if (!user.roles.includes(role)) return errRoleNotGranted;
+  return { users: [[name, without(user, role)]] };
+}
+
+function addRole({ roles }: AuthTables, name: string): Edit | EtcdError {
+  if (name === "") return errRoleEmpty;
+  if (isTooLong(name)) return errAuthNameTooLong;
+  if (roles.has(name)) return errRoleAlreadyExist;
+  return { roles: [[name, { name, permissions: [] }]] };
+}
+
+/** Also removes the role from its users. */
+function deleteRole({ isEnabled, users, roles }: AuthTables, name: string): Edit | EtcdError {
+  if (isEnabled && name === rootName) return errInvalidAuthManagement;
+  if (!roles.has(name)) return errRoleNotFound;
+  const holders = [...users.values()].filter((user) => user.roles.includes(name));
+  return {
+    roles: [[name, undefined]],
+    users: holders.map((user) => [user.name, without(user, name)]),
+  };
+}
+
+function grantPermission(
+  { roles }: AuthTables,
+  { role: name, permission }: GrantRequest,
+): Edit | EtcdError {
+  if (permission === undefined) return errPermissionNotGiven;
+  if (!isRange(permission)) return errInvalidAuthManagement;
+  const role = roles.get(name);
+  if (role === undefined) return errRoleNotFound;
+  const isKnown = role.permissions.some((known) => isSameSpan(known, permission));
+  const permissions = isKnown
+    ? role.permissions.map((known) => (isSameSpan(known, permission) ? permission : known))
+    : [...role.permissions, permission].sort((a, b) => compareBytes(a.key, b.key));
+  return { roles: [[name, { name, permissions }]] };
+}
+
+function revokePermission({ roles }: AuthTables, revoked: RevokeRequest): Edit | EtcdError {
+  const role = roles.get(revoked.role);
+  if (role === undefined) return errRoleNotFound;
+  const permissions = role.permissions.filter((known) => !isSameSpan(known, revoked));
+  if (permissions.length === role.permissions.length) return errPermissionNotGranted;
+  return { roles: [[role.name, { name: role.name, permissions }]] };
+}
+
+function keepToken({ isEnabled, users, revision }: AuthTables, change: TokenChange) {
+  if (!isEnabled) return errAuthNotEnabled;
+  if (!users.has(change.token.user)) return errUserNotFound;
+  // The password may have changed since it was checked.
+  return change.kind === "logIn" && change.authRevision !== revision
+    ? errAuthOldRevision
+    : { token: change };
+}
+
+const without = (user: User, role: string): User => ({
+  ...user,
+  roles: user.roles.filter((held) => held !== role),
+});
+
+const isTooLong = (name: string): boolean => utf8Bytes(name).length > nameBytesMax;
+
+const isSameSpan = (a: KeySpan, b: KeySpan): boolean =>
+  equalBytes(a.key, b.key) && equalBytes(a.rangeEnd, b.rangeEnd);
+
+function isRange(span: KeySpan): boolean {
+  const { from, to } = intervalOf(span);
+  return from !== "" && (to === undefined || from < to);
+}
+
+/** Sorts as Go does. */
+export const byBytes = (a: string, b: string): number =>
+  compareBytes(asBuffer(utf8Bytes(a)), asBuffer(utf8Bytes(b)));
+
+export const isRefusal = (edit: Edit | EtcdError): edit is EtcdError => edit instanceof EtcdError;

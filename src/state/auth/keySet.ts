@@ -1,0 +1,68 @@
+// The keys that several permissions cover together, as sorted intervals without overlap. Adjacent
+// intervals are joined, so that a range is covered if the union of the permissions covers it.
+import { toLatin1 } from "../../base/bytes.ts";
+import type { Interval } from "../../base/rangeTree.ts";
+import type { KeySpan } from "../../protocol/proto/auth.ts";
+
+export class KeySet {
+  readonly #intervals: readonly Interval[];
+
+  private constructor(intervals: readonly Interval[]) {
+    this.#intervals = intervals;
+  }
+
+  static of(spans: readonly KeySpan[]): KeySet {
+    const sorted = spans.map(intervalOf).sort((a, b) => (a.from < b.from ? -1 : 1));
+    const merged: Interval[] = [];
+    for (const next of sorted) {
+      const last = merged.at(-1);
+      if (last === undefined || isBehind(next.from, last)) merged.push(next);
+      else if (isBehind(next.to, last))
+        merged[merged.length - 1] = { from: last.from, to: next.to };
+    }
+    return new KeySet(merged);
+  }
+
+  get intervals(): readonly Interval[] {
+    return this.#intervals;
+  }
+
+  /** Whether the set contains every key of the interval. */
+  covers({ from, to }: Interval): boolean {
+    const interval = this.#lastFrom(from);
+    if (interval === undefined) return false;
+    if (interval.to === undefined) return true;
+    return from < interval.to && to !== undefined && to <= interval.to;
+  }
+
+  has(key: string): boolean {
+    const interval = this.#lastFrom(key);
+    return interval !== undefined && (interval.to === undefined || key < interval.to);
+  }
+
+  /** The last interval that starts at or before `key`. */
+  #lastFrom(key: string): Interval | undefined {
+    let low = 0;
+    let high = this.#intervals.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#intervals[middle]?.from ?? "") <= key) low = middle + 1;
+      else high = middle;
+    }
+    return this.#intervals[low - 1];
+  }
+}
+
+/** Converts keys to latin1, which has the same order as the bytes. */
+export function intervalOf({ key, rangeEnd }: KeySpan): Interval {
+  const from = toLatin1(key);
+  if (rangeEnd.length === 0) return { from, to: `${from}\0` };
+  return { from, to: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : toLatin1(rangeEnd) };
+}
+
+/**
+ * Whether a position is after the end of the interval. An open end is after every other position.
+ */
+function isBehind(at: string | undefined, { to }: Interval): boolean {
+  return to !== undefined && (at === undefined || at > to);
+}

@@ -1,0 +1,72 @@
+// Tokens of logged-in users. They are in the store, so that every member knows them and they
+// survive a restart. Applying commands does not depend on them, so a member may delete expired
+// tokens at any time.
+import { toLatin1 } from "../../base/bytes.ts";
+import type { Caller } from "./access.ts";
+import type { TokenChange, TokenRecord } from "./changes.ts";
+
+/** Most tokens. A new one then replaces the oldest. */
+export const tokensMax = 100_000;
+
+export interface Token extends TokenRecord {
+  /** The caller that the token identifies. */
+  readonly caller: Caller;
+  /** Whether a renewal is proposed. */
+  isRenewing: boolean;
+}
+
+/** Writes or deletes the row of a token. */
+export type StageToken = (hash: Uint8Array, token: TokenRecord | undefined) => void;
+
+export class TokenTable {
+  /** By hash in latin1, approximately in order of expiry. */
+  readonly #all = new Map<string, Token>();
+
+  static of(records: readonly TokenRecord[]): TokenTable {
+    const tokens = new TokenTable();
+    const sorted = records.toSorted((a, b) => a.endsMs - b.endsMs);
+    for (const token of sorted) tokens.#set(token);
+    return tokens;
+  }
+
+  get count(): number {
+    return this.#all.size;
+  }
+
+  /** @param hash in latin1. */
+  get(hash: string): Token | undefined {
+    return this.#all.get(hash);
+  }
+
+  apply({ kind, token, nowMs }: TokenChange, stage: StageToken): void {
+    // Do not restore a deleted token, since its user was logged out.
+    if (kind === "renew" && !this.#all.delete(toLatin1(token.hash))) return;
+    this.#dropOld(nowMs, stage);
+    this.#set(token);
+    stage(token.hash, token);
+  }
+
+  /** @param user undefined: all users. */
+  drop(user: string | undefined, stage: StageToken): void {
+    for (const token of this.#all.values()) {
+      if (user === undefined || token.user === user) this.#delete(token, stage);
+    }
+  }
+
+  #dropOld(nowMs: number, stage: StageToken): void {
+    for (const token of this.#all.values()) {
+      if (token.endsMs > nowMs && this.#all.size < tokensMax) return;
+      this.#delete(token, stage);
+    }
+  }
+
+  #set(token: TokenRecord): void {
+    const caller = { user: token.user, authRevision: undefined };
+    this.#all.set(toLatin1(token.hash), { ...token, caller, isRenewing: false });
+  }
+
+  #delete({ hash }: TokenRecord, stage: StageToken): void {
+    this.#all.delete(toLatin1(hash));
+    stage(hash, undefined);
+  }
+}

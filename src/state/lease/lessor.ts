@@ -1,0 +1,251 @@
+// The replicated table of leases: their ids, granted TTLs and attached keys. It does not measure
+// time; the leader does (deadlines.ts). Each lease has one row in Table.lease:
+//
+//   key    | id, signed 64 bits as u64 BE |
+//   value  | u8 = 1 | TTL s f64 BE | remainder s f64 BE | index of the last change u48 BE |
+//
+// Attachments are not stored: the rows of keys contain their lease, and Store.open attaches them.
+
+import { assert } from "../../base/assert.ts";
+import { LeaseId, LogIndex } from "../../base/brand.ts";
+import { asBuffer } from "../../base/bytes.ts";
+import { type Engine, Table } from "../../storage/engine.ts";
+import { Attachments, type Holder } from "./attachments.ts";
+import { Coverage, coveredKeysMin, type KeyFilter } from "./coverage.ts";
+
+/** The public data of a lease. */
+export interface GrantedLease {
+  readonly id: LeaseId;
+  /** TTL as granted. */
+  readonly ttlSec: number;
+  /** Remaining time at the last checkpoint; 0 if there was none, or the lease was renewed since. */
+  readonly remainingSec: number;
+  /**
+   * Index of the entry that granted the lease or last changed its remaining time. A command that
+   * the leader proposed before it saw this entry refers to an earlier lease with the same id, or to
+   * an outdated remaining time.
+   */
+  readonly changedIndex: LogIndex;
+}
+
+/** Receives granted and removed leases, in the order of the log. */
+export interface LeaseSink {
+  onGranted(lease: GrantedLease): void;
+  onGone(id: LeaseId): void;
+}
+
+/** Finds the keys of slots. Keys that do not exist are left out. */
+export interface KeysOfSlots {
+  /** The key in latin1. */
+  text(slot: number): string;
+  isAlive(slot: number): boolean;
+  /** False while keys of a long deletion are still attached. */
+  readonly isSettled: boolean;
+}
+
+interface LeaseRecord extends Holder {
+  readonly id: LeaseId;
+  readonly ttlSec: number;
+  remainingSec: number;
+  changedIndex: LogIndex;
+}
+
+const formatVersion = 1;
+const rowBytes = 23;
+const lowestKey = new Uint8Array(8);
+const noSlots: readonly number[] = [];
+const noKeys: KeysOfSlots = { text: () => "", isAlive: () => false, isSettled: true };
+
+export class Lessor {
+  readonly #leases = new Map<LeaseId, LeaseRecord>();
+  /** After a long deletion, it may still contain deleted keys for some time. */
+  readonly #attached = new Attachments<LeaseRecord>();
+  readonly #coverage = new Map<LeaseId, Coverage>();
+  #keys = noKeys;
+  #sink: LeaseSink | undefined;
+
+  /**
+   * Loads the leases of the engine's last batch, without their keys.
+   * @throws {Mistake} for an unknown format.
+   */
+  static load(engine: Engine): Lessor {
+    const lessor = new Lessor();
+    engine.scan({ table: Table.lease, from: lowestKey }, (key, value) => {
+      lessor.loadRow(key, value);
+      return true;
+    });
+    return lessor;
+  }
+
+  /** @throws {Mistake} for an unknown format. */
+  loadRow(key: Uint8Array, value: Uint8Array): void {
+    const { id, ttlSec, remainingSec, changedIndex } = leaseOfRow(key, value);
+    this.#leases.set(id, { id, ttlSec, remainingSec, changedIndex, slots: undefined });
+  }
+
+  /** Must be called before keys are attached. */
+  bind(keys: KeysOfSlots): void {
+    this.#keys = keys;
+  }
+
+  get count(): number {
+    return this.#leases.size;
+  }
+
+  /** Number of keys attached to any lease. */
+  get attachedCount(): number {
+    return this.#attached.count;
+  }
+
+  get(id: LeaseId): GrantedLease | undefined {
+    return this.#leases.get(id);
+  }
+
+  /** Unordered. Leases must not be granted or removed during the iteration. */
+  all(): Iterable<GrantedLease> {
+    return this.#leases.values();
+  }
+
+  exists(id: LeaseId): boolean {
+    return this.#leases.has(id);
+  }
+
+  /** Sets the only receiver of changes; undefined for none. */
+  listen(sink: LeaseSink | undefined): void {
+    this.#sink = sink;
+  }
+
+  /**
+   * @param index of the entry that grants it.
+   * @throws {Mistake} if the lease exists.
+   */
+  grant(id: LeaseId, ttlSec: number, index: LogIndex): GrantedLease {
+    assert(!this.#leases.has(id), "a lease is granted once");
+    const lease = { id, ttlSec, remainingSec: 0, changedIndex: index, slots: undefined };
+    this.#leases.set(id, lease);
+    this.#sink?.onGranted(lease);
+    return lease;
+  }
+
+  /**
+   * Removes a lease whose keys are deleted.
+   * @throws {Mistake} if the lease is unknown or still has keys.
+   */
+  remove(id: LeaseId): void {
+    const hasKeys = this.#keys.isSettled && this.#attachedCountOf(id) > 0;
+    assert(this.#leases.has(id) && !hasKeys, "a lease ends once, without keys");
+    this.#leases.delete(id);
+    this.#coverage.delete(id);
+    this.#sink?.onGone(id);
+  }
+
+  /**
+   * @param note a `remainingSec` of 0 removes an earlier checkpoint.
+   * @throws {Mistake} for an unknown lease.
+   */
+  checkpoint(id: LeaseId, note: { readonly remainingSec: number; index: LogIndex }): GrantedLease {
+    const lease = this.#leases.get(id);
+    assert(lease !== undefined, "only a lease that exists has a remainder");
+    lease.remainingSec = note.remainingSec;
+    lease.changedIndex = note.index;
+    return lease;
+  }
+
+  /** Attached keys (latin1) in byte order, any `countMax` of them; empty for an unknown lease. */
+  keysOf(id: LeaseId, countMax?: number): readonly string[] {
+    return this.unsortedKeysOf(id, countMax).toSorted();
+  }
+
+  /** The same without sorting. */
+  unsortedKeysOf(id: LeaseId, countMax = Number.POSITIVE_INFINITY): readonly string[] {
+    const { count, at } = this.listOf(id);
+    return Array.from({ length: Math.min(count, countMax) }, (_, i) => at(i));
+  }
+
+  /** Whether a set contains all attached keys. Those of a large lease are read once for each set. */
+  isWithin(id: LeaseId, filter: KeyFilter): boolean {
+    const known = this.#coverage.get(id);
+    if (known?.includes(filter)) return true;
+    const keys = this.#keys;
+    const slots = this.#slotsOf(id);
+    for (const slot of slots) if (!filter.has(keys.text(slot)) && keys.isAlive(slot)) return false;
+    if (slots.length >= coveredKeysMin) {
+      const coverage = known ?? new Coverage();
+      coverage.add(filter);
+      this.#coverage.set(id, coverage);
+    }
+    return true;
+  }
+
+  /** The current keys; each one is read on request, which works while their revision is held. */
+  listOf(id: LeaseId): { readonly count: number; readonly at: (i: number) => string } {
+    const slots = this.slotsOf(id);
+    return { count: slots.length, at: (i) => this.#keys.text(slots[i] ?? 0) };
+  }
+
+  /** Slots of the attached keys, in no order. */
+  slotsOf(id: LeaseId): Uint32Array {
+    const slots = new Uint32Array(this.#slotsOf(id));
+    return this.#keys.isSettled ? slots : slots.filter((slot) => this.#keys.isAlive(slot));
+  }
+
+  keyCountOf(id: LeaseId): number {
+    return this.#keys.isSettled ? this.#attachedCountOf(id) : this.slotsOf(id).length;
+  }
+
+  /**
+   * Attaches the key of a slot to `id`, and detaches it from any other lease. If the lease is
+   * unknown, the key is only detached: puts are checked earlier, and a key that outlived its lease
+   * is no worse than one without a lease.
+   */
+  attach(id: LeaseId, slot: number): void {
+    const lease = this.#leases.get(id);
+    // Also for a slot that is still attached: a long deletion may have hidden its key meanwhile.
+    if (this.#coverage.size > 0) this.#coverage.get(id)?.onAttached(this.#keys.text(slot));
+    if (this.#attached.leaseOf(slot) === lease) return;
+    this.#attached.detach(slot);
+    if (lease !== undefined) this.#attached.attach(lease, slot);
+  }
+
+  /** Detaches the key of a slot. */
+  detach(slot: number): void {
+    this.#attached.detach(slot);
+  }
+
+  #slotsOf(id: LeaseId): readonly number[] {
+    const slots = this.#leases.get(id)?.slots;
+    return typeof slots === "number" ? [slots] : (slots ?? noSlots);
+  }
+
+  /** Includes the slots of deleted keys. */
+  #attachedCountOf(id: LeaseId): number {
+    return this.#slotsOf(id).length;
+  }
+}
+
+export function leaseRowKey(id: LeaseId): Uint8Array {
+  const key = Buffer.allocUnsafeSlow(8);
+  key.writeBigInt64BE(id);
+  return key;
+}
+
+export function leaseRow({ ttlSec, remainingSec, changedIndex }: GrantedLease): Uint8Array {
+  const row = Buffer.allocUnsafeSlow(rowBytes);
+  row[0] = formatVersion;
+  row.writeDoubleBE(ttlSec, 1);
+  row.writeDoubleBE(remainingSec, 9);
+  row.writeUIntBE(changedIndex, 17, 6);
+  return row;
+}
+
+/** @throws {Mistake} for an unknown format. */
+export function leaseOfRow(key: Uint8Array, value: Uint8Array): GrantedLease {
+  const row = asBuffer(value);
+  assert(row.length === rowBytes && row[0] === formatVersion, "unknown format of a lease");
+  return {
+    id: LeaseId(asBuffer(key).readBigInt64BE(0)),
+    ttlSec: row.readDoubleBE(1),
+    remainingSec: row.readDoubleBE(9),
+    changedIndex: LogIndex(row.readUIntBE(17, 6)),
+  };
+}

@@ -1,0 +1,148 @@
+// Compaction: the new floor takes effect at once, and the rows below it are removed in bounded
+// steps. A pass visits all keys in order, then deletes the rows that it found in the order of
+// revisions. A further compaction meanwhile waits for the next pass.
+import { type ByteSpan, emptyBytes } from "../../base/bytes.ts";
+import { errCompacted, errFutureRevision } from "../../base/errors.ts";
+import { DeadRows } from "./deadRows.ts";
+import { noKey } from "./keyTable.ts";
+import type { StoreState } from "./state.ts";
+
+/**
+ * Limit for deletions that wait for a batch; at the limit, a step does nothing until they are
+ * taken. Puts continue meanwhile: this many deletions justify a batch every 40 ms, and handing over
+ * a batch causes a stall.
+ */
+export const deletionsMax = 2_000;
+
+/** Dropped revisions of one key, as pairs of main and sub, from `next` on. */
+interface Dropped {
+  readonly pairs: Float64Array;
+  next: number;
+}
+
+export class Compaction {
+  readonly #state: StoreState;
+  #dropped: Dropped[] = [];
+  readonly #dead = new DeadRows();
+  /** Compacted revision of the present pass; undefined between passes. */
+  #pass: number | undefined = undefined;
+  /** The pass continues with the first key at or above this. */
+  #cursor = emptyBytes;
+
+  constructor(state: StoreState) {
+    this.#state = state;
+  }
+
+  /** Why `revision` cannot be compacted; undefined if it can. */
+  refusal(revision: number): typeof errCompacted | undefined {
+    if (revision <= this.#state.compacted) return errCompacted;
+    if (revision > this.#state.revision) return errFutureRevision;
+    return undefined;
+  }
+
+  /** Raises the floor; reads below it fail from now on. `refusal` must have returned undefined. */
+  start(revision: number): void {
+    this.#state.compacted = revision;
+    this.#state.dirty = true;
+  }
+
+  /** Whether every row of the last compaction is deleted or in the next batch. */
+  get done(): boolean {
+    return this.#state.swept >= this.#state.compacted;
+  }
+
+  /**
+   * Does one step of work: a unit is a visited key or a deleted row.
+   *
+   * @returns true if there is more to do now.
+   */
+  step(unitsMax: number): boolean {
+    const state = this.#state;
+    if (this.done) return false;
+    this.#pass ??= this.#begin();
+    if (this.#pass === undefined || !state.mayRemove(this.#pass)) return false;
+    let units = this.#noteDropped(unitsMax);
+    while (units < unitsMax && this.#dropped.length === 0) {
+      const visited = this.#visitKeys(unitsMax - units, this.#pass);
+      if (visited === 0) break;
+      units += visited + this.#noteDropped(unitsMax - units);
+    }
+    if (units >= unitsMax || this.#dropped.length > 0) return true;
+    this.#deleteDead(unitsMax - units);
+    if (this.#dead.count > 0) return state.deletions.length < 2 * deletionsMax;
+    state.swept = this.#pass;
+    state.dirty = true;
+    this.#pass = undefined;
+    return !this.done;
+  }
+
+  /**
+   * Returns undefined if all rows that could be removed are still being read. A hold that starts
+   * later cannot affect a pass under way, since its revision is not lower.
+   */
+  #begin(): number | undefined {
+    const revision = Math.min(this.#state.compacted, this.#state.holds.lowest);
+    if (revision <= this.#state.swept) return undefined;
+    this.#cursor = emptyBytes;
+    return revision;
+  }
+
+  /**
+   * Records dropped revisions.
+   * @returns their number.
+   */
+  #noteDropped(max: number): number {
+    let count = 0;
+    for (; count < max; count++) {
+      const dropped = this.#dropped.at(-1);
+      if (dropped === undefined) break;
+      const { pairs, next } = dropped;
+      this.#dead.add(pairs[next] ?? 0, pairs[next + 1] ?? 0);
+      dropped.next += 2;
+      if (dropped.next >= pairs.length) this.#dropped.pop();
+    }
+    return count;
+  }
+
+  /** Turns dead rows into deletions, up to the limit of waiting ones. */
+  #deleteDead(max: number): void {
+    const { rows, deletions, counters } = this.#state;
+    const room = deletionsMax - deletions.length / 2;
+    counters.compactedRows += this.#dead.take(Math.min(max, room), (main, sub) => {
+      if (!rows.recent.drop(main, sub)) deletions.push(main, sub);
+    });
+  }
+
+  /**
+   * Compacts the next keys.
+   * @returns their number; 0 at the end of the pass.
+   */
+  #visitKeys(max: number, revision: number): number {
+    const { index } = this.#state;
+    const gone: number[] = [];
+    let dropped = 0;
+    const drop = (pairs: Float64Array): void => {
+      this.#dropped.push({ pairs, next: 0 });
+      dropped += pairs.length / 2;
+    };
+    let visited = 0;
+    let last = noKey;
+    index.visit({ from: this.#cursor, to: undefined }, (slot) => {
+      if (visited + dropped >= max) return false;
+      visited++;
+      last = slot;
+      if (index.hasHistory(slot) && index.compact(slot, revision, drop)) gone.push(slot);
+      return true;
+    });
+    if (last !== noKey) this.#cursor = behind(index.key(last));
+    for (const slot of gone) index.remove(slot);
+    return visited;
+  }
+}
+
+/** The next possible key, in its own memory. */
+function behind({ bytes, from, to }: ByteSpan): Uint8Array {
+  const key = new Uint8Array(to - from + 1);
+  key.set(bytes.subarray(from, to));
+  return key;
+}

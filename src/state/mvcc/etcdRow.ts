@@ -1,0 +1,40 @@
+// A row as etcd keeps it in its bucket `key`:
+//
+//   | main u64 | '_' | sub u64 | and a 't' behind it for a tombstone → mvccpb.KeyValue      big endian
+import { rowKeyField } from "../../protocol/proto/row.ts";
+import { isTombstone, rowOfStored } from "./row.ts";
+
+const revisionBytes = 17;
+const tombstoneMark = 0x74;
+const underscore = 0x5f;
+
+export class EtcdKeyWriter {
+  readonly #ofTombstone = Buffer.alloc(revisionBytes + 1, tombstoneMark);
+  readonly #ofPut = this.#ofTombstone.subarray(0, revisionBytes);
+
+  /** @returns bytes that are valid until the next call. */
+  write(main: number, sub: number, stored: Uint8Array): Uint8Array {
+    writeRevision(this.#ofPut, main, sub);
+    return isTombstone(stored) ? this.#ofTombstone : this.#ofPut;
+  }
+}
+
+/** For a deletion, etcd only stores the key. */
+export function etcdValueOf(stored: Uint8Array): Uint8Array {
+  const row = rowOfStored(stored);
+  return isTombstone(stored) ? rowKeyField(row) : row;
+}
+
+export function etcdRevisionOf(main: number): Buffer {
+  const bytes = Buffer.alloc(revisionBytes);
+  writeRevision(bytes, main, 0);
+  return bytes;
+}
+
+function writeRevision(to: Buffer, main: number, sub: number): void {
+  to.writeUInt32BE(Math.floor(main / 2 ** 32), 0);
+  to.writeUInt32BE(main >>> 0, 4);
+  to[8] = underscore;
+  to.writeUInt32BE(0, 9);
+  to.writeUInt32BE(sub, 13);
+}

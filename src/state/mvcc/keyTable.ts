@@ -1,0 +1,377 @@
+// A hash table with one record per key. Records are in pages of plain numbers: for the garbage
+// collector, a million of them are a thousand objects, and a look-up allocates nothing.
+//
+//   record, 48 bytes: | main f64 | created f64 | version f64 | sub | hash | next | address | length | history |
+//
+// The last six fields have 32 bits each. `next` is the next record of the same bucket, or the next
+// free record. Buckets are split one at a time (linear hashing; Litwin, 1980), so no put ever waits
+// while a table is copied:
+//
+//   buckets   0 ... split ... size | ... size + split
+//             <-- split --><- not yet ->|<- other halves ->
+import { type ByteSpan, latin1Of } from "../../base/bytes.ts";
+import { KeyBytes, offsetOf } from "./keyBytes.ts";
+import { type HashSeed, keyHash } from "./keyHash.ts";
+import { SeenHashes } from "./seenHashes.ts";
+
+/** A slot is the number of a record, from 1; 0 means no key. */
+export const noKey = 0;
+
+const pageBits = 10;
+const pageMask = (1 << pageBits) - 1;
+const doubles = 6;
+const words = 2 * doubles;
+/** Offsets in a record, in doubles. */
+const Double = { main: 0, created: 1, version: 2 } as const;
+/** Offsets in a record, in 32-bit words. */
+const Word = { sub: 6, hash: 7, next: 8, address: 9, length: 10, history: 11 } as const;
+const headPageBits = 13;
+const headPageMask = (1 << headPageBits) - 1;
+/** Most buckets that `reserve` creates: 128 MiB, in case they are not needed. */
+const reservedMax = 2 ** 25;
+/** Marks a free record. */
+const freeLength = -1;
+const noDoubles = new Float64Array(0);
+const noWords = new Int32Array(0);
+
+export class KeyTable {
+  readonly #seed: HashSeed;
+  readonly #bytes = new KeyBytes();
+  readonly #doubles: Float64Array[] = [];
+  readonly #words: Int32Array[] = [];
+  /** First record of each bucket. */
+  readonly #heads: Int32Array[] = [];
+  /**
+   * Buckets at the start of this round of splits, a power of two, and the number of those already
+   * split.
+   */
+  #round = 1;
+  #split = 0;
+  #size = 0;
+  /** Number of slots ever used, and the first free one among them. */
+  #used = 0;
+  #freed = noKey;
+  /** Length of the common prefix found by the last `compare`. */
+  #shared = 0;
+  /** For `findOrAddAll`: the hash of each key, and a record of its bucket. */
+  #hashes = noWords;
+  #fetched = noWords;
+  /** The reserved pages of `#heads` as one array, which spares a cache miss. */
+  #reservedHeads = noWords;
+  /** From `reserve` to `filled`. */
+  #seen: SeenHashes | undefined;
+
+  constructor(seed: HashSeed) {
+    this.#seed = seed;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** Greater than all slots in use. */
+  get slotEnd(): number {
+    return this.#used + 1;
+  }
+
+  /**
+   * Prepares an empty table for this many keys, so that records do not move as it grows. Until
+   * `filled`, only `findOrAddAll` may add keys.
+   */
+  reserve(keys: number): void {
+    while (this.#round < Math.min(keys, reservedMax)) this.#round *= 2;
+    this.#seen = new SeenHashes(this.#round);
+    this.#reservedHeads = new Int32Array(this.#round & ~headPageMask);
+    for (let at = 0; at < this.#reservedHeads.length; at += headPageMask + 1) {
+      this.#heads.push(this.#reservedHeads.subarray(at, at + headPageMask + 1));
+    }
+  }
+
+  filled(): void {
+    this.#seen = undefined;
+  }
+
+  /** All slots in use, unordered. */
+  slots(): Uint32Array {
+    const slots = new Uint32Array(this.#size);
+    let count = 0;
+    for (let slot = 1; slot <= this.#used; slot++) {
+      if (this.#word(slot, Word.length) !== freeLength) slots[count++] = slot;
+    }
+    return slots;
+  }
+
+  /** @returns the slot of a key, or `noKey`. */
+  find(key: ByteSpan): number {
+    return this.#find(key, this.#hashOf(key));
+  }
+
+  /**
+   * Adds a key that is not in the table.
+   * @returns its slot; all other fields of the record are 0.
+   */
+  add(key: ByteSpan): number {
+    return this.#add(key, this.#hashOf(key));
+  }
+
+  /**
+   * Writes the slot of each key to `slots`, and adds the keys that are missing.
+   * @param offsets key i is bytes [offsets[i], offsets[i + 1]).
+   */
+  findOrAddAll(bytes: Uint8Array, offsets: Int32Array, slots: Int32Array): void {
+    const count = offsets.length - 1;
+    if (this.#hashes.length < count) {
+      this.#hashes = new Int32Array(count);
+      this.#fetched = new Int32Array(count);
+    }
+    const hashes = this.#hashes;
+    for (let i = 0; i < count; i++) {
+      hashes[i] = keyHash(this.#seed, bytes, offsets[i] ?? 0, offsets[i + 1] ?? 0);
+    }
+    // Until its look-up, a key's place in `slots` says whether the table may have it.
+    if (this.#seen === undefined) slots.fill(1);
+    else this.#seen.addAll(hashes, count, slots);
+    this.#fetch(count, slots);
+    for (let i = 0; i < count; i++) {
+      const key = { bytes, from: offsets[i] ?? 0, to: offsets[i + 1] ?? 0 };
+      const hash = hashes[i] ?? 0;
+      const found = slots[i] === 0 ? noKey : this.#find(key, hash);
+      slots[i] = found === noKey ? this.#add(key, hash) : found;
+    }
+  }
+
+  /**
+   * In a large table, each bucket and each record is a cache miss. These loops only fetch them: the
+   * processor overlaps the misses of a short loop, but not those of whole look-ups.
+   */
+  #fetch(count: number, wasSeen: Int32Array): void {
+    const hashes = this.#hashes;
+    const fetched = this.#fetched;
+    const heads = this.#reservedHeads;
+    if (heads.length === 0) return;
+    const mask = heads.length - 1;
+    for (let i = 0; i < count; i++) fetched[i] = heads[(hashes[i] ?? 0) & mask] ?? noKey;
+    for (let i = 0; i < count; i++) {
+      if (wasSeen[i] !== 0) fetched[i] = this.#word(fetched[i] ?? noKey, Word.next);
+    }
+  }
+
+  #hashOf({ bytes, from, to }: ByteSpan): number {
+    return keyHash(this.#seed, bytes, from, to);
+  }
+
+  #find({ bytes, from, to }: ByteSpan, hash: number): number {
+    const length = to - from;
+    let slot = this.#head(hash);
+    while (slot !== noKey) {
+      const page = this.#words[slot >>> pageBits] ?? noWords;
+      const at = words * (slot & pageMask);
+      if (page[at + Word.hash] === hash && page[at + Word.length] === length) {
+        const address = page[at + Word.address] ?? 0;
+        const slab = this.#bytes.slab(address);
+        const start = offsetOf(address);
+        let i = 0;
+        while (i < length && slab[start + i] === bytes[from + i]) i++;
+        if (i === length) return slot;
+      }
+      slot = page[at + Word.next] ?? noKey;
+    }
+    return noKey;
+  }
+
+  #add(key: ByteSpan, hash: number): number {
+    const slot = this.#freeSlot();
+    const page = this.#words[slot >>> pageBits] ?? noWords;
+    const at = words * (slot & pageMask);
+    page[at + Word.hash] = hash;
+    page[at + Word.address] = this.#bytes.add(key);
+    page[at + Word.length] = key.to - key.from;
+    this.#size++;
+    if (this.#size > this.#round + this.#split) this.#splitNext();
+    this.#link(slot, this.#bucketOf(hash));
+    return slot;
+  }
+
+  remove(slot: number): void {
+    const bucket = this.#bucketOf(this.#word(slot, Word.hash));
+    const next = this.#word(slot, Word.next);
+    let before = this.#headOf(bucket);
+    if (before === slot) this.#setHead(bucket, next);
+    else {
+      while (this.#word(before, Word.next) !== slot) before = this.#word(before, Word.next);
+      this.#setWord(before, Word.next, next);
+    }
+    this.#bytes.free(this.#word(slot, Word.address), this.#word(slot, Word.length));
+    this.#setWord(slot, Word.next, this.#freed);
+    this.#setWord(slot, Word.length, freeLength);
+    this.#freed = slot;
+    this.#size--;
+  }
+
+  main(slot: number): number {
+    return this.#double(slot, Double.main);
+  }
+
+  sub(slot: number): number {
+    return this.#word(slot, Word.sub) >>> 0;
+  }
+
+  created(slot: number): number {
+    return this.#double(slot, Double.created);
+  }
+
+  version(slot: number): number {
+    return this.#double(slot, Double.version);
+  }
+
+  /** A value that the caller stores with a slot; initially 0. */
+  history(slot: number): number {
+    return this.#word(slot, Word.history);
+  }
+
+  setHistory(slot: number, history: number): void {
+    this.#setWord(slot, Word.history, history);
+  }
+
+  setChange(slot: number, main: number, sub: number): void {
+    this.#setDouble(slot, Double.main, main);
+    this.#setWord(slot, Word.sub, sub);
+  }
+
+  setLife(slot: number, created: number, version: number): void {
+    this.#setDouble(slot, Double.created, created);
+    this.#setDouble(slot, Double.version, version);
+  }
+
+  setVersion(slot: number, version: number): void {
+    this.#setDouble(slot, Double.version, version);
+  }
+
+  /** The key as latin1. */
+  text(slot: number): string {
+    const { bytes, from, to } = this.span(slot);
+    return latin1Of(bytes, from, to);
+  }
+
+  /** Position of the key's bytes, valid until the key is removed. */
+  span(slot: number): ByteSpan {
+    return this.#bytes.span(this.#word(slot, Word.address), this.#word(slot, Word.length));
+  }
+
+  /**
+   * Compares the key of a slot with another one: negative, 0 or positive.
+   *
+   * @param known length of a prefix that both are known to share.
+   */
+  compare(slot: number, { bytes, from, to }: ByteSpan, known: number): number {
+    const page = this.#words[slot >>> pageBits] ?? noWords;
+    const at = words * (slot & pageMask);
+    const address = page[at + Word.address] ?? 0;
+    const slotLength = page[at + Word.length] ?? 0;
+    const slab = this.#bytes.slab(address);
+    const start = offsetOf(address);
+    const length = Math.min(slotLength, to - from);
+    let i = known;
+    while (i < length && slab[start + i] === bytes[from + i]) i++;
+    this.#shared = i;
+    if (i < length) return (slab[start + i] ?? 0) - (bytes[from + i] ?? 0);
+    return slotLength - (to - from);
+  }
+
+  /** Whether the key of a slot sorts before that of another. */
+  precedes(slot: number, other: number): boolean {
+    return this.compare(slot, this.span(other), 0) < 0;
+  }
+
+  /** Length of the common prefix found by the last `compare`. */
+  get shared(): number {
+    return this.#shared;
+  }
+
+  #freeSlot(): number {
+    const slot = this.#freed;
+    if (slot !== noKey) {
+      this.#freed = this.#word(slot, Word.next);
+      for (let word = 0; word < words; word++) this.#setWord(slot, word, 0);
+      return slot;
+    }
+    this.#used++;
+    if (this.#used >>> pageBits === this.#words.length) this.#addPage();
+    return this.#used;
+  }
+
+  #addPage(): void {
+    const page = new ArrayBuffer(8 * doubles * (pageMask + 1));
+    this.#doubles.push(new Float64Array(page));
+    this.#words.push(new Int32Array(page));
+  }
+
+  #bucketOf(hash: number): number {
+    const bucket = hash & (this.#round - 1);
+    return bucket < this.#split ? hash & (2 * this.#round - 1) : bucket;
+  }
+
+  /** First record in the bucket of a hash. */
+  #head(hash: number): number {
+    return this.#headOf(this.#bucketOf(hash));
+  }
+
+  #headOf(bucket: number): number {
+    if (bucket < this.#reservedHeads.length) return this.#reservedHeads[bucket] ?? noKey;
+    return this.#heads[bucket >>> headPageBits]?.[bucket & headPageMask] ?? noKey;
+  }
+
+  #setHead(bucket: number, slot: number): void {
+    if (bucket < this.#reservedHeads.length) {
+      this.#reservedHeads[bucket] = slot;
+      return;
+    }
+    const number = bucket >>> headPageBits;
+    let page = this.#heads[number];
+    if (page === undefined) {
+      page = new Int32Array(headPageMask + 1);
+      this.#heads[number] = page;
+    }
+    page[bucket & headPageMask] = slot;
+  }
+
+  #link(slot: number, bucket: number): void {
+    this.#setWord(slot, Word.next, this.#headOf(bucket));
+    this.#setHead(bucket, slot);
+  }
+
+  /** Distributes the records of one bucket over that and a new one. */
+  #splitNext(): void {
+    let slot = this.#headOf(this.#split);
+    this.#setHead(this.#split, noKey);
+    this.#setHead(this.#split + this.#round, noKey);
+    this.#split++;
+    while (slot !== noKey) {
+      const next = this.#word(slot, Word.next);
+      const hash = this.#word(slot, Word.hash);
+      this.#link(slot, hash & (2 * this.#round - 1));
+      slot = next;
+    }
+    if (this.#split < this.#round) return;
+    this.#round *= 2;
+    this.#split = 0;
+  }
+
+  #word(slot: number, word: number): number {
+    return this.#words[slot >>> pageBits]?.[words * (slot & pageMask) + word] ?? 0;
+  }
+
+  #setWord(slot: number, word: number, value: number): void {
+    const page = this.#words[slot >>> pageBits] ?? noWords;
+    page[words * (slot & pageMask) + word] = value;
+  }
+
+  #double(slot: number, double: number): number {
+    return this.#doubles[slot >>> pageBits]?.[doubles * (slot & pageMask) + double] ?? 0;
+  }
+
+  #setDouble(slot: number, double: number, value: number): void {
+    const page = this.#doubles[slot >>> pageBits] ?? noDoubles;
+    page[doubles * (slot & pageMask) + double] = value;
+  }
+}

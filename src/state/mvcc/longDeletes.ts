@@ -1,0 +1,134 @@
+// Long deletions whose tombstones are not yet in the histories of their keys. A deletion takes
+// effect at once, by a note on each chunk of keys (endedKeys.ts). Later each key gets a mark, and
+// then its tombstone: in steps, or when the key is needed.
+import { assert } from "../../base/assert.ts";
+import { EndedKeys } from "./deletedKeys.ts";
+import type { KeyTable } from "./keyTable.ts";
+import type { SortedKeys } from "./sortedKeys.ts";
+
+/** Revision of a tombstone. */
+export interface OwedTombstone {
+  readonly main: number;
+  readonly sub: number;
+}
+
+interface LongDelete {
+  readonly main: number;
+  /** Sub-revision of the first slot; the others follow consecutively. */
+  readonly sub: number;
+  readonly keys: EndedKeys;
+  /** Number of places used by earlier deletions. */
+  readonly before: number;
+  /** Position of the next slot; all before it are settled. */
+  next: number;
+}
+
+const noPlaces = new Uint32Array(0);
+
+/** A step marks one chunk for this many tombstones that it enters. */
+const slotsPerChunk = 32;
+
+export class LongDeletes {
+  readonly #table: KeyTable;
+  readonly #sorted: SortedKeys;
+  /** Deletions that may have unmarked keys. */
+  readonly #unmarked: EndedKeys[] = [];
+  /**
+   * For each slot, its place among the slots of all deletions, starting with 1; 0 if no tombstone
+   * is missing.
+   */
+  #places = noPlaces;
+  /** Oldest first. */
+  #deletes: LongDelete[] = [];
+  #placeCount = 0;
+
+  constructor(table: KeyTable, sorted: SortedKeys) {
+    this.#table = table;
+    this.#sorted = sorted;
+  }
+
+  get isEmpty(): boolean {
+    return this.#deletes.length === 0;
+  }
+
+  get firstMain(): number {
+    return this.#deletes[0]?.main ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Begins a deletion of this many existing keys. The caller adds them to the result. */
+  begin(count: number, first: OwedTombstone): EndedKeys {
+    const { slotEnd } = this.#table;
+    if (slotEnd > this.#places.length) {
+      // Leave room, or each new key would make the next deletion copy all places.
+      const places = new Uint32Array(slotEnd + (slotEnd >>> 3));
+      places.set(this.#places);
+      this.#places = places;
+    }
+    const before = this.#placeCount;
+    const keys = new EndedKeys(count, {
+      seemsAlive: (slot) => this.seemsAlive(slot),
+      mark: (slots, position) => numberSlots(slots, this.#places, before + position + 1),
+    });
+    this.#placeCount += count;
+    this.#deletes.push({ ...first, keys, before, next: 0 });
+    this.#unmarked.push(keys);
+    return keys;
+  }
+
+  has(slot: number): boolean {
+    if (this.#deletes.length === 0) return false;
+    if (this.#unmarked.some(isUnmarked) && this.seemsAlive(slot)) this.#sorted.markAround(slot);
+    return (this.#places[slot] ?? 0) !== 0;
+  }
+
+  /** The missing tombstone of a key for which `has` is true. */
+  tombstone(slot: number): OwedTombstone {
+    const place = (this.#places[slot] ?? 0) - 1;
+    const owed = this.#deletes.findLast(({ before }) => before <= place);
+    assert(place >= 0 && owed !== undefined, "a tombstone is owed");
+    return { main: owed.main, sub: owed.sub + place - owed.before };
+  }
+
+  /** Called when the tombstone was entered into the history of the key. */
+  settled(slot: number): void {
+    this.#places[slot] = 0;
+  }
+
+  /** The next slots of the oldest deletion, including those that were settled earlier. */
+  next(slotsMax: number): Uint32Array {
+    const oldest = this.#deletes[0];
+    if (oldest === undefined) return noPlaces;
+    this.#unmarked[0]?.markNext(Math.ceil(slotsMax / slotsPerChunk));
+    while (this.#unmarked[0]?.isMarked === true) this.#unmarked.shift();
+    const { keys, next } = oldest;
+    return new Uint32Array(Math.min(slotsMax, keys.length - next)).map((_, i) => keys.at(next + i));
+  }
+
+  /** Called when this number of slots from `next` is settled. */
+  advance(slots: number): void {
+    const oldest = this.#deletes[0];
+    if (oldest === undefined) return;
+    oldest.next += slots;
+    if (oldest.next < oldest.keys.length) return;
+    this.#deletes.shift();
+    if (this.#deletes.length > 0) return;
+    this.#places = noPlaces;
+    this.#placeCount = 0;
+    this.#unmarked.length = 0;
+  }
+
+  /** See `Marks.seemsAlive`. */
+  seemsAlive(slot: number): boolean {
+    return (this.#places[slot] ?? 0) === 0 && this.#table.version(slot) > 0;
+  }
+}
+
+const isUnmarked = (keys: EndedKeys): boolean => !keys.isMarked;
+
+/**
+ * Gives the slots consecutive numbers in `places`. A loop that runs once starts in the interpreter;
+ * in a function this small, it is compiled soonest.
+ */
+function numberSlots(slots: Uint32Array, places: Uint32Array, first: number): void {
+  for (let i = 0, { length } = slots; i < length; i++) places[slots[i] ?? 0] = first + i;
+}

@@ -1,0 +1,101 @@
+// Storage for growing lists of numbers, in pages of plain numbers. The garbage collector need not
+// visit them, and a growing list leaves no garbage. A run has space for a power of two of numbers.
+// All runs of a page have the same size, and a page is released with its last run.
+//
+//   address, 31 bits, never 0: | number of the page | place in it, in units of the shortest run |
+
+import { assert, unreachable } from "../../base/assert.ts";
+
+/** Runs have space for at least 4 numbers. */
+export const runBitsMin = 2;
+/** A page has 16 KiB; a longer run has a page of its own. */
+const pageBits = 11;
+const unitBits = pageBits - runBitsMin;
+const pagesMax = 2 ** (31 - unitBits);
+const noPlace = -1;
+const none = new Float64Array(0);
+
+interface PageUse {
+  readonly number: number;
+  readonly bits: number;
+  /** Number of runs in use. */
+  taken: number;
+  /** Place of the first free run; each free run starts with the place of the next. */
+  free: number;
+  /** Position among the open pages of its size, while it has a free run. */
+  openAt: number;
+}
+
+export class NumberRuns {
+  readonly #pages: Float64Array[] = [none];
+  readonly #uses: (PageUse | undefined)[] = [undefined];
+  /** Pages with a free run, by the size of their runs. */
+  readonly #open: PageUse[][] = [];
+  readonly #freedPages: number[] = [];
+
+  /** Total size of all pages, in numbers. */
+  get places(): number {
+    return this.#pages.reduce((sum, page) => sum + page.length, 0);
+  }
+
+  /** @returns the address of 2^bits places with undefined content. */
+  take(bits: number): number {
+    const use = this.#openOf(bits).at(-1) ?? this.#addPage(bits);
+    const address = (use.number << unitBits) | (use.free >>> runBitsMin);
+    use.free = (this.page(address)[use.free] ?? noPlace) | 0;
+    use.taken++;
+    if (use.free === noPlace) this.#close(use);
+    return address;
+  }
+
+  /** Frees a run that is no longer read. */
+  free(address: number): void {
+    const use = this.#uses[address >>> unitBits] ?? unreachable("a run is freed once");
+    const open = this.#openOf(use.bits);
+    if (use.free === noPlace) use.openAt = open.push(use) - 1;
+    this.page(address)[placeOf(address)] = use.free;
+    use.free = placeOf(address);
+    use.taken--;
+    // One empty page stays, so that a list that comes and goes allocates nothing.
+    if (use.taken > 0 || (open.length === 1 && use.bits <= pageBits)) return;
+    this.#close(use);
+    this.#pages[use.number] = none;
+    this.#uses[use.number] = undefined;
+    this.#freedPages.push(use.number);
+  }
+
+  /** The page that contains a run, starting at `placeOf`; valid until the run is freed. */
+  page(address: number): Float64Array {
+    return this.#pages[address >>> unitBits] ?? none;
+  }
+
+  #openOf(bits: number): PageUse[] {
+    this.#open[bits] ??= [];
+    return this.#open[bits];
+  }
+
+  #close(use: PageUse): void {
+    const open = this.#openOf(use.bits);
+    const last = open.pop();
+    if (last === undefined || last === use) return;
+    open[use.openAt] = last;
+    last.openAt = use.openAt;
+  }
+
+  #addPage(bits: number): PageUse {
+    const number = this.#freedPages.pop() ?? this.#pages.length;
+    assert(number < pagesMax, "the histories fit into memory");
+    const page = new Float64Array(2 ** Math.max(bits, pageBits));
+    const places = 2 ** bits;
+    for (let place = 0; place < page.length; place += places) page[place] = place + places;
+    page[page.length - places] = noPlace;
+    const open = this.#openOf(bits);
+    const use = { number, bits, taken: 0, free: 0, openAt: open.length };
+    open.push(use);
+    this.#pages[number] = page;
+    this.#uses[number] = use;
+    return use;
+  }
+}
+
+export const placeOf = (address: number): number => (address & ((1 << unitBits) - 1)) << runBitsMin;

@@ -1,0 +1,98 @@
+// The rows that a deletion or put replaced, for callers that request them. Those of a long deletion,
+// and those beyond the allowance of a write, are read in steps while other work continues. Their
+// history is kept until they are read or no longer needed.
+
+import { errTimeoutLeaderFail } from "../../base/errors.ts";
+import type { SlotList } from "./deletedKeys.ts";
+import type { Allowance } from "./readBudget.ts";
+import type { StoreState } from "./state.ts";
+
+interface Unread {
+  readonly state: StoreState;
+  /** In ascending order of keys. */
+  readonly slots: SlotList | readonly number[];
+  /** Revision of the first change; the others follow with consecutive sub-revisions. */
+  readonly main: number;
+  readonly sub: number;
+  readonly letGo: () => void;
+  next: number;
+}
+
+export class PreviousRows {
+  readonly rows: Uint8Array[] = [];
+  readonly #allowance: Allowance | undefined;
+  #unread: Unread | undefined;
+  /** The slots of `#unread`, if they are added one by one. */
+  #slots: number[] | undefined;
+
+  constructor(allowance?: Allowance) {
+    this.#allowance = allowance;
+  }
+
+  /** Whether `rows` is complete. */
+  get isRead(): boolean {
+    return this.#unread === undefined;
+  }
+
+  /** Adds a living key just before its change. The changes must be consecutive. */
+  add(
+    state: StoreState,
+    slot: number,
+    change: { readonly main: number; readonly sub: number },
+  ): void {
+    if (this.#slots !== undefined) this.#slots.push(slot);
+    else if (this.#allowance?.takeKeys(1) === false) {
+      this.#slots = [slot];
+      this.addLong(state, this.#slots, change);
+    } else {
+      const row = state.rows.read(state.index.main(slot), state.index.sub(slot));
+      this.#allowance?.noteBytes(row.length);
+      this.rows.push(row);
+    }
+  }
+
+  /** Adds a long deletion, which must be the only one. */
+  addLong(
+    state: StoreState,
+    slots: Unread["slots"],
+    first: { readonly main: number; readonly sub: number },
+  ): void {
+    const letGo = state.holds.hold(first.main - 1);
+    this.#unread = { state, slots, ...first, letGo, next: 0 };
+  }
+
+  /**
+   * Reads more rows, up to one of the limits.
+   *
+   * @returns the size of these rows.
+   * @throws {EtcdError} if the state was replaced in the meantime, so that the rows can no longer
+   * be found.
+   */
+  read(rowsMax: number, bytesMax: number): number {
+    const unread = this.#unread;
+    if (unread === undefined) return 0;
+    const { state, slots, main, sub } = unread;
+    if (state.isReplaced) {
+      this.close();
+      throw errTimeoutLeaderFail;
+    }
+    const end = Math.min(slots.length, unread.next + rowsMax);
+    let bytes = 0;
+    for (; unread.next < end && bytes < bytesMax; unread.next++) {
+      const change = { main, sub: sub + unread.next };
+      const version = state.index.before(slots.at(unread.next) ?? 0, change);
+      if (version === undefined) continue;
+      const row = state.rows.read(version.modified, version.sub);
+      bytes += row.length;
+      this.rows.push(row);
+    }
+    if (unread.next === slots.length) this.close();
+    return bytes;
+  }
+
+  /** Ends the reading and releases the history. */
+  close(): void {
+    this.#unread?.letGo();
+    this.#unread = undefined;
+  }
+}

@@ -1,0 +1,180 @@
+// Reads a range at one revision in steps, with writes in between. In the order of keys, each step
+// returns rows; with another order, rows follow after all keys were visited. The caller must hold
+// the revision (revisionHolds.ts).
+import { copyOf, emptyBytes } from "../../base/bytes.ts";
+import { rowValue, withoutValue } from "../../protocol/proto/row.ts";
+import type { KeyVersion } from "./keyHistory.ts";
+import { hasFilter, keyRange, Order, passes, type RangeQuery, Target } from "./rangeQuery.ts";
+import type { KeyBounds } from "./sortedKeys.ts";
+import { type Find, rankOf } from "./sortedRuns.ts";
+import type { StoreState } from "./state.ts";
+import { BestFinds } from "./topResults.ts";
+
+/** Limits of one step. It ends when it reaches any of them. */
+export interface StepBounds {
+  /** Keys visited. */
+  readonly keys: number;
+  /** Rows read or sorted. */
+  readonly rows: number;
+  /** Bytes of rows read. */
+  readonly bytes: number;
+}
+
+export class RangeSteps {
+  readonly #state: StoreState;
+  readonly #query: RangeQuery;
+  readonly #revision: number;
+  readonly #subEnd: number | undefined;
+  readonly #range: KeyBounds;
+  readonly #rowsMax: number;
+  readonly #hasFilter: boolean;
+  /** Undefined if the answer is in the order of keys. */
+  readonly #best: BestFinds | undefined;
+  /** Number of matching keys after which only counting is left. */
+  readonly #matchedMax: number;
+  /** Whether the keys were counted at the start. */
+  readonly #isCounted: boolean;
+  #count: number;
+  #matched = 0;
+  #told = 0;
+  /** Key at which the next step continues; undefined if nothing relevant is left. */
+  #next: Uint8Array | undefined;
+  /** Counted within a step. */
+  #rowsRead = 0;
+  #bytesRead = 0;
+
+  /**
+   * @param revision must not be compacted or in the future.
+   * @param subEnd within a transaction: its changes from this sub revision on are not seen.
+   */
+  constructor(state: StoreState, query: RangeQuery, revision: number, subEnd?: number) {
+    const { limit, sortOrder } = query;
+    this.#state = state;
+    this.#query = query;
+    this.#revision = revision;
+    this.#subEnd = subEnd;
+    this.#range = keyRange(query.key, query.rangeEnd);
+    this.#next = this.#range.from;
+    this.#rowsMax = query.countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
+    this.#hasFilter = hasFilter(query);
+    this.#isCounted = revision === state.revision;
+    this.#count = this.#isCounted ? state.index.countAlive(this.#range) : 0;
+    const isDown = sortOrder === Order.descend;
+    const isByKey = query.countOnly || (query.sortTarget === Target.key && !isDown);
+    // As in etcd, order NONE with a target other than KEY applies the limit before sorting.
+    const isCut = isByKey || (sortOrder === Order.none && !this.#hasFilter);
+    this.#matchedMax = isCut ? this.#rowsMax + 1 : Number.POSITIVE_INFINITY;
+    if (!isByKey) this.#best = new BestFinds({ isDown, limit: this.#rowsMax });
+  }
+
+  /** Living keys in the whole range; correct after the last step. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Whether the limit left out some rows; correct after the last step. */
+  get more(): boolean {
+    return !this.#query.countOnly && this.#matched > this.#rowsMax;
+  }
+
+  /** Bytes of rows that were read for sorting and will all be returned. */
+  get waitingBytes(): number {
+    const tellsAll = !this.#query.keysOnly && this.#matched <= this.#rowsMax;
+    return tellsAll ? (this.#best?.bytes ?? 0) : 0;
+  }
+
+  /**
+   * @param rows receives the rows of this step.
+   * @returns false if everything was read.
+   */
+  step(bounds: StepBounds, rows: Uint8Array[]): boolean {
+    this.#rowsRead = 0;
+    this.#bytesRead = 0;
+    const best = this.#best;
+    if (best?.isCrowded === true) best.pick(bounds.rows);
+    else if (this.#next !== undefined) this.#look(this.#next, bounds, rows);
+    else if (best !== undefined) return this.#tell(best, bounds, rows);
+    return this.#next !== undefined || best !== undefined;
+  }
+
+  #look(from: Uint8Array, bounds: StepBounds, rows: Uint8Array[]): void {
+    const { index } = this.#state;
+    const finds: Find[] = [];
+    let seen = 0;
+    this.#next = undefined;
+    index.visit({ from, to: this.#range.to }, (slot) => {
+      if (this.#isCounted && this.#matched >= this.#matchedMax) return false;
+      if (seen === bounds.keys || this.#isFull(bounds)) {
+        this.#next = copyOf(index.key(slot));
+        return false;
+      }
+      seen++;
+      const version =
+        this.#subEnd === undefined
+          ? index.at(slot, this.#revision)
+          : index.before(slot, { main: this.#revision, sub: this.#subEnd });
+      if (version !== undefined) this.#take(version, rows, finds);
+      return true;
+    });
+    this.#best?.add(finds);
+  }
+
+  #isFull({ rows, bytes }: StepBounds): boolean {
+    return this.#rowsRead >= rows || this.#bytesRead >= bytes;
+  }
+
+  #take(version: KeyVersion, rows: Uint8Array[], finds: Find[]): void {
+    if (!this.#isCounted) this.#count++;
+    if (this.#matched >= this.#matchedMax) return;
+    if (this.#hasFilter && !passes(this.#query, version)) return;
+    this.#matched++;
+    if (this.#best !== undefined) finds.push(this.#findOf(version));
+    else if (this.#matched <= this.#rowsMax)
+      rows.push(this.#answerRow(this.#read(version.modified, version.sub)));
+  }
+
+  #findOf(version: KeyVersion): Find {
+    const { modified: main, sub } = version;
+    const place = this.#matched;
+    switch (this.#query.sortTarget) {
+      case Target.version:
+        return { rank: version.version, place, main, sub, row: emptyBytes };
+      case Target.create:
+        return { rank: version.created, place, main, sub, row: emptyBytes };
+      case Target.mod:
+        return { rank: main, place, main, sub, row: emptyBytes };
+      case Target.value: {
+        const row = this.#read(main, sub);
+        return { rank: rankOf(rowValue(row)), place, main, sub, row };
+      }
+      default:
+        return { rank: place, place, main, sub, row: emptyBytes };
+    }
+  }
+
+  /** @returns false if all rows were returned. */
+  #tell(best: BestFinds, bounds: StepBounds, rows: Uint8Array[]): boolean {
+    while (this.#told < this.#rowsMax && !this.#isFull(bounds)) {
+      const find = best.take();
+      if (find === undefined) return false;
+      this.#told++;
+      const row = find.row.length > 0 ? this.#noted(find.row) : this.#read(find.main, find.sub);
+      rows.push(this.#answerRow(row));
+    }
+    return this.#told < this.#rowsMax;
+  }
+
+  #answerRow(row: Uint8Array): Uint8Array {
+    return this.#query.keysOnly ? withoutValue(row) : row;
+  }
+
+  #read(main: number, sub: number): Uint8Array {
+    return this.#noted(this.#state.rows.read(main, sub));
+  }
+
+  #noted(row: Uint8Array): Uint8Array {
+    this.#rowsRead++;
+    this.#bytesRead += row.length;
+    return row;
+  }
+}

@@ -1,0 +1,331 @@
+// The newest rows, in memory: all rows that the engine does not have yet, and before them as many
+// written ones as a budget allows, so that most reads need no engine.
+//
+//   main    | first ......... written .......... taken ......... next
+//           |  kept copies   | batch under way  |  waiting rows |
+//   #starts |  one slot per main revision: number of its first row
+//   rows    |  one slot per row in #slabs, #froms, #lengths: where its bytes lie
+//
+// All four are rings indexed by a number that only grows. A row is a place in a slab, not an object;
+// reading it creates a view. The tombstones of a long deletion form a run, which needs no places.
+import { assert } from "../../base/assert.ts";
+import type { RowPlace } from "./row.ts";
+
+/** Memory of a row besides its bytes. */
+const rowOverheadBytes = 24;
+const slotsMin = 64;
+/** Length of a row that was compacted before it was written; real rows are never empty. */
+const dropped = 0;
+const noSlab = Buffer.alloc(0);
+
+/** Consecutive rows that are created when they are read. */
+export interface RowRun {
+  readonly count: number;
+  /** Memory of the run. */
+  readonly bytes: number;
+  /** The row with its flag; owns its memory. */
+  stored(position: number): Uint8Array;
+}
+
+interface PlacedRun {
+  readonly main: number;
+  /** Sub-revision of the first row. */
+  readonly sub: number;
+  readonly run: RowRun;
+}
+
+/** @returns false to stop. */
+type VisitRow = (main: number, sub: number, stored: Uint8Array, bytes: number) => boolean;
+
+export class RecentRows {
+  readonly #budgetBytes: number;
+  #starts = new Float64Array(slotsMin);
+  #slabs: Buffer[] = new Array<Buffer>(slotsMin).fill(noSlab);
+  #froms = new Uint32Array(slotsMin);
+  #lengths = new Uint32Array(slotsMin);
+  #first: number;
+  #written: number;
+  #taken: number;
+  #next: number;
+  /** If `#written` or `#taken` is reached only partially: the number of rows of that revision. */
+  #writtenSubs = 0;
+  #takenSubs = 0;
+  #isTaken = false;
+  /** Oldest first. */
+  readonly #runs: PlacedRun[] = [];
+  /** Numbers of the oldest row and of the next one. */
+  #firstRow = 0;
+  #nextRow = 0;
+  #keptBytes = 0;
+  #pendingBytes = 0;
+  #takenBytes = 0;
+  #pendingRows = 0;
+  #takenRows = 0;
+
+  /** @param nextMain the next main revision. */
+  constructor(nextMain: number, budgetBytes: number) {
+    this.#first = this.#written = this.#taken = this.#next = nextMain;
+    this.#budgetBytes = budgetBytes;
+  }
+
+  /** Oldest main revision whose rows are all here. */
+  get first(): number {
+    return this.#first;
+  }
+
+  /** Size of the rows that the engine does not have yet, including overhead. */
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
+  /** Rows that are not part of a batch yet. */
+  get waitingRows(): number {
+    return this.#pendingRows - this.#takenRows;
+  }
+
+  /** Size of all rows here, including overhead. */
+  get bytes(): number {
+    return this.#keptBytes + this.#pendingBytes;
+  }
+
+  /**
+   * Adds a row. Rows must come in the order of revisions: the next main revision with sub 0, or the
+   * last one with the next sub.
+   */
+  append(main: number, sub: number, place: RowPlace): void {
+    const row = this.#nextRow++;
+    if (sub === 0) this.#open(main, row);
+    assert(main === this.#next - 1 && row === this.#rowOf(main, sub), "rows come in order");
+    if (row - this.#firstRow >= this.#slabs.length) this.#growRows();
+    const slot = row & (this.#slabs.length - 1);
+    const length = place.to - place.from;
+    this.#slabs[slot] = place.slab;
+    this.#froms[slot] = place.from;
+    this.#lengths[slot] = length;
+    this.#pendingRows++;
+    this.#pendingBytes += length + rowOverheadBytes;
+  }
+
+  /** Appends consecutive rows at once. */
+  appendRun(main: number, sub: number, run: RowRun): void {
+    if (sub === 0) this.#open(main, this.#nextRow);
+    assert(
+      main === this.#next - 1 && this.#nextRow === this.#rowOf(main, sub),
+      "rows come in order",
+    );
+    this.#runs.push({ main, sub, run });
+    this.#pendingRows += run.count;
+    this.#pendingBytes += run.bytes;
+  }
+
+  /**
+   * Whether rows of a run are not written yet. The data for creating them must be kept until then.
+   */
+  get hasRuns(): boolean {
+    return this.#runs.length > 0;
+  }
+
+  /** Main revision of the oldest such run; Infinity if there is none. */
+  get firstRun(): number {
+    return this.#runs[0]?.main ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Number of rows of the run that starts here; 0 if none does. */
+  runRowsAt(main: number, sub: number): number {
+    return this.#runs.find((placed) => placed.main === main && placed.sub === sub)?.run.count ?? 0;
+  }
+
+  /** A view of the row without its flag; undefined if it is not here. */
+  get(main: number, sub: number): Uint8Array | undefined {
+    const slot = this.#slotOf(main, sub);
+    if (slot === undefined) return undefined;
+    const slab = this.#slabs[slot] ?? noSlab;
+    const from = slab.byteOffset + (this.#froms[slot] ?? 0);
+    return new Uint8Array(slab.buffer, from, this.#lengths[slot]);
+  }
+
+  /**
+   * Visits views of rows with their flags, from (main, sub) on, in the order of revisions, until
+   * `visit` returns false.
+   */
+  visit(from: { readonly main: number; readonly sub: number }, visit: VisitRow): void {
+    for (let main = Math.max(from.main, this.#first); main < this.#next; main++) {
+      if (!this.#visitRevision(main, main === from.main ? from.sub : 0, visit)) return;
+    }
+  }
+
+  /**
+   * Removes a compacted row that is not part of a batch yet.
+   *
+   * @returns false if a batch contains it; the engine must then delete it.
+   */
+  drop(main: number, sub: number): boolean {
+    if (main < this.#taken || (main === this.#taken && sub < this.#takenSubs)) return false;
+    const slot = this.#slotOf(main, sub);
+    if (slot === undefined) return true;
+    this.#pendingRows--;
+    this.#pendingBytes -= (this.#lengths[slot] ?? 0) + rowOverheadBytes;
+    this.#slabs[slot] = noSlab;
+    this.#lengths[slot] = dropped;
+    return true;
+  }
+
+  /**
+   * Passes the oldest waiting rows to a batch, with their flags.
+   *
+   * @returns false if there are more than `rowsMax`, so that some are left.
+   */
+  take(rowsMax: number, visit: (main: number, sub: number, stored: Uint8Array) => void): boolean {
+    assert(!this.#isTaken, "one batch at a time");
+    this.#isTaken = true;
+    this.#taken = this.#next;
+    this.#takenSubs = 0;
+    const from = { main: this.#written, sub: this.#writtenSubs };
+    this.visit(from, (main, sub, stored, bytes) => {
+      if (this.#takenRows === rowsMax) {
+        this.#taken = main;
+        this.#takenSubs = sub;
+        return false;
+      }
+      this.#takenRows++;
+      this.#takenBytes += bytes;
+      visit(main, sub, stored);
+      return true;
+    });
+    return this.#taken === this.#next;
+  }
+
+  /** The batch was written to the engine. */
+  flushed(): void {
+    this.#isTaken = false;
+    this.#written = this.#taken;
+    this.#writtenSubs = this.#takenSubs;
+    this.#pendingBytes -= this.#takenBytes;
+    this.#pendingRows -= this.#takenRows;
+    this.#keptBytes += this.#takenBytes;
+    this.#takenBytes = 0;
+    this.#takenRows = 0;
+    while (this.#first < this.#written && (this.#isOverBudget || this.#hasWrittenRun))
+      this.#evict();
+  }
+
+  get #isOverBudget(): boolean {
+    return this.#keptBytes > this.#budgetBytes;
+  }
+
+  get #hasWrittenRun(): boolean {
+    const [oldest] = this.#runs;
+    return oldest !== undefined && oldest.main < this.#written;
+  }
+
+  #open(main: number, row: number): void {
+    assert(main === this.#next, "main revisions have no gaps");
+    if (main - this.#first >= this.#starts.length) this.#growStarts();
+    this.#starts[main & (this.#starts.length - 1)] = row;
+    this.#next = main + 1;
+  }
+
+  #startOf(main: number): number {
+    return this.#starts[main & (this.#starts.length - 1)] ?? 0;
+  }
+
+  #endOf(main: number): number {
+    return main + 1 < this.#next ? this.#startOf(main + 1) : this.#nextRow;
+  }
+
+  /** Number of a row that does not belong to a run. */
+  #rowOf(main: number, sub: number): number {
+    let row = this.#startOf(main) + sub;
+    for (const placed of this.#runs) {
+      if (placed.main === main && placed.sub < sub) row -= placed.run.count;
+    }
+    return row;
+  }
+
+  #visitRevision(main: number, fromSub: number, visit: VisitRow): boolean {
+    let row = this.#startOf(main);
+    let sub = 0;
+    for (const placed of this.#runs) {
+      if (placed.main !== main) continue;
+      const end = row + placed.sub - sub;
+      if (!this.#visitRows({ main, sub, row, end }, fromSub, visit)) return false;
+      if (!visitRun(placed, fromSub, visit)) return false;
+      row = end;
+      sub = placed.sub + placed.run.count;
+    }
+    return this.#visitRows({ main, sub, row, end: this.#endOf(main) }, fromSub, visit);
+  }
+
+  /** Visits the rows in [row, end). The first one has the sub-revision `sub`. */
+  #visitRows(
+    { main, sub, row, end }: { main: number; sub: number; row: number; end: number },
+    fromSub: number,
+    visit: VisitRow,
+  ): boolean {
+    const subOfRow0 = sub - row;
+    for (let at = row + Math.max(0, fromSub - sub); at < end; at++) {
+      const slot = at & (this.#slabs.length - 1);
+      const length = this.#lengths[slot] ?? dropped;
+      if (length === dropped) continue;
+      const slab = this.#slabs[slot] ?? noSlab;
+      const flagAt = slab.byteOffset + (this.#froms[slot] ?? 1) - 1;
+      const stored = new Uint8Array(slab.buffer, flagAt, 1 + length);
+      if (!visit(main, subOfRow0 + at, stored, length + rowOverheadBytes)) return false;
+    }
+    return true;
+  }
+
+  #slotOf(main: number, sub: number): number | undefined {
+    if (main < this.#first || main >= this.#next) return undefined;
+    const row = this.#rowOf(main, sub);
+    if (row >= this.#endOf(main)) return undefined;
+    const slot = row & (this.#slabs.length - 1);
+    return this.#lengths[slot] === dropped ? undefined : slot;
+  }
+
+  #evict(): void {
+    const end = this.#endOf(this.#first);
+    for (; this.#firstRow < end; this.#firstRow++) {
+      const slot = this.#firstRow & (this.#slabs.length - 1);
+      const length = this.#lengths[slot] ?? dropped;
+      if (length !== dropped) this.#keptBytes -= length + rowOverheadBytes;
+      this.#slabs[slot] = noSlab;
+    }
+    while (this.#runs[0]?.main === this.#first)
+      this.#keptBytes -= this.#runs.shift()?.run.bytes ?? 0;
+    this.#first++;
+  }
+
+  #growStarts(): void {
+    const starts = new Float64Array(2 * this.#starts.length);
+    for (let main = this.#first; main < this.#next; main++) {
+      starts[main & (starts.length - 1)] = this.#startOf(main);
+    }
+    this.#starts = starts;
+  }
+
+  #growRows(): void {
+    const mask = this.#slabs.length - 1;
+    const slots = 2 * this.#slabs.length;
+    const slabs = new Array<Buffer>(slots).fill(noSlab);
+    const froms = new Uint32Array(slots);
+    const lengths = new Uint32Array(slots);
+    for (let row = this.#firstRow; row < this.#nextRow - 1; row++) {
+      const to = row & (slots - 1);
+      slabs[to] = this.#slabs[row & mask] ?? noSlab;
+      froms[to] = this.#froms[row & mask] ?? 0;
+      lengths[to] = this.#lengths[row & mask] ?? dropped;
+    }
+    this.#slabs = slabs;
+    this.#froms = froms;
+    this.#lengths = lengths;
+  }
+}
+
+function visitRun({ main, sub, run }: PlacedRun, fromSub: number, visit: VisitRow): boolean {
+  const bytes = run.bytes / run.count;
+  for (let i = Math.max(0, fromSub - sub); i < run.count; i++) {
+    if (!visit(main, sub + i, run.stored(i), bytes)) return false;
+  }
+  return true;
+}

@@ -1,0 +1,49 @@
+// Measures an answer while its rows are read, so that one above the limit is not read completely.
+import { errAnswerTooLarge } from "../../base/errors.ts";
+
+export class AnswerBytes {
+  readonly #max: number;
+  #read: number;
+
+  /** @param max bytes of all rows in the answer, over all its ranges. */
+  constructor(max: number, read = 0) {
+    this.#max = max;
+    this.#read = read;
+  }
+
+  get bytes(): number {
+    return this.#read;
+  }
+
+  /** Whether a row exceeded the limit. */
+  get isOver(): boolean {
+    return this.#read > this.#max;
+  }
+
+  /**
+   * Counts a row.
+   * @param _read the same row as it was read, with its value.
+   * @throws {EtcdError} if the answer becomes too large.
+   */
+  add(row: Uint8Array, _read?: Uint8Array): void {
+    this.#read += row.length;
+    this.expect(0);
+  }
+
+  /** @throws {EtcdError} if the answer would be too large with this many more bytes. */
+  expect(bytes: number): void {
+    if (this.#read + bytes > this.#max) throw errAnswerTooLarge(this.#read + bytes, this.#max);
+  }
+
+  /** A copy, for rows that are read before they become a part of the answer. */
+  fork(): AnswerBytes {
+    return new AnswerBytes(this.#max, this.#read);
+  }
+}
+
+/** Limits the work of a read: values count even if the answer leaves them out. */
+export class ReadBytes extends AnswerBytes {
+  override add(row: Uint8Array, read = row): void {
+    super.add(read);
+  }
+}

@@ -1,0 +1,64 @@
+// Finds a row by its revision: in the recent rows, in a small cache, or in the engine.
+import { unreachable } from "../../base/assert.ts";
+import { type Engine, Table } from "../../storage/engine.ts";
+import { LargeRows } from "./largeRows.ts";
+import type { RecentRows } from "./recentRows.ts";
+import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
+import { rowOfStored } from "./row.ts";
+
+/** One slot per hash of a revision: at most cachedRows × cachedRowBytesMax bytes, 16 MiB. */
+const cachedRows = 4096;
+const cachedRowBytesMax = 4096;
+const largeRowBytesMin = 65_536;
+
+interface RowCache {
+  readonly rows: (Uint8Array | undefined)[];
+  readonly mains: Float64Array;
+  readonly subs: Float64Array;
+}
+
+const newCache = (): RowCache => ({
+  rows: new Array<Uint8Array | undefined>(cachedRows).fill(undefined),
+  mains: new Float64Array(cachedRows),
+  subs: new Float64Array(cachedRows),
+});
+
+export class Rows {
+  readonly recent: RecentRows;
+  readonly #engine: Engine;
+  readonly #key = Buffer.alloc(revisionKeyBytes);
+  readonly #large = new LargeRows();
+  /** Created by the first read of an older row, since many stores have none. */
+  #cache: RowCache | undefined;
+
+  constructor(engine: Engine, recent: RecentRows) {
+    this.#engine = engine;
+    this.recent = recent;
+  }
+
+  /** The row of a revision in the index. The bytes may be shared and must not be changed. */
+  read(main: number, sub: number): Uint8Array {
+    return this.recent.get(main, sub) ?? this.#readWritten(main, sub);
+  }
+
+  #readWritten(main: number, sub: number): Uint8Array {
+    this.#cache ??= newCache();
+    const { rows, mains, subs } = this.#cache;
+    const slot = (main + 31 * sub) & (cachedRows - 1);
+    const cached = rows[slot];
+    if (cached !== undefined && mains[slot] === main && subs[slot] === sub) return cached;
+    const large = this.#large.get(main, sub);
+    if (large !== undefined) return large;
+    writeKeyOf(this.#key, 0, main, sub);
+    const stored =
+      this.#engine.get(Table.key, this.#key) ??
+      unreachable(`the store lacks revision ${main}.${sub} that the index knows`);
+    const row = rowOfStored(stored);
+    if (row.length <= cachedRowBytesMax) {
+      rows[slot] = row;
+      mains[slot] = main;
+      subs[slot] = sub;
+    } else if (row.length >= largeRowBytesMin) this.#large.add(main, sub, row);
+    return row;
+  }
+}

@@ -1,0 +1,124 @@
+// Sorts finds that arrive in steps: those of one step form a sorted run, and the runs are merged
+// while finds are taken. Runs consist of plain numbers and bytes: for the garbage collector, a
+// million finds are a few hundred objects.
+import { allocateBytes, compareBytes, emptyBytes, totalBytes } from "../../base/bytes.ts";
+import { MergedRuns, type Run } from "../../base/mergedRuns.ts";
+import { rowValue } from "../../protocol/proto/row.ts";
+
+export interface Find {
+  /** Sort key; for values, a number made from their first bytes. */
+  readonly rank: number;
+  /** Order of finds that are otherwise equal, ascending. */
+  readonly place: number;
+  readonly main: number;
+  readonly sub: number;
+  /** Empty unless rows are sorted by value. */
+  readonly row: Uint8Array;
+}
+
+const rankedBytes = 6;
+
+/** The first bytes of a value as a number, which sorts like those bytes. */
+export function rankOf(value: Uint8Array): number {
+  let rank = 0;
+  for (let i = 0; i < rankedBytes; i++) rank = rank * 256 + (value[i] ?? 0);
+  return rank;
+}
+
+export class SortedRuns {
+  readonly #isDown: boolean;
+  readonly #runs = new MergedRuns<Find>((a, b) => this.compare(a, b));
+  #count = 0;
+  #bytes = 0;
+
+  constructor(isDown: boolean) {
+    this.#isDown = isDown;
+  }
+
+  /** Number of finds that were not taken yet. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Size of their rows. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Adds the finds of one step, a few hundred or thousand, and sorts the array in place. */
+  add(finds: Find[]): void {
+    if (finds.length === 0) return;
+    finds.sort((a, b) => this.compare(a, b));
+    this.#count += finds.length;
+    for (const { row } of finds) this.#bytes += row.length;
+    this.#runs.add(new PackedRun(finds));
+  }
+
+  /** The next find in order; undefined if all were taken. */
+  take(): Find | undefined {
+    const next = this.#runs.take();
+    if (next === undefined) return undefined;
+    this.#count--;
+    this.#bytes -= next.row.length;
+    return next;
+  }
+
+  /** Negative if `a` comes first. */
+  compare(a: Find, b: Find): number {
+    const up = a.rank - b.rank || compareRows(a.row, b.row);
+    return (this.#isDown ? -up : up) || a.place - b.place;
+  }
+}
+
+function compareRows(a: Uint8Array, b: Uint8Array): number {
+  return a.length === 0 ? 0 : compareBytes(rowValue(a), rowValue(b));
+}
+
+/** Numbers stored for each find. */
+const fields = 5;
+
+class PackedRun implements Run<Find> {
+  /** For each find: rank, place, main, sub, and the end of its row. */
+  readonly #numbers: Float64Array;
+  readonly #rows: Uint8Array;
+  #at = 0;
+  next: Find;
+
+  /** @param finds sorted, not empty. */
+  constructor(finds: readonly Find[]) {
+    this.#numbers = new Float64Array(fields * finds.length);
+    const bytes = totalBytes(finds.map(({ row }) => row));
+    this.#rows = bytes === 0 ? emptyBytes : allocateBytes(bytes);
+    let end = 0;
+    for (const [at, { rank, place, main, sub, row }] of finds.entries()) {
+      if (row.length > 0) this.#rows.set(row, end);
+      end += row.length;
+      this.#numbers.set([rank, place, main, sub, end], fields * at);
+    }
+    this.next = this.#find();
+  }
+
+  /** @returns false if nothing is left. */
+  advance(): boolean {
+    this.#at++;
+    if (fields * this.#at >= this.#numbers.length) return false;
+    this.next = this.#find();
+    return true;
+  }
+
+  #find(): Find {
+    const from = fields * this.#at;
+    const rowFrom = this.#at === 0 ? 0 : this.#number(from - 1);
+    return {
+      rank: this.#number(from),
+      place: this.#number(from + 1),
+      main: this.#number(from + 2),
+      sub: this.#number(from + 3),
+      row: this.#rows.subarray(rowFrom, this.#number(from + 4)),
+    };
+  }
+
+  #number(at: number): number {
+    return this.#numbers[at] ?? 0;
+  }
+}

@@ -1,0 +1,151 @@
+// The mutable state of a store, which the files of this room share. Other rooms do not use it.
+
+import type { Revision } from "../../base/brand.ts";
+import type { Engine } from "../../storage/engine.ts";
+import { StoreCounters } from "./counters.ts";
+import { mixBytes, mixInteger, mixWord } from "./digest.ts";
+import type { Index } from "./index.ts";
+import type { LeaseIndex } from "./leases.ts";
+import { RevisionHolds } from "./revisionHolds.ts";
+import type { RowPlace, RowWriter } from "./row.ts";
+import type { Rows } from "./rows.ts";
+
+/** One change of a transaction, in the order of execution. */
+export interface Change {
+  readonly kind: "put" | "delete";
+  /** latin1, one character per byte. */
+  readonly key: string;
+  /** The `kv` field of the event. */
+  readonly row: Uint8Array;
+}
+
+/**
+ * Receives every transaction that changed something, in the order of revisions, before the caller
+ * gets its answer.
+ */
+export interface ChangeSink {
+  onChanges(revision: Revision, changes: readonly Change[]): void;
+  /** Called for a revision with too many changes to list them. */
+  onLongChange(revision: Revision, change: LongChange): void;
+}
+
+/** The deleted keys can be found in the history. */
+export interface LongChange {
+  /** All changes except the long deletions. */
+  readonly changes: readonly Change[];
+  /** First and last key of each long deletion, in latin1. */
+  readonly deleted: readonly { readonly first: string; readonly last: string }[];
+}
+
+/** How the work of a long deletion is split. */
+export interface LongDeleteBounds {
+  /** Least number of keys for which a deletion counts as long. */
+  readonly keysMin: number;
+  /** Keys whose tombstones are entered into the histories in one step. */
+  readonly stepKeys: number;
+  /**
+   * Most rows in a batch while the deletion is written, since passing on a large batch blocks the
+   * thread.
+   */
+  readonly batchRowsMax: number;
+}
+
+export const defaultLongDeletes: LongDeleteBounds = {
+  keysMin: 512,
+  stepKeys: 256,
+  batchRowsMax: 1_024,
+};
+
+/** Bytes of a row that the digest includes: its start, with key and revisions, and its end. */
+const sampledHeadBytes = 32;
+const sampledTailBytes = 16;
+
+/** Keys between two calls of `onWork`. */
+const toldKeys = 64;
+
+export class StoreState {
+  readonly engine: Engine;
+  readonly index: Index;
+  readonly rows: Rows;
+  readonly writer: RowWriter;
+  readonly leases: LeaseIndex;
+  readonly sinks: ChangeSink[] = [];
+  readonly counters = new StoreCounters();
+  readonly holds = new RevisionHolds();
+  readonly longDeletes: LongDeleteBounds;
+  /**
+   * Current main revision. Within a transaction, this is the transaction's own from its first
+   * change on.
+   */
+  revision: number;
+  /** Last compacted revision; -1 if there is none. */
+  compacted: number;
+  /** Last compaction whose rows are all deleted, or will be with the next batch. */
+  swept: number;
+  /** Digest of all changes since the store was created; see `stateDigest`. */
+  digest: number;
+  /** Revisions of compacted rows that the next batch deletes, as pairs of main and sub. */
+  deletions: number[] = [];
+  /** Whether something other than rows changed since the last batch. */
+  dirty = false;
+  /** Whether another store has replaced this one, whose engine is closed. */
+  isReplaced = false;
+  onWork = (): void => {};
+  #workedKeys = 0;
+
+  constructor(parts: {
+    engine: Engine;
+    index: Index;
+    rows: Rows;
+    writer: RowWriter;
+    leases: LeaseIndex;
+    saved: { revision: number; compacted: number; swept: number; digest: number };
+    longDeletes: LongDeleteBounds;
+  }) {
+    this.longDeletes = parts.longDeletes;
+    this.engine = parts.engine;
+    this.index = parts.index;
+    this.rows = parts.rows;
+    this.writer = parts.writer;
+    this.leases = parts.leases;
+    this.revision = parts.saved.revision;
+    this.compacted = parts.saved.compacted;
+    this.swept = parts.saved.swept;
+    this.digest = parts.saved.digest;
+  }
+
+  /**
+   * Adds start and end of a row to the digest, so that the cost does not depend on the value's
+   * length.
+   */
+  digestRow({ slab, from, to }: RowPlace): void {
+    const headEnd = Math.min(to, from + sampledHeadBytes);
+    let digest = mixBytes(this.digest, slab, from, headEnd);
+    if (headEnd < to) {
+      digest = mixBytes(digest, slab, Math.max(headEnd, to - sampledTailBytes), to);
+    }
+    this.digest = mixWord(digest, to - from);
+  }
+
+  /**
+   * Adds a long deletion to the digest at constant cost: its position and number of keys are
+   * enough, since the previous state determines the keys.
+   */
+  digestRun(run: { readonly main: number; readonly sub: number; readonly count: number }): void {
+    this.digest = mixInteger(mixInteger(mixInteger(this.digest, run.main), run.sub), run.count);
+  }
+
+  /** Counts a key of work that cannot be cut into steps. */
+  worked(): void {
+    this.#workedKeys = (this.#workedKeys + 1) % toldKeys;
+    if (this.#workedKeys === 0) this.onWork();
+  }
+
+  /**
+   * Whether history up to a revision may be removed: the long deletions up to there must be entered
+   * and written. Later ones do not matter, since their keys stay in the index.
+   */
+  mayRemove(revision: number): boolean {
+    return revision < Math.min(this.index.firstUnsettled, this.rows.recent.firstRun);
+  }
+}

@@ -1,0 +1,388 @@
+// The store of one member: the history of keys in the engine, and the index and newest rows in
+// memory. Changes are visible at once. They reach the engine in batches that also contain the
+// applied index.
+import { assert } from "../../base/assert.ts";
+import { Revision } from "../../base/brand.ts";
+import { toLatin1 } from "../../base/bytes.ts";
+import type { EtcdError } from "../../base/errors.ts";
+import type { OnProgress } from "../../base/ports.ts";
+import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
+import { Compaction } from "./compaction.ts";
+import type { StoreCounters } from "./counters.ts";
+import { finished } from "./digest.ts";
+import { type HashKind, HashRun } from "./hash.ts";
+import { type VisitRevision, visitHistory } from "./history.ts";
+import { IndexBuilder } from "./indexBuilder.ts";
+import type { HashSeed } from "./keyHash.ts";
+import { type LeaseIndex, noLeases } from "./leases.ts";
+import { ReadView } from "./readView.ts";
+import { RecentRows } from "./recentRows.ts";
+import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
+import { RowWriter } from "./row.ts";
+import { Rows } from "./rows.ts";
+import {
+  type Applied,
+  decodeSavedState,
+  encodeSavedState,
+  freshState,
+  type SavedState,
+  savedStateKey,
+} from "./savedState.ts";
+import { type ChangeSink, defaultLongDeletes, type LongDeleteBounds, StoreState } from "./state.ts";
+import { WriteTxn } from "./writeTxn.ts";
+
+/** Size limit of written rows that stay in memory for reads, including overhead. */
+export const recentBytesMax = 12 << 20;
+
+export interface StoreOptions {
+  readonly leases?: LeaseIndex;
+  readonly recentBytesMax?: number;
+  readonly longDeletes?: LongDeleteBounds;
+  /** Secret bits for the hash function of keys, since clients choose the keys. */
+  readonly hashSeed?: HashSeed;
+  /** Called with the number of rows read from the engine. */
+  readonly onProgress?: OnProgress;
+  /** It has been given all rows of the engine, so none is read. */
+  readonly builder?: IndexBuilder | undefined;
+}
+
+/** A row of another table for the next batch; without a value it is deleted. */
+interface Staged {
+  readonly table: Table;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array | undefined;
+}
+
+export class Store {
+  /** Reads of the present state and of history. */
+  readonly read: ReadView;
+  /** The only transaction object: call `begin`, make changes, call `end`. */
+  readonly write: WriteTxn;
+  readonly #state: StoreState;
+  readonly #compaction: Compaction;
+  /** The state in the last complete batch. */
+  #saved: SavedState;
+  /** Whether the engine contains a partly written change, also from before a restart. */
+  #isAhead: boolean;
+  /**
+   * Most rows in a batch during that time, and the number of rows that were waiting at the previous
+   * one.
+   */
+  #aheadRowsMax: number;
+  #aheadRowsLeft = 0;
+  /**
+   * Rows of a change that was not completed before the restart, as pairs of main and sub. They are
+   * deleted before anything is written.
+   */
+  #leftovers: number[];
+  /** `swept` in the engine, and in the batch under way. */
+  #sweptWritten: number;
+  #sweptTaken: number;
+  /**
+   * By table and key. Only the last change of a row counts, since the changes of a batch have no
+   * order.
+   */
+  #staged = new Map<string, Staged>();
+  #stagedBytes = 0;
+  /** The count of puts at the last `settle`, if that left work. */
+  #putsAtSettle: number | undefined;
+
+  private constructor(state: StoreState, saved: SavedState, leftovers: number[]) {
+    this.#state = state;
+    this.#saved = saved;
+    this.#isAhead = saved.isAhead;
+    this.#leftovers = leftovers;
+    this.#aheadRowsMax = state.longDeletes.batchRowsMax;
+    this.#sweptWritten = this.#sweptTaken = state.swept;
+    this.read = new ReadView(state);
+    this.write = new WriteTxn(state);
+    this.#compaction = new Compaction(state);
+  }
+
+  /** Rebuilds the index from the engine. Keys are attached to their leases in any order. */
+  static open(engine: Engine, options: StoreOptions = {}): Store {
+    const bytes = engine.get(Table.meta, savedStateKey);
+    const saved = bytes === undefined ? freshState : decodeSavedState(bytes);
+    const leases = options.leases ?? noLeases;
+    const plan = { revision: saved.revision, hashSeed: options.hashSeed };
+    const builder = options.builder ?? IndexBuilder.read(engine, plan, options.onProgress);
+    const fits = builder.revision === saved.revision && builder.rows === engine.rowCount(Table.key);
+    assert(fits, "the index was built from the rows of this engine");
+    const index = builder.finish(leases);
+    const recent = new RecentRows(saved.revision + 1, options.recentBytesMax ?? recentBytesMax);
+    const rows = new Rows(engine, recent);
+    const writer = new RowWriter();
+    const { longDeletes = defaultLongDeletes } = options;
+    const state = new StoreState({ engine, index, rows, writer, leases, saved, longDeletes });
+    return new Store(state, saved, builder.leftovers);
+  }
+
+  get revision(): Revision {
+    return Revision(this.#state.revision);
+  }
+
+  /** -1 if never compacted. */
+  get compactedRevision(): number {
+    return this.#state.compacted;
+  }
+
+  /** Applied index and term of the last batch taken; after boot, of the last batch written. */
+  get savedApplied(): Applied {
+    return this.#saved.applied;
+  }
+
+  /**
+   * Whether the engine contains a partly written change, so that its rows must not be used as a
+   * state.
+   */
+  get isAhead(): boolean {
+    return this.#isAhead;
+  }
+
+  get counters(): StoreCounters {
+    return this.#state.counters;
+  }
+
+  /** Number of keys, including deleted ones with history. */
+  get keyCount(): number {
+    return this.#state.index.size;
+  }
+
+  /** Bytes that are applied but not in the engine yet: the measure for back pressure. */
+  get pendingBytes(): number {
+    return this.#state.rows.recent.pendingBytes + this.#stagedBytes;
+  }
+
+  /** Rows and deletions that the next batch would contain. */
+  get waitingRows(): number {
+    const { rows, deletions } = this.#state;
+    const deletionCount = (deletions.length + this.#leftovers.length) / 2;
+    return rows.recent.waitingRows + this.#staged.size + deletionCount;
+  }
+
+  get leases(): LeaseIndex {
+    return this.#state.leases;
+  }
+
+  /**
+   * An unsigned 32-bit hash of all changes since the store was created, equal on members that
+   * applied the same changes with the same release. Of long values it includes only start and end.
+   */
+  stateHash(): number {
+    return finished(this.#state.digest);
+  }
+
+  /**
+   * Reports all changes to `sink` from now on; without any sink, changes are not even collected.
+   *
+   * @returns a function that ends this. Neither may be called within a transaction.
+   */
+  listen(sink: ChangeSink): () => void {
+    const { sinks } = this.#state;
+    sinks.push(sink);
+    return () => {
+      const at = sinks.indexOf(sink);
+      if (at >= 0) sinks.splice(at, 1);
+    };
+  }
+
+  /** Visits rows in the order of revisions, from `from` on; see visitHistory. */
+  history(from: { readonly main: number; readonly sub: number }, visit: VisitRevision): void {
+    const source = { engine: this.#state.engine, recent: this.#state.rows.recent };
+    visitHistory(source, from, visit);
+  }
+
+  /**
+   * Raises the floor of history at once.
+   * @returns the reason if that is not possible.
+   */
+  compact(revision: number): EtcdError | undefined {
+    const refusal = this.#compaction.refusal(revision);
+    if (refusal === undefined) this.#compaction.start(revision);
+    return refusal;
+  }
+
+  /**
+   * Keeps everything that is visible at a revision, even if it is compacted meanwhile.
+   *
+   * @param revision must not be compacted.
+   * @returns a function that ends the hold. It must be called, or rows are never deleted again.
+   */
+  hold(revision: number): () => void {
+    return this.#state.holds.hold(revision);
+  }
+
+  /**
+   * One bounded step of deleting compacted rows.
+   * @returns true if there is more to do now.
+   */
+  sweep(unitsMax: number): boolean {
+    return this.#compaction.step(unitsMax);
+  }
+
+  /**
+   * Enters some more tombstones of long deletions into the index: a step, and one for each put since
+   * the last call, so that writers cannot outrun it.
+   *
+   * @returns whether there are more.
+   */
+  settle(): boolean {
+    const { counters, index, leases, longDeletes } = this.#state;
+    if (index.isSettled) return false;
+    const isAttached = leases.attachedCount > 0;
+    let left = longDeletes.stepKeys + counters.puts - (this.#putsAtSettle ?? counters.puts);
+    while (left > 0 && !index.isSettled) {
+      const slots = index.settleNext(left);
+      for (const slot of slots) if (isAttached && !index.isAlive(slot)) leases.detach(slot);
+      left -= slots.length;
+    }
+    this.#putsAtSettle = index.isSettled ? undefined : counters.puts;
+    return !index.isSettled;
+  }
+
+  /** Sets who is called again and again within a command that works through many keys. */
+  whileWorking(onWork: () => void): void {
+    this.#state.onWork = onWork;
+  }
+
+  /** Whether another store has replaced this one: its rows can no longer be read. */
+  get isReplaced(): boolean {
+    return this.#state.isReplaced;
+  }
+
+  /** Called when another store replaces this one. */
+  replaced(): void {
+    this.#state.isReplaced = true;
+  }
+
+  /** Whether the rows of the last compaction were deleted from the engine. */
+  get compactionSettled(): boolean {
+    return this.#sweptWritten >= this.#state.compacted;
+  }
+
+  /** Last compaction whose rows were deleted from the engine; -1 if there is none. */
+  get sweptRevision(): number {
+    return this.#sweptWritten;
+  }
+
+  /**
+   * Starts to hash the store up to `revision` (0: the current one).
+   * @throws {EtcdError} for a compacted or future revision.
+   */
+  hash(revision: number, kind?: HashKind): HashRun {
+    return new HashRun(this.#state, revision, kind);
+  }
+
+  /**
+   * Adds a row of another table to the next batch; without a value, the row is deleted. Takes
+   * ownership of both arrays.
+   */
+  stage(table: Table, key: Uint8Array, value: Uint8Array | undefined): void {
+    const name = `${table}/${toLatin1(key)}`;
+    const before = this.#staged.get(name);
+    if (before !== undefined) this.#stagedBytes -= stagedBytes(before);
+    const staged = { table, key, value };
+    this.#staged.set(name, staged);
+    this.#stagedBytes += stagedBytes(staged);
+  }
+
+  /**
+   * @returns the changes since the last batch; undefined if there are none. Call `flushed` before
+   * the next batch. A long deletion takes several batches, and only the last one changes the saved
+   * state. After a crash between them, the deletion has not happened.
+   *
+   * @param applied last entry whose changes are included.
+   */
+  takeBatch(
+    applied: Applied,
+    { hasUsers }: Pick<SavedState, "hasUsers"> = freshState,
+  ): EngineBatch | undefined {
+    const state = this.#state;
+    const moved = applied.index > this.savedApplied.index;
+    if (!moved && !state.dirty && !this.#isAhead && this.waitingRows === 0) return undefined;
+    const puts: EngineBatch["puts"][number][] = [];
+    const deletes: EngineBatch["deletes"][number][] = [];
+    const { batchRowsMax } = state.longDeletes;
+    if (this.#leftovers.length > 0) {
+      this.#takeDeletions(this.#leftovers.splice(0, 2 * batchRowsMax), deletes);
+      return { puts, deletes };
+    }
+    if (!this.#takeRows(puts)) {
+      this.#isAhead = true;
+      const value = encodeSavedState({ ...this.#saved, isAhead: true });
+      puts.push({ table: Table.meta, key: savedStateKey, value });
+      return { puts, deletes };
+    }
+    for (const { table, key, value } of this.#staged.values()) {
+      if (value === undefined) deletes.push({ table, key });
+      else puts.push({ table, key, value });
+    }
+    this.#takeDeletions(state.deletions, deletes);
+    state.deletions = [];
+    this.#saved = {
+      applied,
+      revision: state.revision,
+      compacted: state.compacted,
+      swept: state.swept,
+      digest: state.digest,
+      hasUsers,
+      isAhead: false,
+    };
+    puts.push({ table: Table.meta, key: savedStateKey, value: encodeSavedState(this.#saved) });
+    this.#staged.clear();
+    this.#stagedBytes = 0;
+    this.#isAhead = false;
+    this.#sweptTaken = state.swept;
+    state.dirty = false;
+    return { puts, deletes };
+  }
+
+  /** The last batch taken was written to the engine. */
+  flushed(): void {
+    this.#state.rows.recent.flushed();
+    this.#sweptWritten = this.#sweptTaken;
+  }
+
+  /** @returns false if some rows are left for the next batch. */
+  #takeRows(puts: EngineBatch["puts"][number][]): boolean {
+    const { recent } = this.#state.rows;
+    const rowsMax = this.#batchRowsMax();
+    const keys = Buffer.allocUnsafeSlow(Math.min(recent.waitingRows, rowsMax) * revisionKeyBytes);
+    const memory = keys.buffer;
+    let at = 0;
+    return recent.take(rowsMax, (main, sub, stored) => {
+      writeKeyOf(keys, at, main, sub);
+      const key = new Uint8Array(memory, at, revisionKeyBytes);
+      puts.push({ table: Table.key, key, value: stored });
+      at += revisionKeyBytes;
+    });
+  }
+
+  /**
+   * The number is limited only while a long deletion is written, since passing on many rows blocks
+   * the thread.
+   */
+  #batchRowsMax(): number {
+    const { longDeletes, rows } = this.#state;
+    const { waitingRows, hasRuns } = rows.recent;
+    if (!this.#isAhead && !hasRuns) return Number.POSITIVE_INFINITY;
+    if (!this.#isAhead) this.#aheadRowsMax = longDeletes.batchRowsMax;
+    // Double the limit, so that the writing ends even if there are many new changes.
+    else if (waitingRows >= this.#aheadRowsLeft) this.#aheadRowsMax *= 2;
+    this.#aheadRowsLeft = waitingRows;
+    return this.#aheadRowsMax;
+  }
+
+  /** @param pairs main and sub of each row. */
+  #takeDeletions(pairs: readonly number[], deletes: EngineBatch["deletes"][number][]): void {
+    const keys = Buffer.allocUnsafeSlow((pairs.length / 2) * revisionKeyBytes);
+    for (let i = 0, at = 0; i < pairs.length; i += 2, at += revisionKeyBytes) {
+      writeKeyOf(keys, at, pairs[i] ?? 0, pairs[i + 1] ?? 0);
+      deletes.push({ table: Table.key, key: keys.subarray(at, at + revisionKeyBytes) });
+    }
+  }
+}
+
+function stagedBytes({ key, value }: Staged): number {
+  return key.length + (value?.length ?? 0);
+}

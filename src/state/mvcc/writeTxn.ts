@@ -1,0 +1,205 @@
+// Puts and deletes at one main revision, each with the next sub revision. Every change is visible
+// at once, but since a store has a single thread, only the transaction itself can see an
+// intermediate state.
+
+import { assert } from "../../base/assert.ts";
+import { type LeaseId, noLease, Revision } from "../../base/brand.ts";
+import { spanOf } from "../../base/bytes.ts";
+import type { PairSpans } from "../../protocol/proto/row.ts";
+import type { SlotList } from "./deletedKeys.ts";
+import { noKey } from "./keyTable.ts";
+import type { PreviousRows } from "./previousRows.ts";
+import { rowAt } from "./row.ts";
+import type { KeyBounds } from "./sortedKeys.ts";
+import type { Change, LongChange, StoreState } from "./state.ts";
+import { TombstoneRun } from "./tombstoneRun.ts";
+
+/** Fewer keys are deleted sooner than a long deletion is set up. */
+const runKeysMin = 16;
+
+/** Each store has one, which is reused for every transaction: `begin`, changes, `end`. */
+export class WriteTxn {
+  readonly #state: StoreState;
+  #open = false;
+  #before = 0;
+  #sub = 0;
+  #changes: Change[] | undefined = undefined;
+  /** First and last keys of the long deletions. */
+  #deleted: LongChange["deleted"][number][] = [];
+
+  constructor(state: StoreState) {
+    this.#state = state;
+  }
+
+  begin(): void {
+    assert(!this.#open, "one transaction at a time");
+    this.#open = true;
+    this.#before = this.#state.revision;
+    this.#sub = 0;
+    this.#changes = this.#state.sinks.length === 0 ? undefined : [];
+  }
+
+  /** Revision before the transaction. */
+  get before(): Revision {
+    return Revision(this.#before);
+  }
+
+  /** Revision of its changes; without changes, the revision before it. */
+  get revision(): Revision {
+    return Revision(this.#state.revision);
+  }
+
+  get nextSub(): number {
+    return this.#sub;
+  }
+
+  get changed(): boolean {
+    return this.#sub > 0;
+  }
+
+  /**
+   * @param pair copied; the key must not be empty.
+   * @param lease must exist, or be `noLease`.
+   */
+  put(pair: PairSpans, lease: LeaseId): void {
+    const state = this.#state;
+    const { index, leases } = state;
+    const { key, value } = pair;
+    const main = this.#before + 1;
+    const sub = this.#sub++;
+    state.worked();
+    state.counters.puts++;
+    state.counters.putBytes += key.to - key.from + value.to - value.from;
+    const slot = index.put(key, main, sub);
+    const head = { created: index.created(slot), main, version: index.version(slot) };
+    const place = state.writer.put(head, pair, lease);
+    state.revision = main;
+    state.rows.recent.append(main, sub, place);
+    state.digestRow(place);
+    if (lease !== noLease) leases.attach(lease, slot);
+    else if (leases.attachedCount > 0) leases.detach(slot);
+    this.#changes?.push({ kind: "put", key: index.text(slot), row: rowAt(place) });
+  }
+
+  /** Call it directly before a put whose caller wants the previous row. */
+  notePrevious(key: Uint8Array, previous: PreviousRows): void {
+    const { index } = this.#state;
+    const slot = index.find(spanOf(key));
+    if (slot === noKey || !index.isAlive(slot)) return;
+    previous.add(this.#state, slot, { main: this.#before + 1, sub: this.#sub });
+  }
+
+  /**
+   * Deletes the existing keys of a range, in their order.
+   *
+   * @param deleted if set, receives the previous rows.
+   * @returns the number of deleted keys.
+   */
+  deleteRange(range: KeyBounds, deleted?: PreviousRows): number {
+    const { counters, index, longDeletes } = this.#state;
+    counters.deletes++;
+    const count = index.countAlive(range);
+    if (count === 0) return 0;
+    // Many short deletions in one transaction add up to a long one.
+    const { keysMin } = longDeletes;
+    if (this.#sub + count >= keysMin && count >= Math.min(keysMin, runKeysMin)) {
+      const first = { main: this.#before + 1, sub: this.#sub };
+      return this.#deleteLong(index.endAll(range, first, count), deleted);
+    }
+    const doomed: number[] = [];
+    index.visit(range, (slot) => {
+      if (index.isAlive(slot)) doomed.push(slot);
+      return doomed.length < count;
+    });
+    for (const slot of doomed) this.#delete(slot, deleted);
+    return doomed.length;
+  }
+
+  /**
+   * Deletes existing keys by their slots, in the order of keys.
+   * @param slots in any order; the call sorts them.
+   */
+  deleteSlots(slots: Uint32Array): void {
+    const { counters, index, longDeletes } = this.#state;
+    counters.deletes += slots.length;
+    if (slots.length >= longDeletes.keysMin) {
+      const first = { main: this.#before + 1, sub: this.#sub };
+      this.#deleteLong(index.endMany(slots, first), undefined);
+      return;
+    }
+    index.sort(slots);
+    for (const slot of slots) this.#delete(slot, undefined);
+  }
+
+  /**
+   * Deletes one key.
+   * @returns the number of deleted keys, 0 or 1.
+   */
+  deleteKey(key: Uint8Array, deleted?: PreviousRows): number {
+    const { counters, index } = this.#state;
+    counters.deletes++;
+    const slot = index.find(spanOf(key));
+    if (slot === noKey || !index.isAlive(slot)) return 0;
+    this.#delete(slot, deleted);
+    return 1;
+  }
+
+  /**
+   * Completes the transaction and reports its changes.
+   * @returns the store's revision.
+   */
+  end(): Revision {
+    assert(this.#open, "a transaction ends once");
+    this.#open = false;
+    const changes = this.#changes;
+    this.#changes = undefined;
+    if (this.#sub > 1) this.#state.counters.txns++;
+    if (this.#sub > 0 && changes !== undefined) {
+      const revision = Revision(this.#state.revision);
+      const deleted = this.#deleted;
+      for (const sink of this.#state.sinks) {
+        if (deleted.length > 0) sink.onLongChange(revision, { changes, deleted });
+        else sink.onChanges(revision, changes);
+      }
+    }
+    if (this.#deleted.length > 0) this.#deleted = [];
+    return Revision(this.#state.revision);
+  }
+
+  /**
+   * @param slots slots that the index has marked as deleted.
+   * @returns their number.
+   */
+  #deleteLong(slots: SlotList, deleted: PreviousRows | undefined): number {
+    const state = this.#state;
+    const { index } = state;
+    const main = this.#before + 1;
+    const sub = this.#sub;
+    const count = slots.length;
+    deleted?.addLong(state, slots, { main, sub });
+    this.#sub += count;
+    const [first, last] = [slots.at(0), slots.at(count - 1)];
+    this.#deleted.push({ first: index.text(first), last: index.text(last) });
+    state.revision = main;
+    const run = new TombstoneRun(slots, main, (slot) => index.key(slot));
+    state.rows.recent.appendRun(main, sub, run);
+    state.digestRun({ main, sub, count });
+    return count;
+  }
+
+  #delete(slot: number, deleted: PreviousRows | undefined): void {
+    const state = this.#state;
+    const { index, leases } = state;
+    const main = this.#before + 1;
+    const sub = this.#sub++;
+    deleted?.add(state, slot, { main, sub });
+    state.worked();
+    index.tombstone(slot, main, sub);
+    const place = state.writer.tombstone(index.key(slot), main);
+    state.revision = main;
+    state.rows.recent.append(main, sub, place);
+    state.digestRow(place);
+    if (leases.attachedCount > 0) leases.detach(slot);
+    this.#changes?.push({ kind: "delete", key: index.text(slot), row: rowAt(place) });
+  }
+}

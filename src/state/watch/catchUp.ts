@@ -1,0 +1,247 @@
+// Watchers that are behind read the history together. A round reads one limited piece, from the
+// revision that the longest-waiting watcher needs, and serves all watchers whose position is in the
+// piece. A revision with very many changes is a piece of its own, which takes several rounds.
+import type { RangeTree } from "../../base/rangeTree.ts";
+import { rowKeyText } from "../../protocol/proto/row.ts";
+import { isTombstone, rowOfStored } from "../mvcc/row.ts";
+import type { Store } from "../mvcc/store.ts";
+import { type EventCoding, KeyEvent } from "./event.ts";
+import { Backlog, type EventMessage, messageRevisionsMax } from "./message.ts";
+import { Want } from "./wants.ts";
+import { Pace, type WatchedRange, type Watcher } from "./watcher.ts";
+
+/** A round ends with the revision in which it reaches one of these limits. */
+export const roundRowsMax = 8192;
+export const roundBytesMax = 1 << 20;
+/** A revision with more rows is long, and a round reads and encodes this many of them. */
+export const longRoundRowsMax = 256;
+/** A revision with more bytes, previous pairs included, is long as well. */
+export const bytesAtOnceMax = 4 << 20;
+/** Limit of events in a round, each counted once for every span that contains its key. */
+export const roundFindsMax = 65_536;
+/** Most bytes that a round sends to streams; the remaining watchers wait for the next one. */
+export const roundSentBytesMax = 16 << 20;
+
+export interface CatchUpHost {
+  readonly roundRowsMax: number;
+  readonly tree: RangeTree<WatchedRange>;
+  readonly coding: EventCoding;
+  /**
+   * Sends what the stream accepts; if that is not all, the watcher leaves the queue.
+   * @returns bytes sent.
+   */
+  send(watcher: Watcher, messages: readonly EventMessage[]): number;
+  onCompacted(watcher: Watcher, floor: number): void;
+  onCaughtUp(watcher: Watcher): void;
+}
+
+/** A part of the history: the revisions from `from` to `last`. */
+class Piece {
+  readonly store: Store;
+  readonly from: number;
+  /** Ends the hold that keeps these revisions from being compacted. */
+  readonly end: () => void;
+  readonly spans: WatchedRange[] = [];
+  /** Those of them with a watcher that wants previous pairs. */
+  readonly withPrevious = new Set<WatchedRange>();
+  last: number;
+  /** Position of the next row. */
+  position: { readonly main: number; readonly sub: number };
+  /** Whether it is one revision that is too long for one round. */
+  isLong = false;
+  isRead = false;
+  revisions = 0;
+  rows = 0;
+  bytes = 0;
+  finds = 0;
+  /** Watchers that were added after the piece was started. They get none of it. */
+  readonly late = new Set<Watcher>();
+
+  constructor(store: Store, from: number) {
+    this.store = store;
+    this.from = from;
+    this.end = store.hold(from);
+    this.last = store.revision;
+    this.position = { main: from, sub: 0 };
+  }
+
+  /** Leaves out a revision that turned out to be long; the piece consists of it if it is the first. */
+  meetLong(main: number): void {
+    for (const { found } of this.spans) {
+      while (found?.events.at(-1)?.revision === main) found.events.pop();
+    }
+    this.isLong = this.revisions === 1;
+    this.last = this.isLong ? main : main - 1;
+  }
+
+  /** Whether the piece must end with the current revision. */
+  isFull(rowsMax: number): boolean {
+    return (
+      this.revisions === messageRevisionsMax ||
+      this.rows >= rowsMax ||
+      this.bytes >= roundBytesMax ||
+      this.finds >= roundFindsMax
+    );
+  }
+}
+
+export class CatchUp {
+  readonly #host: CatchUpHost;
+  /** The longest-waiting watcher is first. */
+  readonly #queue = new Set<Watcher>();
+  /** The piece that is partly read. */
+  #piece: Piece | undefined;
+
+  constructor(host: CatchUpHost) {
+    this.#host = host;
+  }
+
+  add(watcher: Watcher): void {
+    this.#queue.add(watcher);
+    this.#piece?.late.add(watcher);
+  }
+
+  delete(watcher: Watcher): void {
+    this.#queue.delete(watcher);
+  }
+
+  /**
+   * Serves one piece of history.
+   * @returns true if another round has work to do now.
+   */
+  round(store: Store): boolean {
+    if (this.#piece !== undefined && this.#piece.store !== store) this.#drop(this.#piece);
+    if (this.#queue.size === 0) {
+      if (this.#piece !== undefined) this.#drop(this.#piece);
+      return false;
+    }
+    const piece = this.#piece ?? this.#begin(store);
+    if (piece === undefined) return false;
+    this.#piece = piece;
+    if (!piece.isRead) piece.isRead = piece.isLong ? this.#readLong(piece) : this.#read(piece);
+    if (!piece.isRead) return true;
+    const isServed = this.#distribute(piece, store.revision);
+    // Keep a long piece for the remaining watchers, since reading it again takes many rounds.
+    if (isServed || !piece.isLong) this.#drop(piece);
+    return this.#queue.size > 0;
+  }
+
+  #begin(store: Store): Piece | undefined {
+    this.#cancelBelow(store.compactedRevision);
+    const [longest] = this.#queue;
+    return longest && new Piece(store, longest.next);
+  }
+
+  #drop(piece: Piece): void {
+    piece.end();
+    for (const span of piece.spans) span.found = undefined;
+    this.#piece = undefined;
+  }
+
+  /** Cancels watchers that need compacted revisions; they get no further events. */
+  #cancelBelow(floor: number): void {
+    for (const watcher of this.#queue) {
+      if (watcher.next < floor) this.#host.onCompacted(watcher, floor);
+    }
+  }
+
+  get #longRowsMax(): number {
+    return Math.min(this.#host.roundRowsMax, longRoundRowsMax);
+  }
+
+  /** @returns false if the piece starts with a long revision. */
+  #read(piece: Piece): boolean {
+    if (piece.from > piece.last) return true;
+    let current = 0;
+    piece.store.history(piece.position, (main, sub, stored) => {
+      if (main !== current) {
+        if (piece.isFull(this.#host.roundRowsMax)) {
+          piece.last = main - 1;
+          return false;
+        }
+        current = main;
+        piece.revisions++;
+      }
+      if (sub >= this.#longRowsMax || piece.bytes >= bytesAtOnceMax) {
+        piece.meetLong(main);
+        return false;
+      }
+      this.#find(piece, main, stored);
+      return true;
+    });
+    return !piece.isLong;
+  }
+
+  /** @returns false if the next round must continue. */
+  #readLong(piece: Piece): boolean {
+    let isWhole = true;
+    piece.rows = piece.bytes = 0;
+    piece.store.history(piece.position, (main, sub, stored) => {
+      if (main > piece.last) return false;
+      isWhole = piece.rows < this.#longRowsMax && piece.bytes < roundBytesMax;
+      if (isWhole) this.#find(piece, main, stored);
+      else piece.position = { main, sub };
+      return isWhole;
+    });
+    return isWhole;
+  }
+
+  /** Gives the event of a row to the spans that contain its key. */
+  #find(piece: Piece, revision: number, stored: Uint8Array): void {
+    const { coding } = this.#host;
+    const borrowed = rowOfStored(stored);
+    const key = rowKeyText(borrowed);
+    const kind = isTombstone(stored) ? "delete" : "put";
+    let event: KeyEvent | undefined;
+    this.#host.tree.visit(key, (span) => {
+      if (span.behind.length === 0) return;
+      if (event === undefined) piece.bytes += stored.length;
+      event ??= new KeyEvent({ revision, kind, key, row: Buffer.from(borrowed) });
+      if (span.found !== undefined) span.found.events.push(event);
+      else {
+        span.found = new Backlog([event]);
+        piece.spans.push(span);
+        if (span.behind.some(wantsPrevious)) piece.withPrevious.add(span);
+      }
+      piece.finds++;
+      // Encode now, since the previous pair counts for the size of the round.
+      const withPrevious = piece.withPrevious.has(span);
+      if (withPrevious || piece.isLong)
+        piece.bytes += event.encoded(withPrevious, coding).length - event.row.length;
+      if (!piece.isLong) return;
+      const isFull = span.found.events.length >= this.#longRowsMax || piece.bytes >= roundBytesMax;
+      if (isFull) span.found.pack(span.behind, coding);
+    });
+    piece.rows++;
+  }
+
+  /** @returns false if some watchers have to wait for the next round. */
+  #distribute({ from, last, late }: Piece, revision: number): boolean {
+    const ready: Watcher[] = [];
+    for (const watcher of this.#queue) {
+      const { next } = watcher;
+      if (late.has(watcher)) continue;
+      if ((next >= from && next <= last + 1) || next > revision) ready.push(watcher);
+    }
+    let sentBytes = 0;
+    for (const watcher of ready) {
+      if (sentBytes >= roundSentBytesMax) return false;
+      sentBytes += this.#advance(watcher, last, revision);
+    }
+    return true;
+  }
+
+  #advance(watcher: Watcher, last: number, revision: number): number {
+    const messages = watcher.span.found?.messages(watcher, this.#host.coding, revision) ?? [];
+    const sentBytes = this.#host.send(watcher, messages);
+    // Its stream stopped accepting, so the watcher is parked at its position.
+    if (watcher.pace === Pace.parked) return sentBytes;
+    watcher.next = Math.max(watcher.next, last + 1);
+    this.#queue.delete(watcher);
+    if (watcher.next > revision) this.#host.onCaughtUp(watcher);
+    else this.#queue.add(watcher);
+    return sentBytes;
+  }
+}
+
+const wantsPrevious = ({ wants }: Watcher): boolean => (wants & Want.prevKv) !== 0;

@@ -1,0 +1,134 @@
+// The watchers of one client stream, and the interface to its client.
+import type { EtcdError } from "../../base/errors.ts";
+import type { Interval } from "../../base/rangeTree.ts";
+import type { EventMessage } from "./message.ts";
+import type { WatchWants } from "./wants.ts";
+import type { Watcher, WatcherId } from "./watcher.ts";
+
+/**
+ * The client's side of a stream. No method may call back into the hub. `onEvents`, `onCompacted`
+ * and `onProgress` return false if the client accepts no more for now; `WatchStream.drained`
+ * resumes.
+ */
+export interface WatchSink {
+  /** The client's `host:port`, for the live page. */
+  readonly address?: string | undefined;
+  onEvents(id: WatcherId, message: EventMessage): boolean;
+  /** The watcher was cancelled, because it needs revisions below `compactRevision`. */
+  onCompacted(id: WatcherId, compactRevision: number): boolean;
+  /**
+   * The watcher has received everything up to `revision`; without an id, all watchers of the stream
+   * have.
+   */
+  onProgress(id: WatcherId | undefined, revision: number): boolean;
+  /** The watcher was cancelled, because the caller may no longer see its keys. */
+  onDenied(id: WatcherId, error: EtcdError): void;
+  /** The member stops; nothing more follows. */
+  onStopped(): void;
+}
+
+/** @returns why a client may not see these keys; undefined if it may. */
+export type WatchGuard = (interval: Interval) => EtcdError | undefined;
+
+export interface WatchSpec {
+  readonly key: Uint8Array;
+  /** Empty: only `key`. One zero byte: all keys from `key` on. */
+  readonly rangeEnd: Uint8Array;
+  /** First revision to send, from 1; 0: only future changes. */
+  readonly start: number;
+  readonly wants: WatchWants;
+  /** 0: choose the next free id. */
+  readonly id: WatcherId;
+}
+
+export type CreateRefusal = "emptyRange" | "duplicateId" | "tooMany";
+export type CreateResult = WatcherId | CreateRefusal;
+
+/** The hub as its streams see it. */
+export interface WatchStreamHost {
+  create(stream: WatchStream, spec: WatchSpec): CreateResult;
+  remove(watcher: Watcher): void;
+  requestProgress(stream: WatchStream): void;
+  drained(stream: WatchStream): void;
+  close(stream: WatchStream): void;
+}
+
+export class WatchStream {
+  readonly sink: WatchSink;
+  readonly guard: WatchGuard;
+  readonly #host: WatchStreamHost;
+  readonly watchers = new Map<WatcherId, Watcher>();
+  /** Watchers that want progress messages. */
+  readonly notified = new Set<Watcher>();
+  /** Watchers that are behind and wait for `drained`. */
+  readonly parked = new Set<Watcher>();
+  /**
+   * Ids of watchers cancelled by a compaction: in use until the client cancels them, as in etcd.
+   */
+  readonly compacted = new Set<WatcherId>();
+  /** Watchers that are not live. */
+  behindCount = 0;
+  /** Events written since the client stopped accepting more. */
+  waitingEvents = 0;
+  /** The client accepts nothing at the moment. */
+  stalled = false;
+  /** No watcher starts after this revision. May be too high after a watcher was removed. */
+  latestStart = 0;
+  /** Tick of the next progress messages. */
+  progressDue = 0;
+  #nextId = 0;
+
+  constructor(host: WatchStreamHost, sink: WatchSink, guard: WatchGuard) {
+    this.#host = host;
+    this.sink = sink;
+    this.guard = guard;
+  }
+
+  /** Creates a watcher. Its first event comes at the end of this turn at the earliest. */
+  create(spec: WatchSpec): CreateResult {
+    return this.#host.create(this, spec);
+  }
+
+  isUsed(id: WatcherId): boolean {
+    return this.watchers.has(id) || this.compacted.has(id);
+  }
+
+  /** Ids in use. */
+  get idCount(): number {
+    return this.watchers.size + this.compacted.size;
+  }
+
+  /** @returns false if there is no such watcher. */
+  cancel(id: WatcherId): boolean {
+    if (this.compacted.delete(id)) return true;
+    const watcher = this.watchers.get(id);
+    if (watcher === undefined) return false;
+    this.#host.remove(watcher);
+    return true;
+  }
+
+  /** Requests one progress message, which is sent at once if no watcher of the stream is behind. */
+  requestProgress(): void {
+    this.#host.requestProgress(this);
+  }
+
+  /** Stops sending until `drained`: the client did not accept other data written to it. */
+  stall(): void {
+    this.stalled = true;
+  }
+
+  drained(): void {
+    this.#host.drained(this);
+  }
+
+  /** Removes all watchers. Idempotent. */
+  close(): void {
+    this.#host.close(this);
+  }
+
+  /** The lowest id that was never chosen here and is not in use. */
+  pickId(): WatcherId {
+    while (this.isUsed(this.#nextId)) this.#nextId++;
+    return this.#nextId++;
+  }
+}

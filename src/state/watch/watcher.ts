@@ -1,0 +1,90 @@
+// One watcher, and the span that it shares with others. A live watcher gets each change as it is
+// applied. Of a watcher that is behind, the hub keeps only the revision that it needs next.
+import type { Interval } from "../../base/rangeTree.ts";
+import type { KeyEvent } from "./event.ts";
+import type { Backlog } from "./message.ts";
+import type { WatchStream } from "./stream.ts";
+
+/** A signed 64-bit id: a number if it is a safe integer, else a bigint. */
+export type WatcherId = number | bigint;
+
+export const Pace = {
+  /** Receives changes as they are applied. */
+  live: 0,
+  /** Waits to read history. */
+  behind: 1,
+  /** Behind, and its stream accepts nothing at the moment. */
+  parked: 2,
+} as const;
+export type Pace = (typeof Pace)[keyof typeof Pace];
+
+export class Watcher {
+  readonly id: WatcherId;
+  readonly stream: WatchStream;
+  readonly span: WatchedRange;
+  readonly wants: number;
+  /** Behind: the first revision not sent yet. Live: older revisions are not sent. */
+  next: number;
+  pace: Pace = Pace.live;
+  /** Index in `span.live` or `span.behind`. */
+  slot = 0;
+  /** Whether it got an event since the last time for a progress message. */
+  spoke = false;
+
+  constructor(parts: {
+    readonly id: WatcherId;
+    readonly stream: WatchStream;
+    readonly span: WatchedRange;
+    readonly wants: number;
+    readonly next: number;
+  }) {
+    this.id = parts.id;
+    this.stream = parts.stream;
+    this.span = parts.span;
+    this.wants = parts.wants;
+    this.next = parts.next;
+  }
+}
+
+/** All watchers of the same keys. */
+export class WatchedRange {
+  readonly interval: Interval;
+  live: Watcher[] = noWatchers;
+  behind: Watcher[] = noWatchers;
+  /** Changes of this turn for the live watchers. */
+  fresh: KeyEvent[] | undefined = undefined;
+  /** Changes that a round of catching up found for the others. */
+  found: Backlog | undefined = undefined;
+
+  constructor(interval: Interval) {
+    this.interval = interval;
+  }
+
+  get isEmpty(): boolean {
+    return this.live.length === 0 && this.behind.length === 0;
+  }
+
+  add(watcher: Watcher): void {
+    // Start with an array of length one: most spans never get a second watcher.
+    if (watcher.pace === Pace.live) this.live = appended(this.live, watcher);
+    else this.behind = appended(this.behind, watcher);
+  }
+
+  remove(watcher: Watcher): void {
+    const among = watcher.pace === Pace.live ? this.live : this.behind;
+    const last = among.at(-1);
+    if (last === undefined) return;
+    among[watcher.slot] = last;
+    last.slot = watcher.slot;
+    among.length--;
+  }
+}
+
+const noWatchers: Watcher[] = [];
+
+function appended(among: Watcher[], watcher: Watcher): Watcher[] {
+  watcher.slot = among.length;
+  if (among === noWatchers) return [watcher];
+  among.push(watcher);
+  return among;
+}

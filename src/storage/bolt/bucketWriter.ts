@@ -1,0 +1,110 @@
+// Writes one bucket from rows in the order of their keys: each leaf as soon as it is full, and a
+// tree of branches above them from the bottom up. Only one page per level is open at a time.
+import { assert } from "../../base/assert.ts";
+import { compareBytes, copyBytes, emptyBytes } from "../../base/bytes.ts";
+import { BoltPageFlag, LeafFlag, PageDraft, pageBytes, writeU64 } from "./page.ts";
+
+/** bbolt's limit for a key. */
+export const keyBytesMax = 32_768;
+/** bbolt fails if it deletes rows below a branch with a single child. */
+const childrenMin = 2;
+/** A bucket with one leaf of at most this size is stored within the entry that names it. */
+const inlineBytesMax = pageBytes / 4;
+const bucketHeadBytes = 16;
+
+/** Assigns pages their places in the file. */
+export interface PageSink {
+  /**
+   * Takes the content of the draft, which is empty afterwards.
+   * @returns the number of the page.
+   */
+  put(draft: PageDraft): number;
+}
+
+interface Level {
+  readonly draft: PageDraft;
+  firstKey: Uint8Array;
+}
+
+export class BucketWriter {
+  readonly #sink: PageSink;
+  readonly #levels: Level[] = [{ draft: new PageDraft(BoltPageFlag.leaf), firstKey: emptyBytes }];
+  #lastKey: Uint8Array | undefined;
+
+  constructor(sink: PageSink) {
+    this.#sink = sink;
+  }
+
+  /**
+   * Copies a row.
+   * @throws {Mistake} unless its key is greater than all before, with 1 to `keyBytesMax` bytes.
+   */
+  add(key: Uint8Array, value: Uint8Array, flag: LeafFlag = LeafFlag.row): void {
+    assert(key.length > 0 && key.length <= keyBytesMax, `a key of ${key.length} bytes`);
+    const last = this.#lastKey;
+    assert(last === undefined || compareBytes(last, key) < 0, "the keys of a bucket ascend");
+    this.#lastKey = copyBytes(key);
+    const leaf = this.#level(0);
+    if (leaf.draft.count > 0 && !leaf.draft.fits(key.length + value.length)) this.#close(0);
+    if (leaf.draft.count === 0) leaf.firstKey = this.#lastKey;
+    leaf.draft.addRow(flag, key, value);
+  }
+
+  /**
+   * @returns the value of this bucket's entry: a small bucket itself, or the root page of a larger
+   * one.
+   */
+  endNested(): Uint8Array {
+    const { draft } = this.#level(0);
+    if (this.#levels.length > 1 || draft.bytes > inlineBytesMax) return bucketHead(this.end());
+    return Buffer.concat([bucketHead(0), draft.take(0)]);
+  }
+
+  /**
+   * Writes all open pages.
+   * @returns the number of the root page.
+   */
+  end(): number {
+    for (let height = 0; ; height++) {
+      // Closing a level may have added the next one.
+      if (height === this.#levels.length - 1) return this.#sink.put(this.#level(height).draft);
+      this.#close(height);
+    }
+  }
+
+  #level(height: number): Level {
+    const level = this.#levels[height];
+    assert(level !== undefined, `a level ${height}`);
+    return level;
+  }
+
+  #close(height: number): void {
+    const { draft, firstKey } = this.#level(height);
+    const page = this.#sink.put(draft);
+    if (height + 1 === this.#levels.length) {
+      this.#levels.push({ draft: new PageDraft(BoltPageFlag.branch), firstKey });
+    }
+    this.#addChild(height + 1, { key: firstKey, page });
+  }
+
+  #addChild(height: number, child: { readonly key: Uint8Array; readonly page: number }): void {
+    const level = this.#level(height);
+    const { draft } = level;
+    if (draft.count > childrenMin && !draft.fits(child.key.length)) {
+      // Move the last child to the new page, which may get no other.
+      const held = draft.takeLastChild();
+      this.#close(height);
+      level.firstKey = held.key;
+      draft.addChild(held);
+    }
+    if (draft.count === 0) level.firstKey = child.key;
+    draft.addChild(child);
+  }
+}
+
+/** | root page u64, 0: the page follows here | sequence u64, unused | */
+function bucketHead(rootPage: number): Buffer {
+  const head = Buffer.alloc(bucketHeadBytes);
+  writeU64(head, 0, rootPage);
+  return head;
+}

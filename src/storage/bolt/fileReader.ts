@@ -1,0 +1,169 @@
+// Reads files as described in page.ts and written by bbolt: with any page size, and with small
+// buckets stored in their entries.
+import { emptyBytes } from "../../base/bytes.ts";
+import {
+  BoltPageFlag,
+  boltMetaMagic,
+  fnv1a,
+  LeafFlag,
+  metaVersion,
+  pageHeadBytes,
+} from "./page.ts";
+
+const entryBytes = 16;
+const metaBytes = 64;
+/** Smallest and largest page size of all systems. */
+const pageBytesMin = 1_024;
+const pageBytesMax = 65_536;
+/** Most levels of a tree, far more than a file can contain. */
+const depthMax = 64;
+/**
+ * Largest page including its overflow pages, far more than the two largest rows that clients can
+ * write.
+ */
+const runBytesMax = 1 << 30;
+/** An entry with a bucket has the root page and the sequence number before the page. */
+const bucketHeadBytes = 16;
+
+/** The file is damaged or not from bbolt. */
+export class BoltFileError extends Error {
+  override readonly name = "BoltFileError";
+}
+
+export interface ByteSource {
+  readonly length: number;
+  /** Returns fewer bytes at the end of the file. */
+  read(at: number, length: number): Buffer;
+}
+
+export interface BoltEntry {
+  readonly key: Buffer;
+  readonly value: Buffer;
+}
+
+export class BoltFile {
+  readonly #source: ByteSource;
+  readonly #pageBytes: number;
+  readonly #root: number;
+  /** Number of pages that belong to the state. */
+  readonly #pages: number;
+  /** One bit per page: whether the present iteration has reached it. */
+  #reached = emptyBytes;
+
+  /** @throws {BoltFileError} */
+  constructor(source: ByteSource) {
+    this.#source = source;
+    const metas = [0, ...pageSizes()]
+      .map((at) => readMeta(source.read(at + pageHeadBytes, metaBytes), at))
+      .filter((meta) => meta !== undefined);
+    const [first, second] = metas;
+    if (first === undefined) throw new BoltFileError("invalid database");
+    const meta = second !== undefined && second.transaction > first.transaction ? second : first;
+    this.#pageBytes = meta.pageBytes;
+    this.#root = meta.root;
+    this.#pages = meta.pages;
+    if (this.bytes > source.length) {
+      throw new BoltFileError(`the file is cut off: ${source.length} of ${this.bytes} bytes`);
+    }
+  }
+
+  /** Size of the state. Bytes after it do not belong to the database. */
+  get bytes(): number {
+    return this.#pages * this.#pageBytes;
+  }
+
+  /**
+   * Yields the names of the buckets in order, with their rows. Only one iteration may run at a time.
+   * @throws {BoltFileError} also during the iteration.
+   */
+  *buckets(): Generator<{ readonly name: Buffer; readonly rows: Iterable<BoltEntry> }, void> {
+    this.#reached = new Uint8Array(Math.ceil(this.#pages / 8));
+    for (const { key, value, flag } of this.#entries(this.#page(this.#root), 0)) {
+      if (flag !== LeafFlag.bucket) throw new BoltFileError("a row outside of all buckets");
+      if (value.length < bucketHeadBytes) throw new BoltFileError("a bucket without a root");
+      const root = Number(value.readBigUInt64LE(0));
+      const page = root === 0 ? value.subarray(bucketHeadBytes) : this.#page(root);
+      yield { name: key, rows: this.#entries(page, 0) };
+    }
+  }
+
+  *#entries(page: Buffer, depth: number): Generator<BoltEntry & { readonly flag: number }, void> {
+    if (depth > depthMax) throw new BoltFileError("a tree that is too high");
+    if (page.length < pageHeadBytes) throw new BoltFileError("a bucket without its page");
+    const kind = page.readUInt16LE(8);
+    const end = pageHeadBytes + page.readUInt16LE(10) * entryBytes;
+    if (end > page.length) throw new BoltFileError("more entries than their page has room for");
+    for (let at = pageHeadBytes; at < end; at += entryBytes) {
+      if (kind === BoltPageFlag.branch) {
+        const child = Number(page.readBigUInt64LE(at + 8));
+        yield* this.#entries(this.#page(child), depth + 1);
+      } else if (kind === BoltPageFlag.leaf) {
+        const keyAt = at + page.readUInt32LE(at + 4);
+        const valueAt = keyAt + page.readUInt32LE(at + 8);
+        const valueEnd = valueAt + page.readUInt32LE(at + 12);
+        if (valueEnd > page.length) throw new BoltFileError("a row that ends behind its page");
+        yield {
+          flag: page.readUInt32LE(at),
+          key: page.subarray(keyAt, valueAt),
+          value: page.subarray(valueAt, valueEnd),
+        };
+      } else throw new BoltFileError(`a page of kind ${kind} where rows were to be`);
+    }
+  }
+
+  #page(id: number): Buffer {
+    if (id < 2 || id >= this.#pages) throw new BoltFileError(`page ${id} is outside of the file`);
+    this.#reach(id);
+    const at = id * this.#pageBytes;
+    const page = this.#source.read(at, this.#pageBytes);
+    if (page.length < this.#pageBytes) throw new BoltFileError(`page ${id} is cut off`);
+    if (Number(page.readBigUInt64LE(0)) !== id) {
+      throw new BoltFileError(`page ${id} says that it is another one`);
+    }
+    const more = page.readUInt32LE(12);
+    if (more === 0) return page;
+    const length = (1 + more) * this.#pageBytes;
+    if (at + length > this.bytes || length > runBytesMax) {
+      throw new BoltFileError(`page ${id} says that it has ${length} bytes`);
+    }
+    const run = this.#source.read(at, length);
+    if (run.length < length) throw new BoltFileError(`page ${id} is cut off`);
+    return run;
+  }
+
+  #reach(id: number): void {
+    const [at, bit] = [Math.floor(id / 8), 1 << (id % 8)];
+    const before = this.#reached[at] ?? 0;
+    if ((before & bit) !== 0) throw new BoltFileError(`page ${id} is named twice`);
+    this.#reached[at] = before | bit;
+  }
+}
+
+interface Meta {
+  readonly pageBytes: number;
+  readonly root: number;
+  readonly pages: number;
+  readonly transaction: bigint;
+}
+
+/** The second meta page follows the first one, whose page size may be damaged. */
+function pageSizes(): readonly number[] {
+  const sizes: number[] = [];
+  for (let size = pageBytesMin; size <= pageBytesMax; size *= 2) sizes.push(size);
+  return sizes;
+}
+
+/** @returns undefined if the meta page is invalid. */
+function readMeta(meta: Buffer, at: number): Meta | undefined {
+  if (meta.length < metaBytes || meta.readUInt32LE(0) !== boltMetaMagic) return undefined;
+  const pageBytes = meta.readUInt32LE(8);
+  const isWhole = fnv1a(meta.subarray(0, 56)) === meta.readBigUInt64LE(56);
+  if (meta.readUInt32LE(4) !== metaVersion || !isWhole) return undefined;
+  if (at !== 0 && at !== pageBytes) return undefined;
+  return {
+    pageBytes,
+    root: Number(meta.readBigUInt64LE(16)),
+    pages: Number(meta.readBigUInt64LE(40)),
+    transaction: meta.readBigUInt64LE(48),
+  };
+}

@@ -1,0 +1,256 @@
+// Stores of one member on disk: the one in use, and the one that is built beside it.
+//
+//   <member>/store/data.mdb, lock.mdb            in use
+//   <member>/store.converted/                    while it is converted for another engine (lmdbConvert.ts)
+//   <member>/store.incoming-N/data.mdb, lock.mdb
+//   <member>/store.incoming-N/complete.json      index and term of the moment; written when all rows are
+//
+// A commit or a replacement is one rename of data.mdb. After a crash, `incomingFate` decides what
+// happens to an incoming store.
+import fs from "node:fs";
+import path from "node:path";
+import { assert } from "../../base/assert.ts";
+import type { ThreadGate } from "../../base/threadGate.ts";
+import type { EngineName, StoreEngine } from "../engineNames.ts";
+import { IncomingSteps, type SwapKind } from "../incomingSteps.ts";
+import { writeJsonFile } from "../jsonFile.ts";
+import type { IncomingStore, StoreHome, StoreMoment } from "../storeBackend.ts";
+import { chooseAddon } from "./engineChoice.ts";
+import {
+  dataName,
+  markerName,
+  prepareStore,
+  type StoreBootOptions,
+  takePlace,
+} from "./lmdbBoot.ts";
+import { type ConvertOptions, clearConverted, convertStore } from "./lmdbConvert.ts";
+import { LmdbEngine } from "./lmdbEngine.ts";
+import { faultOf } from "./lmdbFault.ts";
+import type { StoreOwner } from "./lmdbOwner.ts";
+import { dataVersionOf } from "./lmdbPages.ts";
+
+/** Points at which tests kill the process, in this order. */
+export type HomeStep =
+  | ("begun" | "synced" | "finished")
+  | ("closed" | "renamed" | "opened" | "removed");
+
+export interface LmdbHomeOptions extends StoreBootOptions, ConvertOptions {
+  /** Package that binds LMDB. Missing: as with `auto`. */
+  readonly engine?: StoreEngine;
+  readonly mapBytes: number;
+  readonly owner: StoreOwner;
+  readonly gate?: ThreadGate;
+  readonly onStep?: (step: HomeStep) => void;
+}
+
+type ChosenOptions = LmdbHomeOptions & { readonly engine: EngineName };
+type Done = (error: Error | undefined) => void;
+
+/**
+ * @throws {EngineFault} if the store belongs to another member, cannot be opened, or is lost for
+ * good.
+ */
+export function openLmdbHome(options: LmdbHomeOptions): LmdbStoreHome {
+  const { directory } = options;
+  try {
+    let isChecked = prepareStore(options);
+    clearConverted(directory);
+    const found = dataVersionOf(path.join(directory, dataName));
+    const addon = chooseAddon(options.engine ?? "auto", found);
+    if (found !== undefined && found !== addon.dataVersion) {
+      convertStore(addon, options);
+      isChecked = false;
+    }
+    // Stores that are built beside it use the same package.
+    const chosen = { ...options, engine: addon.name };
+    return new LmdbStoreHome(chosen, new LmdbEngine({ ...chosen, isChecked }));
+  } catch (error) {
+    throw faultOf(error, directory);
+  }
+}
+
+export class LmdbStoreHome implements StoreHome {
+  readonly #options: ChosenOptions;
+  #engine: LmdbEngine;
+  #incoming: LmdbIncoming | undefined;
+  #nextNumber = 1;
+  #dead = false;
+  /** Unfinished removals of abandoned stores and replaced files, on libuv's pool. */
+  readonly #endings = new Set<Promise<void>>();
+
+  /** Use `openLmdbHome`. */
+  constructor(options: ChosenOptions, engine: LmdbEngine) {
+    this.#options = options;
+    this.#engine = engine;
+  }
+
+  get engine(): LmdbEngine {
+    return this.#engine;
+  }
+
+  begin(): IncomingStore {
+    assert(this.#incoming === undefined, "one incoming store at a time");
+    const { directory, engine, mapBytes, owner, gate, onStep } = this.#options;
+    const number = this.#nextNumber++;
+    const place = `${directory}.incoming-${number}`;
+    const incoming = new LmdbIncoming(
+      { engine, directory: place, mapBytes, owner, onStep, ...(gate && { gate }) },
+      path.join(directory, dataName),
+      {
+        swap: (kind, done) => this.#swap(incoming, kind, done),
+        onAbandon: () => {
+          this.#incoming = undefined;
+          this.#await(incoming.remove());
+        },
+      },
+    );
+    this.#incoming = incoming;
+    return incoming.steps;
+  }
+
+  async close(): Promise<void> {
+    this.#dead = true;
+    await this.#incoming?.close();
+    await this.#engine.close();
+    await Promise.all(this.#endings);
+  }
+
+  #swap(incoming: LmdbIncoming, kind: SwapKind, done: Done): void {
+    setImmediate(() => this.#engine.whenIdle(() => this.#swapNow(incoming, kind, done)));
+  }
+
+  // In one turn, so that no caller finds the old engine closed and the new one missing.
+  #swapNow(incoming: LmdbIncoming, kind: SwapKind, done: Done): void {
+    if (this.#dead) return;
+    const { directory, onStep } = this.#options;
+    const rename = (): void => {
+      onStep?.("closed");
+      takePlace(incoming.directory, directory);
+      onStep?.("renamed");
+    };
+    try {
+      incoming.engine.closeNow();
+      if (kind === "replace") this.#engine.reopen(rename);
+      else {
+        this.#engine.closeNow();
+        rename();
+        this.#engine = new LmdbEngine(this.#options);
+      }
+      onStep?.("opened");
+      this.#incoming = undefined;
+      removeQuietly(incoming.directory);
+      onStep?.("removed");
+      this.#await(incoming.close());
+    } catch (error) {
+      done(faultOf(error, directory));
+      return;
+    }
+    done(undefined);
+  }
+
+  // The next start removes what cannot be removed now.
+  #await(ending: Promise<void>): void {
+    const forget = (): void => void this.#endings.delete(ended);
+    const ended: Promise<void> = ending.then(forget, forget);
+    this.#endings.add(ended);
+  }
+}
+
+/** What the incoming store needs from its home. */
+interface Owner {
+  swap(kind: SwapKind, done: Done): void;
+  onAbandon(): void;
+}
+
+class LmdbIncoming {
+  readonly directory: string;
+  readonly engine: LmdbEngine;
+  readonly steps: IncomingSteps;
+  readonly #oldPath: string;
+  /** Open from when all rows are written until the old file has been replaced. */
+  #oldFile: fs.promises.FileHandle | undefined;
+  readonly #onStep: ((step: HomeStep) => void) | undefined;
+  #finishing: Promise<void> = Promise.resolve();
+
+  constructor(
+    options: {
+      engine: EngineName;
+      directory: string;
+      mapBytes: number;
+      owner: StoreOwner;
+      gate?: ThreadGate;
+      onStep: ((step: HomeStep) => void) | undefined;
+    },
+    oldPath: string,
+    home: Owner,
+  ) {
+    this.#oldPath = oldPath;
+    this.directory = options.directory;
+    this.#onStep = options.onStep;
+    this.engine = new LmdbEngine(options);
+    this.steps = new IncomingSteps({
+      submit: (batch, done) => this.engine.submit(batch, done),
+      finish: (at, done) => this.#finish(at, done),
+      swap: (kind, done) => home.swap(kind, done),
+      abandon: () => home.onAbandon(),
+    });
+    this.#onStep?.("begun");
+  }
+
+  /** Keeps the files on disk. */
+  async close(): Promise<void> {
+    this.steps.end();
+    await this.#finishing;
+    await this.#oldFile?.close();
+    await this.engine.close();
+  }
+
+  async remove(): Promise<void> {
+    await this.close();
+    await fs.promises.rm(this.directory, { recursive: true, force: true });
+  }
+
+  #finish(at: StoreMoment, done: Done): void {
+    // Leave the promise first: an error thrown by `done` must reach the thread like any other
+    // mistake.
+    const tell = (error?: Error): void => void setImmediate(() => done(error));
+    this.#finishing = this.#makeDurable(at).then(
+      () => tell(),
+      (error: unknown) => tell(faultOf(error, this.directory)),
+    );
+  }
+
+  // With noMetaSync, the last meta page waits for the next sync: sync it here.
+  async #makeDurable({ index, term }: StoreMoment): Promise<void> {
+    // An open old file is not deleted within the rename, which could take long. Also, an error here
+    // only refuses the new store, while an error during the swap ends the member.
+    this.#oldFile = await fs.promises.open(this.#oldPath, "r");
+    const file = await fs.promises.open(path.join(this.directory, dataName), "r");
+    try {
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    this.#onStep?.("synced");
+    await writeJsonFile(path.join(this.directory, markerName), { index, term });
+    await fs.promises.open(path.dirname(this.directory), "r").then(syncAndClose);
+    this.#onStep?.("finished");
+  }
+}
+
+// The next start removes it if this fails.
+function removeQuietly(directory: string): void {
+  try {
+    fs.rmSync(directory, { recursive: true, force: true });
+  } catch {
+    return;
+  }
+}
+
+async function syncAndClose(directory: fs.promises.FileHandle): Promise<void> {
+  try {
+    await directory.sync();
+  } finally {
+    await directory.close();
+  }
+}

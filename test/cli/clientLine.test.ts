@@ -1,0 +1,64 @@
+// Which lines are for a running cluster: what ran a server before still does.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { clientLine, isKeyValueLine } from "../../src/cli/clientLine.ts";
+
+const typed = (line: string, started = "/usr/bin/quorlet"): string | undefined => {
+  const found = clientLine(["node", started, ...line.split(" ").filter((word) => word !== "")]);
+  return found && [found.tool, ...found.args].join(" ");
+};
+
+test("servers, benchmarks and their help stay what they are", () => {
+  const lines = [
+    "",
+    "dev --members 1",
+    "bench put",
+    "check perf",
+    "serve --name a",
+    "help",
+    "--help",
+    "--version",
+    "--name a --data-dir d",
+    "--config-file c.yaml",
+    "--cert-file c --key-file k",
+    "--discovery-srv example.com",
+    "member --name a",
+    "member",
+    "member --help",
+  ];
+  for (const line of lines) assert.equal(typed(line), undefined, line);
+});
+
+test("a verb, or a flag that only clients have, is for a cluster", () => {
+  for (const line of [
+    "put a b",
+    "member list",
+    "member add m4 --peer-urls=http://h:1",
+    "--endpoints=h:1 get a",
+    "--endpoints h:1 get a",
+    "-w json get a",
+    "--user root:pw auth status",
+    "pit a b",
+  ]) {
+    assert.equal(typed(line), `quorlet ${line}`);
+  }
+});
+
+test("only a line whose verb is surely put, get or del runs the short script", () => {
+  const isShort = (line: string): boolean =>
+    isKeyValueLine({ tool: "quorlet", args: line.split(" ") });
+  for (const line of ["put a b", "--endpoints h:1 --user=a:b get a"])
+    assert.ok(isShort(line), line);
+  for (const line of ["user get a", "--user put watch a", "--endpoints get top", "--endpoints"]) {
+    assert.ok(!isShort(line), line);
+  }
+});
+
+test("ctl, utl and the names of links are etcd's tools", () => {
+  assert.equal(typed("ctl dev"), "etcdctl dev");
+  assert.equal(typed("utl snapshot status f"), "etcdutl snapshot status f");
+  assert.equal(typed("get a", "/usr/local/bin/etcdctl"), "etcdctl get a");
+  assert.equal(typed("--version", "C:\\tools\\etcdctl.js"), "etcdctl --version");
+  assert.equal(typed("", "/usr/local/bin/etcdutl"), "etcdutl");
+  assert.equal(typed("dev", "/srv/etcdctl/main.js"), undefined);
+});

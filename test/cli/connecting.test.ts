@@ -1,0 +1,185 @@
+// How the command finds a cluster: endpoints, variables, certificates, DNS; and what it says when nobody answers.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createSecureServer, type ServerHttp2Stream } from "node:http2";
+import { type AddressInfo, createServer } from "node:net";
+import { after, test } from "node:test";
+import { Cluster } from "../../src/cli/cluster.ts";
+import { Connection } from "../../src/cli/connection.ts";
+import { discoverEndpoints } from "../../src/cli/srvEndpoints.ts";
+import { framed } from "../../src/client/connection/grpcMessages.ts";
+import { CertificateFolder, hasOpenssl, noOpensslReason } from "../support/certificates.ts";
+import { Server } from "../support/server.ts";
+import { ownCtl } from "./testEnvironment.ts";
+
+const started: { server?: Promise<Server> } = {};
+
+after(async () => {
+  await (await started.server)?.stop();
+});
+
+async function endpoints(): Promise<string> {
+  started.server ??= Server.start({ members: 1 });
+  return (await started.server).endpoints.join();
+}
+
+test("where nobody speaks gRPC, etcdctl's text or the reason is told", async () => {
+  const closing = createServer((socket) => socket.destroy());
+  closing.listen(0, "127.0.0.1");
+  await once(closing, "listening");
+  const endpoint = `127.0.0.1:${(closing.address() as AddressInfo).port}`;
+  const args = ["get", "a", "--endpoints", endpoint, "--command-timeout=300ms"];
+  try {
+    const known = await ownCtl({ args });
+    assert.deepEqual([known.code, known.stderr], [1, "Error: context deadline exceeded\n"]);
+    const own = await ownCtl({ tool: "quorlet", args });
+    assert.equal(own.code, 1);
+    assert.match(own.stderr, /^Error: no answer from 127\.0\.0\.1:\d+ within 300ms: \w.+\n$/);
+    assert.equal((await ownCtl({ args: [...args, "--user=a:b"] })).code, 2);
+    const both = `${endpoint},${await endpoints()}`;
+    assert.equal((await ownCtl({ args: ["put", "a", "1", "--endpoints", both] })).stdout, "OK\n");
+  } finally {
+    closing.close();
+  }
+});
+
+test("a member that has gone silent is given up", async (t) => {
+  const emptySettings = Buffer.from("000000040000000000", "hex");
+  const silent = createServer((socket) => socket.resume().write(emptySettings));
+  t.after(() => void silent.close());
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const origin = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const connection = await Connection.open(
+    { endpoint: origin, origin, isSecure: false },
+    { tls: {}, keepAlive: { afterMs: 5, answerMsMax: 5 }, signal: t.signal },
+  );
+  await assert.rejects(connection.stream("/etcdserverpb.Watch/Watch").next(), { code: 14 });
+});
+
+test("calls that begin together all wait for the token", async (t) => {
+  await using server = await Server.start({ members: 1 });
+  for (const line of ["user add root:secret", "user grant-role root root", "auth enable"]) {
+    const args = [...line.split(" "), "--endpoints", server.endpoints.join()];
+    assert.equal((await ownCtl({ args })).code, 0);
+  }
+  const cluster = new Cluster({
+    endpoints: server.endpoints,
+    isSecure: false,
+    tls: {},
+    keepAlive: { afterMs: 0, answerMsMax: 0 },
+    credentials: { name: "root", password: "secret" },
+    token: "",
+    dialTimeoutMs: 60_000,
+    commandTimeoutMs: 60_000,
+    explains: true,
+  });
+  t.after(() => cluster.close());
+  const users = () => cluster.call("/etcdserverpb.Auth/UserList", new Uint8Array());
+  for (const answer of await Promise.all([users(), users()])) {
+    assert.ok(Buffer.from(answer).includes("root"));
+  }
+});
+
+test("variables stand for flags, and only the short name takes both", async () => {
+  const environment = { ETCDCTL_ENDPOINTS: await endpoints(), ETCDCTL_WRITE_OUT: "json" };
+  const args = ["put", "b", "2"];
+  assert.match((await ownCtl({ args, environment })).stdout, /^\{"header"/);
+  const beside = [...args, "--write-out=simple"];
+  const refused = await ownCtl({ args: beside, environment });
+  assert.equal(refused.code, 1);
+  assert.match(refused.stderr, /conflicting environment variable "ETCDCTL_WRITE_OUT"/);
+  assert.equal((await ownCtl({ tool: "quorlet", args: beside, environment })).stdout, "OK\n");
+  const wrong = { ...environment, ETCDCTL_HEX: "perhaps" };
+  assert.match((await ownCtl({ tool: "quorlet", args, environment: wrong })).stderr, /ETCDCTL_HEX/);
+  assert.equal((await ownCtl({ args, environment: wrong })).code, 0);
+});
+
+test("what was meant is told to people", async () => {
+  const flag = await ownCtl({ tool: "quorlet", args: ["get", "a", "--prefx"] });
+  assert.match(flag.stderr, /unknown flag: --prefx; did you mean --prefix\?/);
+  const verb = await ownCtl({ tool: "quorlet", args: ["wach", "a"] });
+  assert.match(verb.stderr, /Did you mean this\?\n\twatch\n/);
+  const inner = await ownCtl({ tool: "quorlet", args: ["lease", "grnt"] });
+  assert.match(inner.stderr, /unknown command "grnt" for "quorlet lease"\n\nDid you .*\n\tgrant\n/);
+  const program = await ownCtl({ tool: "quorlet", args: ["lock", "l", "sh", "-c", "true"] });
+  assert.match(program.stderr, /'c' in -c; write -- before a command/);
+  const help = await ownCtl({ tool: "quorlet", args: ["help", "lock"] });
+  assert.match(help.stdout, /Example:\n {2}quorlet lock /);
+});
+
+test("certificates prove both sides", { skip: !hasOpenssl() && noOpensslReason }, async () => {
+  using certificates = new CertificateFolder();
+  const server = certificates.issue("server");
+  const client = certificates.issue("client");
+  const secure = createSecureServer({
+    cert: readFileSync(server.cert),
+    key: readFileSync(server.key),
+    ca: readFileSync(certificates.ca.cert),
+    requestCert: true,
+    rejectUnauthorized: true,
+  });
+  secure.on("sessionError", () => undefined);
+  secure.on("stream", (stream: ServerHttp2Stream) => {
+    stream.respond(
+      { ":status": 200, "content-type": "application/grpc" },
+      { waitForTrailers: true },
+    );
+    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+    stream.end(framed(new Uint8Array()));
+  });
+  secure.listen(0, "127.0.0.1");
+  await once(secure, "listening");
+  const endpoint = `127.0.0.1:${(secure.address() as AddressInfo).port}`;
+  const args = ["put", "a", "1", "--command-timeout=3s", "--endpoints"];
+  const cacert = `--cacert=${certificates.ca.cert}`;
+  const own = [`--cert=${client.cert}`, `--key=${client.key}`];
+  try {
+    const proven = await ownCtl({ args: [...args, endpoint, cacert, ...own] });
+    assert.deepEqual(proven, { code: 0, stdout: "OK\n", stderr: "" });
+    const quick = ["--command-timeout=500ms", `https://${endpoint}`];
+    const unknown = await ownCtl({ tool: "quorlet", args: [...args, ...quick.toReversed()] });
+    assert.match(unknown.stderr, /certificate/);
+    const half = await ownCtl({ args: [...args, endpoint, `--cert=${client.cert}`] });
+    assert.equal(half.code, 128);
+  } finally {
+    secure.close();
+  }
+});
+
+test("DNS names the endpoints", async () => {
+  const asked: string[] = [];
+  const flags = {
+    "discovery-srv": "example.org",
+    "discovery-srv-name": "west",
+    "insecure-discovery": true,
+  };
+  const found = await discoverEndpoints(flags, async (name) => {
+    asked.push(name);
+    if (name.includes("ssl")) throw new Error("ENOTFOUND");
+    return [{ name: "m1.example.org.", port: 2379, priority: 0, weight: 0 }];
+  });
+  assert.deepEqual(found, ["http://m1.example.org:2379"]);
+  assert.deepEqual(asked, [
+    "_etcd-client-ssl-west._tcp.example.org",
+    "_etcd-client-west._tcp.example.org",
+  ]);
+  const secureOnly = { ...flags, "insecure-discovery": false };
+  await assert.rejects(
+    discoverEndpoints(secureOnly, async () => []),
+    /no endpoints in DNS of example\.org/,
+  );
+});
+
+test("what newer tools have: ranges in parts, downgrades, a token of one's own", async () => {
+  const where = ["--endpoints", await endpoints()];
+  for (let i = 0; i < 35; i++) await ownCtl({ args: ["put", `part/${i}`, "v", ...where] });
+  const range = ["get", "--prefix", "part/", "-w", "json", ...where];
+  const whole = await ownCtl({ args: range });
+  assert.deepEqual(await ownCtl({ args: [...range, "--stream"] }), whole);
+  const validated = await ownCtl({ args: ["downgrade", "validate", "3.4", ...where] });
+  assert.match(validated.stdout, /^Downgrade validate success, cluster version 3\.5/);
+  assert.equal((await ownCtl({ args: ["downgrade", "enable", ...where] })).code, 128);
+  const made = await ownCtl({ args: ["put", "a", "1", "--auth-jwt-token=any", ...where] });
+  assert.equal(made.stdout, "OK\n");
+});

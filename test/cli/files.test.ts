@@ -1,0 +1,112 @@
+// What works between clusters and on files: mirrors and snapshots; and what a put loads.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, truncateSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { connect } from "../../src/client/connect.ts";
+import { Child } from "../support/child.ts";
+import { etcdutlOf, findEtcd, noEtcdReason } from "../support/etcd.ts";
+import { serverEntry } from "../support/paths.ts";
+import { Server } from "../support/server.ts";
+import { ownCtl } from "./testEnvironment.ts";
+
+test("a mirror has what was there, and then every change", async () => {
+  await using source = await Server.start({ members: 1 });
+  await using destination = await Server.start({ members: 1 });
+  const from = connect(source.endpoints);
+  const to = connect(destination.endpoints);
+  await from.put("web/a", "before");
+  await from.put("other", "stays");
+  const mirror = new Child({
+    command: process.execPath,
+    args: [
+      ...[serverEntry, "make-mirror", "--endpoints", source.endpoints.join()],
+      ...["--prefix=web/", "--dest-prefix=copy/", destination.endpoints.join()],
+    ],
+  });
+  const seen: string[] = [];
+  try {
+    for await (const { kind, pair } of to.watch({ all: true }, { from: 1 })) {
+      seen.push(`${kind} ${pair.keyText()} ${pair.text()}`);
+      if (seen.length === 1) await from.put("web/b", "after");
+      if (seen.length === 2) await from.delete("web/a");
+      if (seen.length === 3) break;
+    }
+  } finally {
+    await mirror.stop();
+    from.close();
+    to.close();
+  }
+  assert.deepEqual(seen, ["put copy/a before", "put copy/b after", "delete copy/a "]);
+});
+
+const etcd = findEtcd();
+
+test("a saved snapshot holds what etcdutl finds in it", {
+  skip: !etcd && noEtcdReason,
+}, async () => {
+  if (!etcd) return;
+  await using server = await Server.start({ members: 1 });
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-ctl-"));
+  const file = join(folder, "s.db");
+  const where = ["--endpoints", server.endpoints.join()];
+  try {
+    for (let i = 0; i < 50; i++) {
+      await ownCtl({ args: ["put", `key/${i}`, "v".repeat(i * 100), ...where] });
+    }
+    const saved = await ownCtl({ args: ["snapshot", "save", file, ...where] });
+    assert.deepEqual(saved, { code: 0, stdout: `Snapshot saved at ${file}\n`, stderr: "" });
+    for (const form of ["simple", "json", "fields", "table"]) {
+      const args = ["snapshot", "status", file, "-w", form];
+      const wanted: string = execFileSync(etcdutlOf(etcd), args, { encoding: "utf8" });
+      assert.equal((await ownCtl({ tool: "quorlet", args })).stdout, wanted, form);
+    }
+    truncateSync(file, 5_000);
+    const damaged = await ownCtl({ tool: "quorlet", args: ["snapshot", "status", file] });
+    assert.equal(damaged.code, 1);
+    assert.match(damaged.stderr, /^Error: .*s\.db: the file is cut off: 5000 of \d+ bytes/);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+test("etcdctl's checks pass or fail, and leave no keys", async () => {
+  await using server = await Server.start({ members: 1 });
+  const where = ["--endpoints", server.endpoints.join()];
+  const perf = await ownCtl({ args: ["check", "perf", "--seconds=1", "--auto-compact", ...where] });
+  const lines = perf.stdout.trimEnd().split("\n");
+  assert.match(lines[0] ?? "", /Throughput/);
+  assert.deepEqual([lines.length, perf.code], [4, lines[3] === "PASS" ? 0 : 1]);
+  const scale = await ownCtl({ args: ["check", "datascale", "--auto-defrag", ...where] });
+  assert.match(scale.stdout, /^Start data scale check .*\nPASS: Approximate system memory used : /);
+  const left = await ownCtl({ args: ["get", "", "--prefix", ...where] });
+  assert.equal(left.stdout, "");
+  await ownCtl({ args: ["put", "mine/a", "1", ...where] });
+  const refused = await ownCtl({ args: ["check", "perf", "--prefix=mine/", ...where] });
+  assert.equal(refused.code, 3);
+});
+
+test("a put loads none of the large modules of Node, and has every form of output", async () => {
+  await using server = await Server.start({ members: 1 });
+  const tell =
+    "data:text/javascript,process.on('exit', () => console.log(process.moduleLoadList.join()))";
+  const put = (...flags: readonly string[]): string => {
+    const args = [
+      "--import",
+      tell,
+      serverEntry,
+      "put",
+      "a",
+      "1",
+      `--endpoints=${server.endpoints}`,
+    ];
+    return execFileSync(process.execPath, [...args, ...flags], { encoding: "utf8" });
+  };
+  const loaded = put();
+  assert.match(loaded, /^OK\n.*NativeModule net\b/);
+  assert.doesNotMatch(loaded, /NativeModule (http2?|tls|crypto|zlib|child_process)\b/);
+  assert.match(put("-w", "json", "--user=a:b"), /^\{"header"/);
+  assert.match(put("-w", "fields"), /^"ClusterID"/);
+});

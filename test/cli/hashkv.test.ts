@@ -1,0 +1,60 @@
+// etcd's hash of the keys in a file. The numbers are what etcd 3.5.30 answered for the same writes.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { etcdFileOf, type Row, revisionOf, writeWithSum } from "../cluster/restore/etcdFileOf.ts";
+import { encodeMessage } from "../support/messages.ts";
+import { ownCtl } from "./testEnvironment.ts";
+
+const put = (key: string, value: string, [create, mod, version]: readonly number[]): Row => [
+  revisionOf(mod ?? 0),
+  encodeMessage("mvccpb.KeyValue", {
+    ...{ key: Buffer.from(key), value: Buffer.from(value) },
+    ...{ create_revision: create, mod_revision: mod, version },
+  }),
+];
+const deleted: Row = [
+  revisionOf(5, 0, "t"),
+  encodeMessage("mvccpb.KeyValue", { key: Buffer.from("a") }),
+];
+const compacted = (revision: number): readonly Row[] => [
+  ["finishedCompactRev", revisionOf(revision)],
+  ["scheduledCompactRev", revisionOf(revision)],
+];
+const [first, second, other] = [
+  put("a", "1", [2, 2, 1]),
+  put("a", "2", [2, 3, 2]),
+  put("b", "1", [4, 4, 1]),
+];
+
+test("hashes are those of etcd, before and after compactions", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-hashkv-"));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const file = join(folder, "a.db");
+  const cases: readonly (readonly [Record<string, readonly Row[]>, string])[] = [
+    [{}, "1084519789, 1, -1"],
+    [{ key: [first] }, "2587454935, 2, -1"],
+    [{ key: [second, other], meta: compacted(3) }, "1514356665, 4, 3"],
+    [{ key: [second, other, deleted], meta: compacted(3) }, "1010904130, 5, 3"],
+    [{ key: [other, deleted], meta: compacted(5) }, "3584256279, 5, 5"],
+    // The compaction is not finished.
+    [
+      { key: [first, second, other], meta: [["scheduledCompactRev", revisionOf(3)]] },
+      "1514356665, 4, 3",
+    ],
+  ];
+  for (const [buckets, wanted] of cases) {
+    writeWithSum(file, etcdFileOf(buckets));
+    const { stdout, stderr } = await ownCtl({ args: ["hashkv", file] });
+    assert.equal(stdout, `${wanted}\n`, stderr);
+  }
+  for (const [revision, why] of [
+    [2, "has been compacted"],
+    [9, "is a future revision"],
+  ] as const) {
+    const { code, stderr } = await ownCtl({ args: ["hashkv", file, "--rev", `${revision}`] });
+    assert.deepEqual([code, stderr], [1, `Error: mvcc: required revision ${why}\n`]);
+  }
+});

@@ -1,0 +1,141 @@
+// The same command lines by the real etcdctl and by ours, each on a cluster of its own that saw the same before.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { ExitCode } from "../../src/cli/failure.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
+import {
+  type EtcdctlAnswer,
+  type EtcdctlBinary,
+  etcdctl,
+  findEtcdctls,
+} from "../support/etcdctl.ts";
+import { type RunningCluster, Server } from "../support/server.ts";
+import { ownCtl } from "./testEnvironment.ts";
+
+export interface Line {
+  /** Between blanks, or one by one. */
+  readonly args: string | readonly string[];
+  readonly input?: string;
+  /** Texts that etcd's tool takes from its library: only the exit code and the first line of stderr are compared. */
+  readonly usage?: boolean;
+  /** Both ask the same cluster, where ids would differ: for what changes nothing. */
+  readonly together?: boolean;
+  /** The lines come in an order of chance. */
+  readonly sorted?: boolean;
+}
+
+/** Those that both print alike; protobuf has ids, so only answers of the same cluster can be compared. */
+export const forms = ["simple", "json", "fields", "table"];
+
+const etcd = findEtcd();
+const binary = findEtcdctls().find(({ version }) => version === "3.5");
+const clusters = new Map<string, Promise<Sides["clusters"]>>();
+
+/** What a real etcd was not needed for: another server has no part in it either. */
+const refusedLines = new Set<Line>();
+
+after(async () => {
+  for (const pair of clusters.values()) await Promise.all((await pair).map((one) => one.stop()));
+});
+
+/** Two tests: on a real etcd, and on Quorlet. */
+export function compareOnBoth(family: string, lines: readonly Line[]): void {
+  const start = {
+    etcd: () => (etcd ? Etcd.start({ binary: etcd }) : assert.fail(noEtcdReason)),
+    Quorlet: () => Server.start({ members: 1, flags: ["--log-level=silent"] }),
+  };
+  for (const [name, startOne] of Object.entries(start)) {
+    const skip = etcd && binary ? false : noEtcdReason;
+    test(`${family}: on ${name}`, { skip }, async () => {
+      if (!binary) return;
+      const pair = clusters.get(name) ?? Promise.all([startOne(), startOne()]);
+      clusters.set(name, pair);
+      const asked = lines.filter((line) => !refusedLines.has(line));
+      await compareLines({ binary, clusters: await pair }, asked);
+    });
+  }
+}
+
+interface Sides {
+  readonly binary: EtcdctlBinary;
+  /** Asked by the real etcdctl, and by ours. */
+  readonly clusters: readonly [RunningCluster, RunningCluster];
+}
+
+/** Lines may name leases and members that the answers before named: `$1` is the first one. */
+async function compareLines(
+  { binary, clusters: [theirs, ours] }: Sides,
+  lines: readonly Line[],
+): Promise<void> {
+  const known: { theirs: string[]; ours: string[] } = { theirs: [], ours: [] };
+  for (const line of lines) {
+    const args = typeof line.args === "string" ? line.args.split(" ") : line.args;
+    const input = line.input ?? "";
+    const asked = line.together ? ours : theirs;
+    const [wanted, got] = await Promise.all([
+      etcdctl({
+        binary,
+        endpoints: asked.endpoints,
+        args: filled(args, line.together ? known.ours : known.theirs),
+        input,
+      }),
+      ownCtl({
+        args: ["--endpoints", ours.endpoints.join(), ...filled(args, known.ours)],
+        input,
+      }),
+    ]);
+    if (line.usage || wanted.code === ExitCode.badArguments) refusedLines.add(line);
+    known.theirs.push(...idsIn(wanted.stdout));
+    known.ours.push(...idsIn(got.stdout));
+    assert.deepEqual(
+      comparable(got, ours, line),
+      comparable(wanted, asked, line),
+      `etcdctl ${args.join(" ")}`,
+    );
+  }
+}
+
+/** Of answers, which etcdctl 3.5 does not know and later ones show as we do. */
+const newerFields =
+  /,"(hash_revision|storageVersion|dbSizeQuota|downgradeInfo)":("[^"]*"|\d+|\{[^}]*\})/g;
+
+const filled = (args: readonly string[], ids: readonly string[]): readonly string[] =>
+  args.map((arg) => arg.replaceAll(/\$(\d+)/g, (_, place) => ids[Number(place) - 1] ?? "none"));
+
+/** Ids of leases and members, in the order in which they are told. */
+const idsIn = (text: string): readonly string[] =>
+  [...text.matchAll(/\b(?:lease|Member) +([\da-f]{12,16})\b/g)].map(([, id = ""]) => id);
+
+function comparable(
+  { code, stdout, stderr }: EtcdctlAnswer,
+  { endpoints }: RunningCluster,
+  { usage = false, sorted = false }: Line,
+): object {
+  const said = stderr.split("\n").filter((line) => !line.startsWith('{"level"'));
+  if (usage) return { code, stderr: said[0] };
+  const plain = (text: string): string =>
+    endpoints
+      .reduce((left, endpoint, i) => left.replaceAll(endpoint, `ENDPOINT-${i}`), text)
+      .replaceAll(/http:\/\/127\.0\.0\.1:\d{5}/g, "PEER-URL")
+      .replaceAll(newerFields, "")
+      // A short id has blanks before it.
+      .replaceAll(/ {2,}(?=[\da-f]{12,15}\b)/g, " ")
+      .replaceAll(/\b[\da-f]{12,16}\b|\b\d{13,}\b/g, "ID")
+      .replaceAll(/(?<=took = |"took":"|"Took" : )[\d.]+[µm]?s/g, "TIME")
+      // Members are listed by their ids, which differ.
+      .replaceAll(/(?<=ETCD_INITIAL_CLUSTER=")[^"]*/g, (list) => list.split(",").sort().join())
+      // Elections of a new cluster may take another turn.
+      .replaceAll(/(?<="(raft_term|RaftTerm)" ?: ?)\d+/g, "TERM");
+  // A column is as wide as the time that it tells.
+  const shown = / TOOK /.test(stdout)
+    ? plain(stdout)
+        .replaceAll(/ +[\d.]+[µm]?s /g, " TIME ")
+        .replaceAll(/ +/g, " ")
+        .replaceAll(/─+/g, "─")
+    : plain(stdout);
+  return {
+    code,
+    stdout: sorted ? shown.split("\n").sort() : shown,
+    stderr: plain(said.join("\n")),
+  };
+}

@@ -1,0 +1,115 @@
+// A setting that says nothing, or its default in any spelling, changes nothing, by whatever way it comes.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { test } from "node:test";
+import { parseDuration } from "../../../src/base/duration.ts";
+import { type EtcdFlag, etcdFlags, flagNamed } from "../../../src/cli/serve/etcdFlags.ts";
+import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
+import { findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { type SaidSettings, waysToSay } from "../../support/settings.ts";
+
+function config({ args = [], environment = {}, file }: SaidSettings): ServeConfig {
+  return serveConfig({
+    args: file === undefined ? args : ["--config-file=f", ...args],
+    environment,
+    readFile: () => Buffer.from(file ?? ""),
+  });
+}
+
+/** The default as people, charts and other programs write it. */
+function spellings({ kind, fallback }: EtcdFlag): readonly string[] {
+  switch (kind) {
+    case "bool":
+      return fallback === "true" ? ["true", "TRUE", "t", "1"] : ["false", "False", "f", "0"];
+    case "int":
+      return [fallback, `+${fallback}`];
+    case "duration":
+      return [fallback, `0h${fallback}`, `${(parseDuration(fallback) ?? 0) * 1e6}ns`];
+    case "text":
+      return fallback === "" ? [] : [fallback];
+  }
+}
+
+test("every flag may say its own default, by flag, variable and file", () => {
+  const usual = config({});
+  for (const flag of etcdFlags) {
+    for (const text of spellings(flag)) {
+      for (const given of waysToSay({ [flag.name]: text })) {
+        assert.deepEqual(config(given), usual, JSON.stringify(given));
+      }
+    }
+  }
+});
+
+/** What the help of etcd writes otherwise than one would write the flag. */
+const describedDefaults: Readonly<Record<string, string>> = {
+  "${name}.etcd": "",
+  "math.MaxUint32": "4294967295",
+};
+
+const etcd = findEtcd();
+
+test("the defaults that a real etcd's help tells change nothing either", {
+  skip: etcd === undefined && noEtcdReason,
+}, () => {
+  assert.ok(etcd);
+  const help = execFileSync(etcd.path, ["--help"], { encoding: "utf8", stdio: "pipe" });
+  const rows = [...help.matchAll(/^ {2}--([a-z0-9-]+)(?: '(.*)'| (\S+))?$/gm)];
+  assert.ok(rows.length > 100, help);
+  for (const [, name = "", quoted, plain = ""] of rows) {
+    const text = quoted ?? plain;
+    assert.ok(flagNamed(name), `no flag --${name}`);
+    for (const given of waysToSay({ [name]: describedDefaults[text] ?? text })) {
+      const found = config(given);
+      const warnings = found.warnings.filter((warning) => !/ is empty /.test(warning));
+      assert.deepEqual({ ...found, warnings }, config({}), JSON.stringify(given));
+    }
+  }
+});
+
+test("one file may say every setting with its default, as etcd's sample does", () => {
+  const tls = ["cert-file:", "key-file:", "client-cert-auth: false", "trusted-ca-file: ''"];
+  const file = [
+    ...etcdFlags.map(({ name, fallback }) => `${name}: ${JSON.stringify(fallback)}`),
+    ...["client", "peer"].flatMap((side) => [
+      `${side}-transport-security:`,
+      ...[...tls, "auto-tls: false"].map((line) => `  ${line}`),
+    ]),
+  ];
+  assert.deepEqual(config({ file: file.join("\n") }), config({}));
+});
+
+test("every flag may be empty: a variable and a file say nothing then", () => {
+  const usual = config({});
+  for (const { name, kind } of etcdFlags) {
+    const [line, variable, file] = waysToSay({ [name]: "" });
+    for (const given of [variable, file, { file: `${name}:\n` }, { file: `${name}: ~\n` }]) {
+      assert.ok(given);
+      assert.deepEqual(config(given), usual, JSON.stringify(given));
+    }
+    // etcd refuses most of these. One that is left out by mistake is told.
+    if (name === "initial-cluster") continue;
+    const warnings = kind === "text" ? [] : [`--${name} is empty and ignored`];
+    assert.deepEqual(config(line ?? {}), { ...usual, warnings }, name);
+  }
+});
+
+test("defaults that are lists, times or switches, as other programs write them", () => {
+  const rows: readonly SaidSettings[] = [
+    { args: ["--cors=*,*", "--host-whitelist= * "] },
+    { args: ["--auto-compaction-retention=0s", "--grpc-keepalive-interval=120m"] },
+    { args: ["--max-request-bytes=1_572_864", "--quota-backend-bytes=0x0"] },
+    { file: "grpc-keepalive-min-time: 5000000000\nexperimental-corrupt-check-time: 0\n" },
+    { file: 'enable-v2: "false"\npre-vote: yes\nauto-tls: off\n' },
+    { file: "client-transport-security:\npeer-transport-security: {client-cert-auth: false}\n" },
+  ];
+  for (const given of rows) assert.deepEqual(config(given), config({}), JSON.stringify(given));
+});
+
+test("an empty flag leaves the word to its variable, one with a value does not", () => {
+  const environment = { ETCD_NAME: "variable", ETCD_AUTO_TLS: "true" };
+  const found = config({ args: ["--name=", "--auto-tls=false"], environment });
+  assert.equal(found.name, "variable");
+  assert.equal(found.clients.door.tls, undefined);
+  assert.deepEqual(found.warnings, ["--auto-tls shadows the variable ETCD_AUTO_TLS"]);
+});

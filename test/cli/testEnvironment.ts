@@ -1,0 +1,60 @@
+// A command of ours within the test's own process, with everything that it says.
+import { execute } from "../../src/cli/execute.ts";
+import { LineReader } from "../../src/cli/lineReader.ts";
+import { run } from "../../src/cli/run.ts";
+import type { EtcdctlAnswer } from "../support/etcdctl.ts";
+
+export interface OwnCall {
+  /** Default: the name under which it behaves like etcd's own. */
+  readonly tool?: "etcdctl" | "quorlet";
+  readonly args: readonly string[];
+  readonly input?: string;
+  readonly environment?: Readonly<Record<string, string>>;
+  /** Called before each output. */
+  readonly onWrite?: () => void;
+  readonly interrupted?: AbortSignal;
+}
+
+export async function ownCtl({
+  tool = "etcdctl",
+  args,
+  input = "",
+  environment = {},
+  onWrite,
+  interrupted = new AbortController().signal,
+}: OwnCall): Promise<EtcdctlAnswer> {
+  const stdout: Buffer[] = [];
+  let stderr = "";
+  async function* bytes(): AsyncGenerator<Uint8Array> {
+    if (input !== "") yield Buffer.from(input);
+  }
+  const lines = new LineReader(bytes());
+  const code = await run(
+    { tool, args },
+    {
+      environment,
+      input: bytes(),
+      isTerminal: false,
+      write: (output) => {
+        onWrite?.();
+        stdout.push(Buffer.from(output));
+      },
+      complain: (text) => {
+        stderr += `${text}\n`;
+      },
+      readLine: () => lines.next(),
+      askSecret: async (prompt) => {
+        stdout.push(Buffer.from(`${prompt}\n`));
+        return (await lines.next())?.replace(/\n$/, "");
+      },
+      onKey: () => () => {},
+      execute: (command, variables) =>
+        execute(command, {
+          environment: { ...process.env, ...variables },
+          onOutput: (chunk) => void stdout.push(Buffer.from(chunk)),
+        }),
+      interrupted: () => interrupted,
+    },
+  );
+  return { code, stdout: Buffer.concat(stdout).toString("utf8"), stderr };
+}

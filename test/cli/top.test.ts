@@ -1,0 +1,41 @@
+// What top shows: more of Quorlet than of etcd, and members that cannot read.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { samplesOf, Trend } from "../../src/cli/top/samples.ts";
+import { screenLines } from "../../src/cli/top/screen.ts";
+import { Cluster } from "../../src/quorlet.ts";
+import { untilAnswered } from "../support/turns.ts";
+import { ownCtl } from "./testEnvironment.ts";
+
+test("top shows a learner, and a member without a quorum", async () => {
+  await using cluster = await Cluster.start({ members: 2 });
+  await cluster.addMember({ learner: true });
+  const args = ["top", "--count=1", "--command-timeout=1s", `--endpoints=${cluster.endpoints[0]}`];
+  const shows = (text: RegExp): Promise<void> =>
+    untilAnswered(
+      async () => assert.match((await ownCtl({ tool: "quorlet", args })).stdout, text),
+      `${text}`,
+    );
+  await shows(/ learner .*\nENDPOINT .* BATCH +WAITING +LOOP/s);
+  await cluster.members[1]?.kill();
+  await shows(new RegExp(`${cluster.endpoints[0]} +\\w+ +(leader|follower) .*cannot read: `, "s"));
+});
+
+test("rates and means are those between two looks", () => {
+  const before = samplesOf('a{b="1"} 5\na{b="} 2"} 5\nh_sum 1\nh_count 1\nback 9\n', 1_000);
+  const now = samplesOf(
+    '# a 7\na{b="1"} 1e+01\na{b="} 2"} 20\nh_sum 13\nh_count 4\nback 1\n',
+    3_000,
+  );
+  const trend = new Trend({ now, before });
+  assert.deepEqual([trend.perSec("a"), trend.value('a{b="1"}'), trend.mean("h")], [10, 10, 4]);
+  assert.deepEqual([trend.perSec("back"), trend.value("none")], [Number.NaN, Number.NaN]);
+});
+
+test("a key cannot steer the terminal", () => {
+  const prefixes = [{ prefix: "a\x1b[2J\n/", perSec: 1 }];
+  assert.equal(
+    screenLines({ rows: [], alarms: [], prefixes }, "").at(-1),
+    "     1.0  a\\x1b[2J\\n/",
+  );
+});

@@ -1,0 +1,95 @@
+// Logs that crashes, elections and bad disks leave.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { crc32c } from "../../../src/base/crc.ts";
+import { etcdCommandOf } from "../../../src/cluster/restore/etcdCommands.ts";
+import { EtcdLog } from "../../../src/cluster/restore/etcdLog.ts";
+import { EtcdRecordType } from "../../../src/cluster/restore/etcdRecords.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+
+type Written = readonly [type: number, data: Uint8Array];
+
+/** Numbers in the first fields, and bytes in the next one. */
+function messageOf(numbers: readonly number[], data: Uint8Array = Buffer.of()): Buffer {
+  const writer = new Writer();
+  writer.bytes(((numbers.length + 1) << 3) | 2, data);
+  for (const [i, value] of [...numbers.entries()].reverse()) writer.integer((i + 1) << 3, value);
+  return Buffer.from(writer.finish());
+}
+
+const entry = (index: number, term = 1, text = `${index}@${term}`): Written => [
+  EtcdRecordType.entry,
+  messageOf([0, term, index], Buffer.from(text)),
+];
+const commit = (index: number): Written => [EtcdRecordType.state, messageOf([1, 1, index])];
+const snapshot = (index: number, term: number): Written => [
+  EtcdRecordType.snapshot,
+  messageOf([index, term]),
+];
+
+function fileOf(...records: readonly Written[]): Buffer {
+  let sum = 77;
+  const first: Written = [EtcdRecordType.checksum, Buffer.of()];
+  const frames = [first, ...records].flatMap(([type, data]) => {
+    sum = crc32c(data, 0, data.length, sum);
+    const record = messageOf([type, sum], data);
+    const padding = -record.length & 7;
+    const head = Buffer.alloc(8);
+    head.writeUInt32LE(record.length);
+    head[7] = padding && 0x80 | padding;
+    return [head, record, Buffer.alloc(padding)];
+  });
+  return Buffer.concat(frames, 8192);
+}
+
+/** @param files by their first index. */
+function requestsAfter(applied: number, files: Readonly<Record<number, Buffer>>): string {
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-wal-"));
+  const hex = (value: number): string => value.toString(16).padStart(16, "0");
+  try {
+    for (const [i, [first, bytes]] of Object.entries(files).entries()) {
+      writeFileSync(join(folder, `${hex(i)}-${hex(Number(first))}.wal`), bytes);
+    }
+    return [...new EtcdLog(folder, applied).requests()].join(" ");
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+const three = [entry(1), entry(2), entry(3)];
+
+test("entries count up to the end of the log, unless a later leader has replaced them", () => {
+  assert.equal(requestsAfter(1, { 0: fileOf(...three, commit(2)) }), "2@1 3@1");
+  assert.equal(requestsAfter(2, { 0: fileOf(...three), 4: fileOf(entry(4)) }), "3@1 4@1");
+  assert.equal(requestsAfter(1, { 0: fileOf(...three), 4: fileOf(entry(2, 2)) }), "2@2");
+  assert.equal(requestsAfter(2, { 0: fileOf(...three, entry(2, 2)) }), "");
+  assert.equal(requestsAfter(2, { 0: fileOf(...three, snapshot(2, 2)) }), "");
+  assert.equal(requestsAfter(2, { 0: fileOf(...three, snapshot(2, 1)) }), "3@1");
+  assert.equal(requestsAfter(9, { 0: fileOf(...three, snapshot(9, 2), entry(10, 2)) }), "10@2");
+});
+
+test("a log that does not continue the database is refused", () => {
+  const gap = /entry 4 is neither in its database nor in its log/;
+  assert.throws(() => requestsAfter(3, { 5: fileOf(entry(5)) }), gap);
+  assert.throws(() => requestsAfter(1, { 0: fileOf(...three, entry(5)) }), gap);
+  assert.throws(() => requestsAfter(1, { 0: fileOf(...three, snapshot(9, 2), commit(9)) }), gap);
+});
+
+test("a torn last record ends the log, and other damage is refused", () => {
+  const long = (): Buffer => fileOf(entry(1), entry(2, 1, "x".repeat(2000)));
+  assert.equal(requestsAfter(0, { 0: long().fill(0, 1024, 1536) }), "1@1");
+  assert.equal(requestsAfter(0, { 0: long().subarray(0, 1024) }), "1@1");
+  const damaged = /its log is damaged: byte \d+ of/;
+  assert.throws(() => requestsAfter(0, { 0: long().fill(1, 1024, 1025) }), damaged);
+  assert.throws(() => requestsAfter(0, { 0: long().fill(0, 1024), 3: fileOf() }), damaged);
+  // Byte 17 belongs to the length of the first entry.
+  assert.throws(() => requestsAfter(0, { 0: long().fill(16, 17, 18) }), damaged);
+});
+
+test("a request that is unknown or malformed is not passed over", () => {
+  assert.throws(() => etcdCommandOf(Buffer.of(0x62, 0)), /unknown kind 12/);
+  assert.throws(() => etcdCommandOf(Buffer.of(0x22, 9)), /malformed request/);
+});

@@ -1,0 +1,110 @@
+// Three members that began with the snapshot of a real etcd, beside an etcd that began with it as well.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { ownCtl } from "../../cli/testEnvironment.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
+import { base64, everything, fill, Gateway, toldOf } from "../../support/manifoldState.ts";
+import { MemberProcesses } from "../../support/memberProcesses.ts";
+import { serverEntry } from "../../support/paths.ts";
+
+const etcd = findEtcd();
+const client = findEtcdctls().at(0);
+const skip = etcd === undefined ? noEtcdReason : client === undefined && noEtcdctlReason;
+const run = promisify(execFile);
+const keyCount = 10_000;
+const keysPerTxn = 100;
+
+async function save(endpoint: string, file: string): Promise<void> {
+  assert.ok(client);
+  const args = ["snapshot", "save", file];
+  const { code, stderr } = await etcdctl({ binary: client, endpoints: [endpoint], args });
+  assert.equal(code, 0, stderr);
+}
+
+test("members of a new cluster go on from an etcd's snapshot", { skip }, async (t) => {
+  assert.ok(etcd);
+  await using processes = await MemberProcesses.unstarted(3);
+  const file = join(processes.folder, "snapshot.db");
+  await using source = await Etcd.start({ binary: etcd });
+  const before = new Gateway(source.endpoints[0] ?? "");
+  t.after(() => before.close());
+  for (let from = 0; from < keyCount; from += keysPerTxn) {
+    const success = Array.from({ length: keysPerTxn }, (_, i) => {
+      return { request_put: { key: base64(`a/${from + i}`), value: base64(`${from}`) } };
+    });
+    await before.ask("/v3/kv/txn", { success });
+  }
+  const filled = await fill(before);
+  await save(source.endpoints[0] ?? "", file);
+
+  for (const [i, name] of processes.names.entries()) {
+    // The command as it is installed: it is bundled apart from servers.
+    await run(process.execPath, [
+      ...[serverEntry, "utl", "snapshot", "restore", file],
+      ...["--name", name, "--data-dir", processes.dataDir(name)],
+      ...["--initial-cluster", processes.initialCluster(name)],
+      ...["--initial-cluster-token", "mesh-test"],
+      ...["--initial-advertise-peer-urls", processes.peerUrl(i)],
+    ]);
+  }
+  await Promise.all(processes.names.map((name) => processes.run(name)));
+  await using theirs = await Etcd.start({ binary: etcd, snapshot: file });
+  const other = new Gateway(theirs.endpoints[0] ?? "");
+  t.after(() => other.close());
+  const wanted = await toldOf(other, filled);
+  const members = processes.names.map((name) => new Gateway(processes.member(name).endpoint));
+  t.after(() => {
+    for (const member of members) member.close();
+  });
+  for (const member of members) assert.deepEqual(await toldOf(member, filled), wanted);
+
+  // The last write of each side, and what follows from it, is the same too.
+  const [first] = members;
+  assert.ok(first);
+  for (const side of [first, other]) {
+    for (const memberID of ["7", "18446744073709551615"]) {
+      const alarm = { action: "DEACTIVATE", alarm: "NOSPACE", memberID };
+      await side.ask("/v3/maintenance/alarm", alarm);
+    }
+    assert.equal(await side.put("a/1", "anew"), filled.revision + 1);
+  }
+  const count = { ...everything, count_only: true };
+  const { count: total } = await other.ask("/v3/kv/range", count);
+  assert.equal((await first.ask("/v3/kv/range", count)).count, total);
+
+  // No log reaches back to the restored state, so a further member gets a snapshot.
+  const added = await processes.plan();
+  await first.ask("/v3/cluster/member/add", { peerURLs: [added.peerUrl] });
+  const late = new Gateway((await processes.run(added.name)).endpoint);
+  t.after(() => late.close());
+  assert.deepEqual(await late.ask("/v3/kv/range", count).then(({ count: all }) => all), total);
+
+  // And back: etcd finds the same content in what came from it.
+  const copy = join(processes.folder, "back.db");
+  await save(processes.member(added.name).endpoint, copy);
+  await using again = await Etcd.start({ binary: etcd, snapshot: copy });
+  const { revision } = filled;
+  const hashed = await hashOf(source, revision);
+  assert.deepEqual(await hashOf(again, revision), hashed);
+  for (const one of [file, copy]) {
+    const { stdout } = await ownCtl({ args: ["hashkv", one, "--rev", `${revision}`] });
+    assert.equal(stdout, `${hashed.hash}, ${revision}, ${hashed.compacted}\n`);
+  }
+});
+
+interface KeysHash {
+  readonly hash: number;
+  readonly compacted: number;
+}
+
+async function hashOf({ endpoints }: Etcd, revision: number): Promise<KeysHash> {
+  assert.ok(client);
+  const args = ["endpoint", "hashkv", "--rev", `${revision}`, "-w", "json"];
+  const { stdout, stderr } = await etcdctl({ binary: client, endpoints, args });
+  const [{ HashKV }] = JSON.parse(stdout || assert.fail(stderr));
+  return { hash: HashKV.hash, compacted: HashKV.compact_revision };
+}

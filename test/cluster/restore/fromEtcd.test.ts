@@ -1,0 +1,74 @@
+// Which files of an etcd make one cluster, and files that are shaped like those of newer releases.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { tokenFor } from "../../../src/cluster/identity.ts";
+import { takeOverEtcd } from "../../../src/cluster/restore/fromEtcd.ts";
+import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
+import { etcdFileOf, type Row, revisionOf, writeWithSum } from "./etcdFileOf.ts";
+import { moveFrom, UserSession } from "./movedCluster.ts";
+
+const members = ["m1", "m2"].map((name, i) => ({ name, peerUrls: [`http://127.0.0.1:${i + 1}`] }));
+
+test("members that begin with other states never form one cluster", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-from-file-"));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const clusterOf = async (
+    revision: number,
+    name: string,
+    more: Record<string, readonly Row[]> = {},
+  ): Promise<bigint> => {
+    const source = join(folder, `${name}-${revision}.db`);
+    writeWithSum(source, etcdFileOf({ key: [[revisionOf(revision), ""]], ...more }));
+    const dataDir = mkdtempSync(join(folder, name));
+    await takeOverEtcd({ source, dataDir, name, members, token: "t" });
+    const state = await inspectDataDir(dataDir);
+    assert.ok(state.kind === "ours" && state.complete);
+    return state.marker.clusterId;
+  };
+  const [one, same, other] = [
+    await clusterOf(5, "m1"),
+    await clusterOf(5, "m2"),
+    await clusterOf(6, "m2"),
+  ];
+  assert.equal(one, same);
+  assert.notEqual(one, other);
+  const unlike: readonly Record<string, readonly Row[]>[] = [
+    { lease: [["\0\0\0\0\0\0\0\x07", "\x08\x07\x10\x3c"]] },
+    { auth: [["authRevision", "\0\0\0\0\0\0\0\x02"]] },
+    { alarm: [["\x08\x07\x10\x01", ""]] },
+    { meta: [["finishedCompactRev", revisionOf(3)]] },
+  ];
+  for (const more of unlike) {
+    assert.notEqual(await clusterOf(5, "m2", more), one, `${Object.keys(more)}`);
+  }
+  // These rows are all that the files of 3.6 and 3.7 add.
+  for (const version of ["3.6.0", "3.7.0"]) {
+    const downgrade = '{"target-version":"","enabled":false}';
+    const newer = await clusterOf(5, "m2", {
+      meta: [["storageVersion", version]],
+      cluster: [
+        ["clusterVersion", version],
+        ["downgrade", downgrade],
+      ],
+    });
+    assert.equal(newer, one, version);
+  }
+  assert.equal(tokenFor("t", undefined), "t");
+});
+
+test("the alarms of an etcd that was full end where there is room", {
+  timeout: 60_000,
+}, async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-from-full-"));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const source = join(folder, "full.db");
+  const alarm = [7, 8].map((member): Row => [Uint8Array.of(0x08, member, 0x10, 1), ""]);
+  writeWithSum(source, etcdFileOf({ alarm }));
+  await using moved = await moveFrom([source]);
+  using client = new UserSession(moved.endpoints[0] ?? "");
+  while ((await client.call("Maintenance/Alarm")).alarms !== undefined) t.signal.throwIfAborted();
+  await client.put("a");
+});

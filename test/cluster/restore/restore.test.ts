@@ -1,0 +1,263 @@
+// What a file says is what the store of a new member holds; what cannot be used leaves nothing behind.
+import assert from "node:assert/strict";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { toLatin1 } from "../../../src/base/bytes.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { encodeUser } from "../../../src/protocol/proto/authCodec.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { Applier } from "../../../src/state/apply/applier.ts";
+import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
+import { defaultMapBytes, LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
+import { ownCtl } from "../../cli/testEnvironment.ts";
+import { rangeOf } from "../../state/apply/support.ts";
+import { encodeMessage } from "../../support/messages.ts";
+import { etcdFileOf, type Row, revisionOf, writeWithSum } from "./etcdFileOf.ts";
+
+const seed = Number(process.env.QUORLET_SEED ?? 7);
+const folder = mkdtempSync(join(tmpdir(), "quorlet-restore-"));
+after(() => rmSync(folder, { recursive: true, force: true }));
+
+let count = 0;
+const place = (): string => join(folder, `${++count}`);
+
+const kv = (fields: object): Uint8Array => encodeMessage("mvccpb.KeyValue", fields);
+const put = (key: string, [create, mod, version]: readonly number[], lease = 0): Uint8Array =>
+  kv({
+    key: Buffer.from(key),
+    create_revision: create,
+    mod_revision: mod,
+    version,
+    value: Buffer.from(`${key}@${mod}`),
+    lease,
+  });
+const gone = (key: string): Uint8Array => kv({ key: Buffer.from(key) });
+
+const keys: readonly Row[] = [
+  [revisionOf(2), put("a", [2, 2, 1])],
+  [revisionOf(3), put("b", [3, 3, 1], 77)],
+  [revisionOf(4), put("a", [2, 4, 2])],
+  [revisionOf(4, 1), put("c", [4, 4, 1], 78)],
+  [revisionOf(5, 0, "t"), gone("a")],
+  [revisionOf(6), put("a", [6, 6, 1])],
+];
+const lease = (ID: number, TTL: number, RemainingTTL = 0): Row => {
+  const key = Buffer.alloc(8);
+  key.writeBigInt64BE(BigInt(ID));
+  const writer = new Writer();
+  writer.integer(0x18, RemainingTTL);
+  writer.integer(0x10, TTL);
+  writer.integer(0x08, ID);
+  return [key, Buffer.from(writer.finish())];
+};
+const state = {
+  key: keys,
+  lease: [lease(77, 100, 40), lease(79, 5)],
+  alarm: [[Buffer.of(0x08, 9, 0x10, 1), ""]],
+  members: [["9", "{}"]],
+} satisfies Record<string, readonly Row[]>;
+
+interface Restoration {
+  readonly file?: Uint8Array;
+  readonly tool?: "etcdctl" | "quorlet";
+  readonly flags?: readonly string[];
+  readonly dataDir?: string;
+}
+
+async function restore({
+  file = etcdFileOf(state),
+  tool = "etcdctl",
+  flags = [],
+  dataDir = place(),
+}: Restoration) {
+  const path = place();
+  writeWithSum(path, file);
+  const args = ["snapshot", "restore", path, "--data-dir", dataDir, ...flags];
+  return { ...(await ownCtl({ tool, args })), dataDir, path };
+}
+
+/** The state with which the member of a directory will start. */
+async function opened(dataDir: string, look: (applier: Applier) => void): Promise<void> {
+  const member = readdirSync(dataDir).find((name) => name.startsWith("member-")) ?? "";
+  const directory = join(dataDir, member, "store");
+  const engine = new LmdbEngine({ directory, mapBytes: defaultMapBytes });
+  try {
+    look(Applier.open(engine));
+  } finally {
+    await engine.close();
+  }
+}
+
+function keysAt(applier: Applier, revision = 0): readonly string[] {
+  const { rows } = applier.range(rangeOf("\0", "\0", { revision }));
+  return rows.map((row) => /[abc]@\d/.exec(toLatin1(row))?.[0] ?? "?");
+}
+
+test("keys with their history, leases, alarms and members", async () => {
+  const { code, stdout, stderr, dataDir } = await restore({});
+  assert.deepEqual({ code, stdout }, { code: 0, stdout: "" }, stderr);
+  await opened(dataDir, (applier) => {
+    assert.equal(applier.revision, 6);
+    assert.deepEqual(
+      [2, 3, 4, 5, 0].map((revision) => keysAt(applier, revision).join()),
+      ["a@2", "a@2,b@3", "a@4,b@3,c@4", "b@3,c@4", "a@6,b@3,c@4"],
+    );
+    const leases = [...applier.lessor.all()].map(({ id, ttlSec, remainingSec }) => {
+      return [id, ttlSec, remainingSec, applier.lessor.keysOf(id).join()];
+    });
+    assert.deepEqual(leases, [
+      [77n, 100, 40, "b"],
+      [79n, 5, 0, ""],
+    ]);
+    assert.deepEqual(applier.alarms.list(), [{ memberId: 9n, kind: 1 }]);
+    assert.deepEqual(
+      applier.members.all().map(({ name, peerUrls }) => `${name} ${peerUrls}`),
+      ["default http://localhost:2380"],
+    );
+    assert.equal(applier.applied, 1);
+  });
+});
+
+test("users, and whether they are asked for", async () => {
+  const user = { name: "ann", passwordHash: "$2a$04$x", roles: ["r"], hasNoPassword: false };
+  const revision = Buffer.alloc(8, 0);
+  revision[7] = 5;
+  const { dataDir } = await restore({
+    file: etcdFileOf({
+      auth: [
+        ["authEnabled", Buffer.of(1)],
+        ["authRevision", revision],
+      ],
+      authUsers: [["ann", Buffer.from(encodeUser(new Writer(), user))]],
+    }),
+  });
+  await opened(dataDir, ({ auth, revision: now }) => {
+    assert.deepEqual([auth.isEnabled, auth.revision, now], [true, 5, 1]);
+    assert.deepEqual([...auth.users.values()], [user]);
+  });
+});
+
+test("a compaction that was not finished goes on", async () => {
+  const meta: readonly Row[] = [
+    ["finishedCompactRev", revisionOf(2)],
+    ["scheduledCompactRev", revisionOf(5)],
+  ];
+  const { dataDir } = await restore({ file: etcdFileOf({ ...state, meta }) });
+  await opened(dataDir, (applier) => {
+    assert.equal(applier.store.compactedRevision, 5);
+    assert.equal(applier.compactionSettled, false);
+    assert.throws(() => keysAt(applier, 4), /compacted/);
+    assert.deepEqual(keysAt(applier, 5), ["b@3", "c@4"]);
+  });
+});
+
+test("a row without content only raises the revision", async () => {
+  const file = etcdFileOf({ key: [...keys, [revisionOf(1_006), ""]] });
+  const { dataDir } = await restore({ file });
+  await opened(dataDir, (applier) => {
+    assert.equal(applier.revision, 1_006);
+    assert.deepEqual(keysAt(applier, 1_005), ["a@6", "b@3", "c@4"]);
+  });
+});
+
+test("the revision rises as etcd's tools and ours have it", async () => {
+  const cases = [
+    { tool: "etcdctl", flags: [], revision: 6, compacted: -1 },
+    { tool: "etcdctl", flags: ["--bump-revision=10", "--mark-compacted"], revision: 16 },
+    { tool: "quorlet", flags: [], revision: 1_000_000_006 },
+    { tool: "quorlet", flags: ["--bump-revision=10"], revision: 16 },
+    { tool: "quorlet", flags: ["--bump-revision=0"], revision: 6, compacted: -1 },
+  ] as const;
+  for (const { tool, flags, revision, ...more } of cases) {
+    const { dataDir, stderr } = await restore({ tool, flags });
+    const compacted = "compacted" in more ? more.compacted : revision;
+    await opened(dataDir, ({ store }) => {
+      const found = { revision: store.revision, compacted: store.compactedRevision };
+      assert.deepEqual(found, { revision, compacted }, `${tool} ${flags}: ${stderr}`);
+    });
+  }
+});
+
+test("mistakes are told in etcd's words, and leave nothing behind", async () => {
+  const full = place();
+  mkdirSync(full);
+  writeFileSync(join(full, "a"), "");
+  const good = place();
+  const bytes = etcdFileOf(state);
+  writeWithSum(good, bytes);
+  const wrong = place();
+  writeFileSync(wrong, Buffer.concat([bytes, Buffer.alloc(32, 1)]));
+  const bare = place();
+  writeFileSync(bare, bytes);
+  const dataDir = place();
+  const cases: readonly (readonly [line: string, code: number, message: string | RegExp])[] = [
+    [`${good}`, 128, "--mark-compacted required if --revision-bump > 0"],
+    ["", 128, "snapshot restore requires exactly one argument"],
+    [`${good} more`, 128, "snapshot restore requires exactly one argument"],
+    [`${good} --data-dir ${full}`, 1, `data-dir "${full}" not empty or could not be read`],
+    [`${good} --wal-dir ${full}`, 1, `wal-dir "${full}" exists`],
+    [`${good} --name x`, 1, `couldn't find local name "x" in the initial cluster configuration`],
+    [`${good} --initial-cluster default=http://127.0.0.1:1`, 1, /^--initial-cluster has default=/],
+    ["/no/such", 1, "open /no/such: no such file or directory"],
+    [bare, 1, "snapshot missing hash but --skip-hash-check=false"],
+    [wrong, 1, /^expected sha256 \[1 1 1 .*\], got \[\d+ \d+ /],
+  ];
+  for (const [line, code, message] of cases) {
+    const more = code === 128 && line === good ? ["--bump-revision=3"] : [];
+    const words = line.split(" ").filter((word) => word !== "");
+    const args = ["snapshot", "restore", "--data-dir", dataDir, ...words, ...more];
+    const got = await ownCtl({ args });
+    const said = got.stderr.replace(/^Deprecated.*\n\n/, "").trimEnd();
+    assert.equal(got.code, code, `${line}: ${said}`);
+    if (typeof message === "string") assert.equal(said, `Error: ${message}`);
+    else assert.match(said.replace("Error: ", ""), message);
+    assert.equal(existsSync(dataDir), false, line);
+  }
+  const without = await ownCtl({
+    args: ["snapshot", "restore", bare, "--data-dir", dataDir, "--skip-hash-check"],
+  });
+  assert.equal(without.code, 0, without.stderr);
+});
+
+test("a damaged file is refused or restored, and never half of it stays", async () => {
+  const random = new Prng(seed);
+  const many: Row[] = [];
+  for (let i = 2; i < 400; i++) many.push([revisionOf(i), put(`k${i}`, [i, i, 1])]);
+  const whole = etcdFileOf({ ...state, key: many });
+  let refused = 0;
+  for (let round = 0; round < 40; round++) {
+    const file = Buffer.from(whole);
+    const cut = round % 10 === 0 ? random.integer(file.length) : file.length;
+    for (let i = 0; i < 3; i++) {
+      // Heads of pages and entries are where damage does most.
+      const page = 4_096 * random.integer(file.length / 4_096);
+      file[page + random.integer(round % 2 === 0 ? 48 : 4_096)] = random.integer(256);
+    }
+    const { code, stderr, dataDir } = await restore({ file: file.subarray(0, cut) });
+    assert.ok(code === 0 || code === 1, `seed ${seed}, round ${round}: ${stderr}`);
+    assert.equal(existsSync(dataDir), code === 0);
+    if (code === 0) await opened(dataDir, (applier) => assert.ok(applier.revision >= 1));
+    else refused++;
+  }
+  assert.ok(refused > 10, `seed ${seed}: ${refused} refused`);
+});
+
+test("an empty folder is filled, and what a crash left there is replaced", async () => {
+  const dataDir = place();
+  mkdirSync(join(dataDir, ".restoring", "member-1"), { recursive: true });
+  await assert.rejects(inspectDataDir(dataDir), /contains an unfinished restore; run that again/);
+  const { code, stderr } = await restore({ dataDir });
+  assert.equal(code, 0, stderr);
+  assert.equal(existsSync(join(dataDir, ".restoring")), false);
+  assert.equal(JSON.parse(readFileSync(join(dataDir, "quorlet.json"), "utf8")).complete, true);
+});

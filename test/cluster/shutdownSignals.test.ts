@@ -1,0 +1,56 @@
+// A server leaves by signal from its first moment on, also as PID 1, which has no defaults.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Cluster } from "../../src/quorlet.ts";
+import { Child } from "../support/child.ts";
+import { runnable } from "../support/paths.ts";
+
+const timeoutMs = 60_000;
+
+test("a signal closes what there is to close, and ends the process well", async () => {
+  const module = runnable(new URL("../../src/cluster/shutdownSignals.ts", import.meta.url)).href;
+  const program = `
+    const { Departure } = await import(${JSON.stringify(module)});
+    const departure = new Departure(undefined);
+    if (process.argv[1] === "closes") departure.closes(async () => console.log("closed"));
+    departure.signal.addEventListener("abort", () => console.log("leaves"));
+    setInterval(() => {}, 1_000);
+    console.log("runs");
+  `;
+  const rows = [
+    { args: [], output: "runs\nleaves" },
+    { args: ["closes"], output: "runs\nleaves\nclosed" },
+  ];
+  for (const { args, output } of rows) {
+    const child = new Child({
+      command: process.execPath,
+      args: ["--import", "tsx", "--input-type=module", "-e", program, "--", ...args],
+    });
+    await child.line({ pattern: /^runs$/, timeoutMs });
+    await child.stop();
+    assert.equal(child.ending, "ended with 0");
+    assert.equal(child.output, output);
+  }
+});
+
+test("a start that is aborted leaves nothing behind, and may begin again", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-departure-"));
+  const dataDir = join(folder, "data");
+  const controller = new AbortController();
+  const why = new Error("enough");
+  const starting = Cluster.start({ members: 1, dataDir, signal: controller.signal });
+  controller.abort(why);
+  await assert.rejects(starting, why);
+  await assert.rejects(Cluster.start({ members: 1, dataDir, signal: controller.signal }), why);
+  const cluster = await Cluster.start({
+    members: 1,
+    dataDir,
+    signal: new AbortController().signal,
+  });
+  await cluster.client().put("a", "b");
+  await cluster.close();
+  rmSync(folder, { recursive: true, force: true });
+});

@@ -1,0 +1,62 @@
+// Heavy calls in place of faults: those of the benchmark, at random members. Each must be answered.
+import { makeHeavyCall } from "../../../bench/beside/heavyCall.ts";
+import { Preparation } from "../../../bench/beside/preparation.ts";
+import { callOf, type State, type Work, works } from "../../../bench/beside/works.ts";
+import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
+import { unreachable } from "../../../src/base/assert.ts";
+import { Prng } from "../../../src/base/prng.ts";
+
+/** At the same time, before the keys are deleted and their lease is revoked. */
+const keepingCalls = 5;
+/** A compaction would take the history that the judges need. */
+const usable = Object.values(works).filter(
+  (work) =>
+    work !== works.compact && ["keys", "leasedKeys"].includes(work.needs) && work.door !== "ws",
+);
+
+/** @param note receives each call that was answered. @throws for one that was not. */
+export async function makeHeavyCalls(
+  { seed, endpoints, keys }: { seed: number; endpoints: readonly string[]; keys: number },
+  note: (line: string) => void,
+): Promise<void> {
+  const random = new Prng(seed * 100 + 90);
+  const pick = <T>(from: readonly T[]): T =>
+    from[random.integer(from.length)] ?? unreachable("a choice");
+  const state = await fill(pick(endpoints), keys);
+  const callOne = async (among: (work: Work) => boolean): Promise<void> => {
+    const [work, endpoint] = [pick(usable.filter(among)), pick(endpoints)];
+    const { ms } = await makeHeavyCall(callOf(work, state, endpoint), () =>
+      GrpcConnection.open(endpoint),
+    );
+    note(`${work.text} at ${endpoint} took ${Math.round(ms)} ms`);
+  };
+  await Promise.all(
+    Array.from({ length: keepingCalls }, () => callOne(({ consumes }) => !consumes)),
+  );
+  await Promise.all([
+    callOne(({ consumes, needs }) => !consumes && needs === "keys"),
+    callOne(({ consumes, needs }) => consumes === true && needs === "keys"),
+    callOne((work) => work === works.revoke),
+  ]);
+}
+
+async function fill(endpoint: string, keys: number): Promise<State> {
+  const caller = await GrpcConnection.open(endpoint);
+  try {
+    const preparation = new Preparation(
+      caller,
+      [],
+      {
+        keys,
+        leased: Math.ceil(keys / 3),
+        large: 0,
+      },
+      { endpoint },
+    );
+    await preparation.make("keys");
+    await preparation.make("leasedKeys");
+    return await preparation.state();
+  } finally {
+    caller.close();
+  }
+}

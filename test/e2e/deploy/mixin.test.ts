@@ -1,0 +1,170 @@
+// Prometheus evaluates the conditions of etcd's monitoring mixin, and our own rules, over real scrapes. What happened
+// between two scrapes is taken to happen in each minute of half an hour.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ownCtl } from "../../cli/testEnvironment.ts";
+import { Child } from "../../support/child.ts";
+import { MemberProcesses } from "../../support/memberProcesses.ts";
+import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";
+import { projectRoot, serverEntry } from "../../support/paths.ts";
+import { untilAnswered } from "../../support/turns.ts";
+
+type Page = ReadonlyMap<string, Family>;
+
+const skip =
+  spawnSync("promtool", ["--version"]).status !== 0 && "no promtool (Debian: prometheus)";
+const minutes = 30;
+const size = "etcd_mvcc_db_total_size_in_bytes";
+const used = "etcd_mvcc_db_total_size_in_use_in_bytes";
+const quota = "etcd_server_quota_backend_bytes";
+const failures =
+  "DataLoss|DeadlineExceeded|FailedPrecondition|Internal|ResourceExhausted|Unavailable|Unknown";
+const calls = (codes: string): string =>
+  `sum by (grpc_method) (rate(grpc_server_handled_total{grpc_code=~"${codes}"}[5m]))`;
+const p99 = (name: string): string => `histogram_quantile(0.99, rate(${name}_seconds_bucket[5m]))`;
+
+/** What each alert reads, and when it fires. Times depend on the machine: they only have to be numbers. */
+const mixin: Readonly<Record<string, readonly [reads: string, fires?: string]>> = {
+  etcdMembersDown: ["rate(etcd_network_peer_sent_failures_total[2m])", "> 0.01"],
+  etcdNoLeader: ["etcd_server_has_leader", "== 0"],
+  etcdHighNumberOfLeaderChanges: ["increase(etcd_server_leader_changes_seen_total[15m])", ">= 4"],
+  etcdHighNumberOfFailedGRPCRequests: [`${calls(failures)} / ${calls(".*")}`, "> 0.01"],
+  etcdHighNumberOfFailedProposals: ["rate(etcd_server_proposals_failed_total[15m])", "> 5"],
+  etcdDatabaseQuotaLowSpace: [`${size} / ${quota}`, "> 0.95"],
+  etcdExcessiveDatabaseGrowth: [`predict_linear(${size}[4h], 14400)`, `> ${quota}`],
+  etcdDatabaseHighFragmentationRatio: [`${used} / ${size}`, `< 0.5 and ${used} > 100 * 2^20`],
+  etcdGRPCRequestsSlow: [p99("grpc_server_handling")],
+  etcdMemberCommunicationSlow: [p99("etcd_network_peer_round_trip_time")],
+  etcdHighFsyncDurations: [p99("etcd_disk_wal_fsync_duration")],
+  etcdHighCommitDurations: [p99("etcd_disk_backend_commit_duration")],
+};
+
+const condition = (alert: string): string => mixin[alert]?.join(" ") ?? assert.fail(alert);
+const ours = (alerts: string): string =>
+  `ALERTS{alertstate="firing", alertname=~"Quorlet(${alerts})"}`;
+
+test("alerts read numbers, rest in a sound cluster, and fire when a member dies", {
+  skip,
+}, async (t) => {
+  await using processes = await MemberProcesses.unstarted(2);
+  const children = processes.names.map((name) => spawnMember(processes, name));
+  t.after(() => Promise.all(children.map((child) => child.kill9())));
+  const members = await Promise.all(
+    children.map(async (child) => {
+      const ready = await child.line({
+        pattern: /^ready ETCDCTL_ENDPOINTS=(?:http:..)?(\S+)$/,
+        timeoutMs: 60_000,
+      });
+      return { child, endpoint: ready[1] ?? "" };
+    }),
+  );
+  const { endpoint, before, sound } = await untilAnswered(
+    () => Promise.any(members.map((member) => leaderAtWork(member.endpoint))),
+    "a leader serves without an election",
+  );
+  await members.find((member) => member.endpoint !== endpoint)?.child.kill9();
+  const alone = await untilAnswered(async () => {
+    const page = await scrape(endpoint);
+    assert.equal(numberOf(page, "etcd_server_has_leader"), 0);
+    return page;
+  }, "the leader steps down");
+  const judged = Object.keys(mixin).filter((alert) => mixin[alert]?.[1] !== undefined);
+  const tests = [
+    promTest([before, sound], {
+      some: Object.values(mixin).map(([reads]) => `${reads} >= 0`),
+      none: [...judged.map(condition), ours("NoLeader|Many.*|Peer.*|Failed.*|Quota.*|Alarm")],
+    }),
+    promTest([sound, alone], {
+      some: [
+        condition("etcdNoLeader"),
+        condition("etcdMembersDown"),
+        ours("NoLeader"),
+        ours("PeerDisconnected"),
+      ],
+      none: [condition("etcdDatabaseQuotaLowSpace"), ours("Quota.*|Alarm")],
+    }),
+  ];
+  const file = join(processes.folder, "alerts.json");
+  writeFileSync(
+    file,
+    JSON.stringify({ rule_files: [join(projectRoot, ".deploy/alerts.yml")], tests }),
+  );
+  const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", file], {
+    encoding: "utf8",
+  });
+  assert.equal(status, 0, stdout + stderr);
+});
+
+function spawnMember(processes: MemberProcesses, name: string): Child {
+  const peerUrl = processes.peerUrl(processes.names.indexOf(name));
+  const flags = [
+    `--name=${name}`,
+    `--data-dir=${processes.dataDir(name)}`,
+    `--initial-cluster=${processes.initialCluster(name)}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    `--listen-peer-urls=${peerUrl}`,
+    "--listen-client-urls=http://127.0.0.1:0",
+    "--advertise-client-urls=http://127.0.0.1:0",
+    "--metrics=extensive",
+  ];
+  return new Child({ command: process.execPath, args: [serverEntry, ...flags] });
+}
+
+async function scrape(endpoint: string): Promise<Page> {
+  return parseMetrics(await (await fetch(`http://${endpoint}/metrics`)).text());
+}
+
+/** Two scrapes, between which a put has reached the store. @throws unless the member leads all the while. */
+async function leaderAtWork(endpoint: string) {
+  const before = await scrape(endpoint);
+  assert.equal(numberOf(before, "etcd_server_is_leader"), 1);
+  assert.equal((await ownCtl({ args: ["put", "a", "1", "--endpoints", endpoint] })).code, 0);
+  const hasMoved = (page: Page, name: string): boolean =>
+    numberOf(page, name) !== numberOf(before, name);
+  const sound = await untilAnswered(async () => {
+    const page = await scrape(endpoint);
+    assert.ok(hasMoved(page, "etcd_disk_backend_commit_duration_seconds_count"));
+    return page;
+  }, "the store is written");
+  assert.ok(
+    !hasMoved(sound, "etcd_server_leader_changes_seen_total") &&
+      !hasMoved(sound, "etcd_server_is_leader"),
+  );
+  assert.ok(hasMoved(sound, "etcd_network_peer_round_trip_time_seconds_count"));
+  return { endpoint, before, sound };
+}
+
+/** A test in the form of `promtool test rules`: these expressions have some result, and those have none. */
+function promTest(
+  [before, now]: readonly [Page, Page],
+  { some, none }: Readonly<Record<"some" | "none", readonly string[]>>,
+): object {
+  const series = [...now.values()].flatMap(({ type, samples }) =>
+    samples.map(({ name, labels, value }) => {
+      const isCounted = type === "counter" || type === "histogram";
+      const rise = isCounted ? value - (numberOf(before, name, labels) ?? 0) : 0;
+      const pairs = Object.entries({ ...labels, job: "etcd", instance: "leader" });
+      const values = Array.from({ length: minutes + 1 }, (_, minute) => value + minute * rise);
+      return {
+        series: `${name}{${pairs.map(([label, text]) => `${label}="${text}"`)}}`,
+        values: values.join(" ").replaceAll("Infinity", "Inf"),
+      };
+    }),
+  );
+  const ask = (expr: string, samples: readonly object[]) => ({
+    expr,
+    eval_time: `${minutes}m`,
+    exp_samples: samples,
+  });
+  return {
+    interval: "1m",
+    input_series: series,
+    promql_expr_test: [
+      ...some.map((expr) => ask(`group(${expr})`, [{ labels: "{}", value: 1 }])),
+      ...none.map((expr) => ask(expr, [])),
+    ],
+  };
+}

@@ -1,0 +1,78 @@
+// Containers with one volume, as during a rolling update: each in a network of its own, all of them members of the
+// same name on the same directory. Whoever serves is killed while clients write, again and again.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { AckedLoad } from "../../support/ackedLoad.ts";
+import { Child } from "../../support/child.ts";
+import { serverEntry } from "../../support/paths.ts";
+import { Lab, noLabReason } from "./lab.ts";
+
+const kills = 50;
+/** One serves, one waits, and one is starting, which takes as long as all the rest of a life. */
+const containers = 3;
+/** Acknowledged in each life, before its process is killed with others under way. */
+const writesPerLife = 100;
+const readyMsMax = 60_000;
+
+function startOn(lab: Lab, host: number, dataDir: string): Child {
+  const [command = "", ...args] = lab.on(host, [
+    process.execPath,
+    serverEntry,
+    "member",
+    "--name",
+    "m1",
+    "--data-dir",
+    dataDir,
+    "--initial-cluster",
+    "m1=ws://127.0.0.1:2380",
+    "--listen-client",
+    lab.endpoint(host),
+  ]);
+  return new Child({ command, args });
+}
+
+/** @returns the place of the one that serves first. */
+async function servingOf(members: readonly Child[]): Promise<number> {
+  const lines = members.map(async (member, i) => {
+    await member.line({ pattern: /^ready /, timeoutMs: readyMsMax });
+    return i;
+  });
+  return Promise.any(lines);
+}
+
+suite("containers with one volume", { skip: noLabReason() }, () => {
+  test("one serves at a time, and nothing acknowledged is lost when they are killed in turn", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "quorlet-volume-"));
+    const dataDir = join(folder, "data");
+    await using lab = await Lab.start(containers);
+    const load = new AckedLoad();
+    const members = Array.from({ length: containers }, (_, i) => startOn(lab, i + 1, dataDir));
+    try {
+      for (let kill = 1; kill <= kills; kill++) {
+        const i = await servingOf(members);
+        const serving = members[i];
+        assert.ok(serving);
+        let killed: Promise<void> | undefined;
+        await load.write([lab.endpoint(i + 1)], (count) => {
+          if (count >= writesPerLife) killed ??= serving.kill9();
+          return true;
+        });
+        assert.ok(killed, `its calls failed while it lived:\n${serving.output}`);
+        const others = members.filter((member) => member !== serving);
+        for (const other of others) {
+          assert.doesNotMatch(other.output, /^ready /m, `two served before kill ${kill}`);
+        }
+        await killed;
+        members[i] = startOn(lab, i + 1, dataDir);
+      }
+      assert.ok(load.ackedCount >= kills * writesPerLife);
+      await load.verify([lab.endpoint((await servingOf(members)) + 1)]);
+    } finally {
+      await Promise.all(members.map((member) => member.kill9()));
+      rmSync(folder, { recursive: true, force: true });
+    }
+  });
+});

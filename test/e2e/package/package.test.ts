@@ -1,0 +1,235 @@
+// The package as a project gets it: what it holds, every way of importing it, and the examples of the documents.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { after, before, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { Cluster } from "../../../src/quorlet.ts";
+import { projectRoot } from "../../support/paths.ts";
+
+const run = promisify(execFile);
+const timeoutMs = 120_000;
+/** A project with the package, what that depends on, and the types of Node. */
+const project = mkdtempSync(join(tmpdir(), "quorlet-package-"));
+after(() => rmSync(project, { recursive: true, force: true }));
+let files: readonly string[] = [];
+
+before(async () => {
+  const pack = ["pack", "--ignore-scripts", "--json", "--pack-destination", project];
+  const { stdout } = await run("npm", pack, { cwd: projectRoot, timeout: timeoutMs });
+  const [packed]: readonly Packed[] = Object.values(JSON.parse(stdout));
+  assert.ok(packed);
+  files = packed.files.map(({ path }) => path);
+  const home = join(project, "node_modules/quorlet");
+  mkdirSync(home, { recursive: true });
+  await run("tar", ["-xzf", join(project, packed.filename), "-C", home, "--strip-components=1"]);
+  const { dependencies, optionalDependencies }: About = JSON.parse(
+    readFileSync(join(home, "package.json"), "utf8"),
+  );
+  const needed = Object.keys({ ...dependencies, ...optionalDependencies });
+  for (const name of [...needed, "@types/node", "undici-types"]) {
+    const place = join(project, "node_modules", name);
+    mkdirSync(dirname(place), { recursive: true });
+    symlinkSync(join(projectRoot, "node_modules", name), place);
+  }
+});
+
+interface Packed {
+  readonly filename: string;
+  readonly files: readonly { readonly path: string }[];
+}
+
+interface About {
+  readonly dependencies: Readonly<Record<string, string>>;
+  readonly optionalDependencies: Readonly<Record<string, string>>;
+}
+
+/** Runs a program of the project. @returns the lines that it printed. */
+async function program(name: string, text: string): Promise<readonly string[]> {
+  writeFileSync(join(project, name), text);
+  // A test within speaks for people, not to the runner of this one.
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+  const options = { cwd: project, timeout: timeoutMs, env };
+  const { stdout } = await run(process.execPath, [name], options);
+  return stdout.trimEnd().split("\n");
+}
+
+async function compile(flags: readonly string[], sources: Readonly<Record<string, string>>) {
+  for (const [name, text] of Object.entries(sources)) writeFileSync(join(project, name), text);
+  const compiler = join(projectRoot, "node_modules/typescript/bin/tsc");
+  const args = [compiler, "--noEmit", "--strict", "--target", "es2022", ...flags];
+  const options = { cwd: project, timeout: timeoutMs };
+  await run(process.execPath, [...args, ...Object.keys(sources)], options).catch(
+    (error: Error & { readonly stdout: string }) => assert.fail(error.stdout || error.message),
+  );
+}
+
+test("the package holds what runs and its types", () => {
+  const beside = ["LICENSE", "README.md", "package.json"];
+  const strange = files.filter(
+    (path) =>
+      !beside.includes(path) && !/^\.build\/bundle\/.*(\.c?js|\.c?js\.map|\.d\.ts)$/.test(path),
+  );
+  assert.deepEqual(strange.toSorted(), [
+    ".build/bundle/LICENSES.txt",
+    ".build/bundle/types/cjs/package.json",
+    ".build/bundle/types/package.json",
+    ".build/bundle/ui/icon.svg.gz",
+    ".build/bundle/ui/index.html.gz",
+    ".build/bundle/ui/page.css.gz",
+    ".build/bundle/ui/page.js.gz",
+    ".build/bundle/ui/simulator.js.gz",
+  ]);
+});
+
+test("programs import it and require it", async () => {
+  const use = `
+    const cluster = await Cluster.start({ members: 1, dataDir: "data" });
+    console.log((await cluster.client().get("a"))?.text());
+    await cluster.client().put("a", "kept");
+    await cluster.close();`;
+  const imported = await program("a.mjs", `import { Cluster } from "quorlet";${use}`);
+  assert.deepEqual(imported, ["undefined"]);
+  const required = `const { Cluster } = require("quorlet"); (async () => {${use}})();`;
+  assert.deepEqual(await program("b.cjs", required), ["kept"]);
+});
+
+test("a run leaves bytecode for the next, which replaces it only if it is of no use", async () => {
+  const bundle = join(project, "node_modules/quorlet/.build/bundle");
+  const help = (env = {}) => run(process.execPath, [join(bundle, "main.js"), "put", "-h"], { env });
+  const caches = () => readdirSync(bundle).filter((name) => /^kv-.*\.cache$/.test(name));
+  const plain = await help({ NODE_DISABLE_COMPILE_CACHE: "1" });
+  assert.deepEqual(caches(), []);
+  assert.deepEqual(await help(), plain);
+  assert.equal(caches().length, 1);
+  const file = join(bundle, caches().join());
+  const { ino } = statSync(file);
+  assert.deepEqual(await help(), plain);
+  assert.equal(statSync(file).ino, ino);
+  truncateSync(file, 1_000);
+  assert.deepEqual(await help(), plain);
+  assert.ok(statSync(file).size > 1_000);
+  const damaged = readFileSync(file).fill(0, 4_096, 8_192);
+  writeFileSync(file, damaged);
+  assert.deepEqual(await help(), plain);
+  assert.ok(!readFileSync(file).equals(damaged));
+});
+
+test("pages need one file", async () => {
+  const page = mkdtempSync(join(tmpdir(), "quorlet-page-"));
+  after(() => rmSync(page, { recursive: true, force: true }));
+  const file = join(page, "browser.mjs");
+  copyFileSync(join(project, "node_modules/quorlet/.build/bundle/browser.js"), file);
+  const { connect } = await import(pathToFileURL(file).href);
+  assert.equal(typeof connect, "function");
+});
+
+test("its command alone says what to run", async () => {
+  const command = join(project, "node_modules/quorlet", ".build/bundle/main.js");
+  const said = async (variables: Readonly<Record<string, string>>): Promise<string> => {
+    const env = { PATH: process.env.PATH, ...variables };
+    const error = await run(process.execPath, [command], { env }).then(
+      () => assert.fail("a script would take it for a server that ran"),
+      (failure: Error & { readonly stderr: string }) => failure,
+    );
+    return error.stderr;
+  };
+  assert.match(await said({}), /^ {2}quorlet dev$/m);
+  assert.match(await said({ npm_command: "exec" }), /^ {2}npx quorlet dev$/m);
+});
+
+test("modules, CommonJS and pages find its types", async () => {
+  const use = `
+    const client: Client = connect("ws://127.0.0.1");
+    const text: Promise<string | undefined> = client.get("a").then((pair) => pair?.text());
+    // @ts-expect-error: a value is missing
+    client.put("a");
+    void text;`;
+  const cluster = "export const one: Promise<Cluster> = Cluster.start({ members: 1 });";
+  for (const module of ["node16", "nodenext"]) {
+    await compile(["--module", module, "--lib", "es2022", "--types", "node"], {
+      "a.mts": `import { type Client, Cluster, connect } from "quorlet"; ${cluster} ${use}`,
+      "b.cts": `import { type Client, Cluster, connect } from "quorlet"; ${cluster} ${use}`,
+    });
+  }
+  const forPages = ["--module", "esnext", "--moduleResolution", "bundler", "--types", ""];
+  await compile([...forPages, "--lib", "es2022,dom"], {
+    "c.ts": `import { type Client, connect } from "quorlet/browser"; ${use} document.title = "";`,
+  });
+});
+
+test("its types tell what programs use, and nothing of how it works", async () => {
+  const rooms = files.map((path) => /types\/(\w+)\//.exec(path)?.[1]);
+  const inner = ["raft", "transport", "host", "door", "mvcc", "watch"];
+  assert.deepEqual(
+    inner.filter((room) => rooms.includes(room)),
+    [],
+  );
+  const members = `
+    import type { Lease, Lock, Watch } from "quorlet/browser";
+    import type { Condition, Lease as Same, Operation } from "quorlet";
+    type Found = [Lease["lost"], Lock["held"], Watch["revision"], Condition, Operation];
+    // @ts-expect-error
+    type Hidden = Lease["onLost"] | Watch["onEvents"];
+    export const is: (lease: Same) => Lease = (lease) => lease;
+    export type All = [Found, Hidden];`;
+  await compile(["--module", "nodenext", "--lib", "es2022", "--types", "node"], {
+    "members.mts": members,
+  });
+});
+
+test("the program of the README is one in TypeScript and in CommonJS as well", async () => {
+  const readme = readFileSync(join(projectRoot, "README.md"), "utf8");
+  const [, text = ""] = /```js\n(.*?)```/s.exec(readme) ?? [];
+  const [line = "", ...rest] = text.split("\n");
+  assert.equal(line, 'import { Cluster } from "quorlet";');
+  // The settings that `tsc --init` writes.
+  const strict = [
+    "--noUncheckedIndexedAccess",
+    "--exactOptionalPropertyTypes",
+    "--isolatedModules",
+  ];
+  await compile(["--module", "nodenext", "--lib", "esnext", "--types", "node", ...strict], {
+    "readme.mts": text,
+  });
+  const required = `const { Cluster } = require("quorlet");\n(async () => {${rest.join("\n")}})();`;
+  assert.deepEqual(await program("readme.cjs", required), ["hello"]);
+});
+
+test("the examples of the README and the pages run as they stand", async () => {
+  const pages = ["README.md", "src/docs/embed.md", "src/docs/client.md"];
+  const examples = pages.flatMap((page) => {
+    const text = readFileSync(join(projectRoot, page), "utf8");
+    return [...text.matchAll(/```js\n(.*?)```/gs)].map(([, example = ""]) => example);
+  });
+  // Their cluster has the ports of `npm start`, which others may have here.
+  await using cluster = await Cluster.start();
+  const ports = ["127.0.0.1:2379", "127.0.0.1:22379", "127.0.0.1:32379"];
+  for (const example of examples) {
+    const text = ports.reduce(
+      (all, port, i) => all.replaceAll(port, cluster.endpoints[i] ?? ""),
+      example,
+    );
+    // Behind each line that prints stands what it prints.
+    const expected = [...example.matchAll(/console\.log\(.*\); \/\/ (.*)/g)].map(
+      ([, line]) => line,
+    );
+    const printed = await program("example.mjs", text);
+    if (expected.length > 0) assert.deepEqual(printed, expected, example);
+    else assert.match(printed.join("\n"), /^. pass 1$/m, example);
+  }
+});

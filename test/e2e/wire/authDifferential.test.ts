@@ -1,0 +1,53 @@
+// Users with random roles get the answers of a real etcd.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Known, runAuthDifferential } from "../../support/authDifferential.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { serveMember } from "../../support/servedMember.ts";
+
+const binary = findEtcd();
+const skip = binary ? false : noEtcdReason;
+const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
+const callCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? 5000);
+
+/** Each stands in docs/limits.md. */
+const known: readonly Known[] = [
+  {
+    why: "every user may ask for the status",
+    isIt: ({ path }, _caller, wanted, got) =>
+      path.endsWith("/Status") && wanted.startsWith("7") && got === "{}",
+  },
+  {
+    why: "GHSA-xg4h-6gfc-h4m8: the right to one key lets etcd 3.5.30 watch all from it on",
+    isIt: ({ path, fields }, _caller, wanted, got) =>
+      path.endsWith("/Watch") &&
+      JSON.stringify(fields).includes('"range_end":{"type":"Buffer","data":[0]}') &&
+      !wanted.includes("canceled") &&
+      got.includes("permission denied"),
+  },
+  {
+    why: "etcd lets out what it says to itself",
+    isIt: (_call, _caller, wanted, got) =>
+      /^2 auth: /.test(wanted) && got.replace(/^\d+ etcdserver: /, "2 auth: ") === wanted,
+  },
+];
+
+test("random calls of random users get the answers of a real etcd", { skip }, async (t) => {
+  assert.ok(binary);
+  const cheap = ["--bcrypt-cost", "4"];
+  await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync", ...cheap] });
+  await using subject = await serveMember(cheap);
+  t.diagnostic(`seed ${seed}`);
+  const endpoints = { oracle: oracle.endpoints[0] ?? "", subject: subject.endpoint };
+  const { counts, known: found } = await runAuthDifferential(
+    { seed, callCount, ...endpoints },
+    known,
+  );
+  t.diagnostic(
+    [...counts]
+      .map(([label, count]) => `${label}: ${count}`)
+      .sort()
+      .join("\n"),
+  );
+  t.diagnostic([...found].map(([why, count]) => `${why}: ${count}`).join(", "));
+});

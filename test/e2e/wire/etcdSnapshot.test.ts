@@ -1,0 +1,131 @@
+// `etcdctl snapshot save` from our members: etcd's own tools take the file, and a real etcd that begins
+// with it holds what we hold.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { createHash } from "node:crypto";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { Cluster } from "../../../src/quorlet.ts";
+import { readBolt, statusOf } from "../../support/boltReader.ts";
+import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
+import { base64, fill, Gateway, toldOf } from "../../support/manifoldState.ts";
+import { untilAnswered } from "../../support/turns.ts";
+import { makeUsers, User } from "../../support/user.ts";
+import { WireClient } from "../../support/wireClient.ts";
+
+const etcd = findEtcd();
+const etcdutl = etcd && etcdutlOf(etcd);
+const client = findEtcdctls().at(0);
+const noUsers = etcd ? client === undefined && noEtcdctlReason : noEtcdReason;
+const run = promisify(execFile);
+const sha256Bytes = 32;
+
+async function saved(endpoint: string, file: string): Promise<Buffer> {
+  assert.ok(client);
+  const args = ["snapshot", "save", file];
+  const { code, stderr } = await etcdctl({ binary: client, endpoints: [endpoint], args });
+  assert.equal(code, 0, stderr);
+  const bytes = readFileSync(file);
+  const state = bytes.subarray(0, -sha256Bytes);
+  assert.ok(createHash("sha256").update(state).digest().equals(bytes.subarray(-sha256Bytes)));
+  return state;
+}
+
+const skip =
+  etcdutl === undefined || !existsSync(etcdutl)
+    ? noEtcdReason
+    : client === undefined && noEtcdctlReason;
+
+test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
+  skip,
+}, async (t) => {
+  assert.ok(etcd && etcdutl);
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-etcd-snapshot-"));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  await using cluster = await Cluster.start({ members: 1, dataDir: join(folder, "ours") });
+  const ours = new Gateway(cluster.member(0).endpoint);
+  t.after(() => ours.close());
+  const filled = await fill(ours);
+  const file = join(folder, "snapshot.db");
+  const state = readBolt(await saved(cluster.member(0).endpoint, file));
+
+  const { stdout } = await run(etcdutl, ["snapshot", "status", file, "-w", "json"]);
+  const status = JSON.parse(stdout);
+  assert.deepEqual(
+    { hash: status.hash, revision: status.revision, totalKey: status.totalKey },
+    { ...statusOf(state), revision: filled.revision },
+  );
+
+  await using restored = await Etcd.start({ binary: etcd, snapshot: file });
+  const theirs = new Gateway(restored.endpoints[0] ?? "");
+  t.after(() => theirs.close());
+  assert.deepEqual(await toldOf(theirs, filled), await toldOf(ours, filled));
+  // Versions go on too.
+  for (const side of [ours, theirs]) {
+    for (const memberID of ["7", "18446744073709551615"]) {
+      const alarm = { action: "DEACTIVATE", alarm: "NOSPACE", memberID };
+      assert.equal((await side.ask("/v3/maintenance/alarm", alarm)).alarms.length, 1);
+    }
+    await side.put("k2", "anew");
+  }
+  const query = { key: base64("k2") };
+  const [mine, yours] = await Promise.all(
+    [ours, theirs].map(async (side) => (await side.ask("/v3/kv/range", query)).kvs),
+  );
+  assert.deepEqual(yours, mine);
+
+  const learner = await cluster.addMember({ learner: true });
+  const atLearner = new Gateway(learner.endpoint);
+  t.after(() => atLearner.close());
+  await untilAnswered(async () => {
+    const read = { ...query, serializable: true };
+    const { header } = await atLearner.ask("/v3/kv/range", read);
+    assert.equal(Number(header.revision), filled.revision + 1);
+  }, "the learner has it all");
+  const { buckets } = readBolt(await saved(learner.endpoint, join(folder, "learner.db")));
+  assert.equal(buckets.get("key")?.length, (state.buckets.get("key")?.length ?? 0) + 1);
+  assert.match(`${buckets.get("meta")?.[0]?.value}`, /^\{"voters":\[\d+\],"learners":\[\d+\],/);
+
+  for (let i = 0; i < 6; i++) await ours.beginSnapshot();
+  await untilAnswered(async () => {
+    assert.equal(await ours.openReadTransactions(), 0);
+  }, "callers that left hold no state");
+});
+
+test("users, roles and the switch come along", { skip: noUsers }, async () => {
+  assert.ok(etcd && client);
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-users-"));
+  await using cluster = await Cluster.start({ members: 1, auth: { bcryptCost: 4 } });
+  const wire = new WireClient(cluster.endpoints[0] ?? "");
+  await makeUsers(wire);
+  const snapshot = join(folder, "snapshot");
+  const save = ["--user", "root:root", "snapshot", "save", snapshot];
+  const saved = await etcdctl({ binary: client, endpoints: cluster.endpoints, args: save });
+  assert.equal(saved.code, 0, saved.stderr);
+  await using real = await Etcd.start({ binary: etcd, snapshot });
+  const copy = new WireClient(real.endpoints[0] ?? "");
+  const questions: readonly (readonly [string, string, object])[] = [
+    ["UserList", "AuthUserListRequest", {}],
+    ["UserGet", "AuthUserGetRequest", { name: "ann" }],
+    ["RoleGet", "AuthRoleGetRequest", { role: "r" }],
+    ["AuthStatus", "AuthStatusRequest", {}],
+  ];
+  const told: string[] = [];
+  for (const server of [wire, copy]) {
+    const [root, ann] = [await new User(server).logIn("root"), await new User(server).logIn("ann")];
+    const answers = [await ann.put("a"), await ann.put("secret")];
+    for (const [method, name, fields] of questions) {
+      const { header, ...answer } = await root.answer(`Auth/${method}`, name, fields);
+      answers.push(JSON.stringify(answer));
+    }
+    told.push(answers.join("\n"));
+    server.close();
+  }
+  assert.equal(told[1], told[0]);
+  assert.match(told[0] ?? "", /^ok\n7 etcdserver: permission denied\n.*ann/);
+  rmSync(folder, { recursive: true });
+});

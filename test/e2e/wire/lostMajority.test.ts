@@ -1,0 +1,31 @@
+// Two of three members are gone: the third one says that it is alive, not ready, and why, without a wait.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { connect } from "../../../src/client/connect.ts";
+import { Cluster } from "../../../src/cluster/cluster.ts";
+
+const timing = { tickMs: 20, electionTicks: 10, heartbeatTicks: 1 };
+
+test("a member without the majority is alive and not ready, and is both when the others are back", async () => {
+  await using cluster = await Cluster.start({ members: 3, timing });
+  const [first, ...others] = cluster.members;
+  assert.ok(first);
+  const get = async (path: string): Promise<string> => {
+    const response = await fetch(`http://${first.endpoint}${path}`);
+    return `${response.status} ${await response.text()}`;
+  };
+  const client = connect(`http://${first.endpoint}`);
+  await client.put("k", "v");
+  assert.match(await get("/readyz"), /^200 /);
+  await Promise.all(others.map((member) => member.kill()));
+  // The first answer comes when the member knows it: long before the time of a request is over.
+  assert.match(
+    await get("/readyz"),
+    /^503 .*\[-\]linearizable_read failed: etcdserver: no leader/s,
+  );
+  assert.match(await get("/livez"), /^200 /);
+  assert.equal((await client.get("k", { serializable: true }))?.text(), "v");
+  await Promise.all(others.map((member) => member.restart()));
+  while (!/^200 /.test(await get("/readyz")));
+  client.close();
+});

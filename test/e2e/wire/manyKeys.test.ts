@@ -1,0 +1,52 @@
+// A real member with enough keys for its store to be surveyed, and for a deletion to be long.
+import assert from "node:assert/strict";
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
+import { putOf } from "../../../bench/load/manyKeys.ts";
+import { callAll } from "../../../bench/scale/callers.ts";
+import { fillKeys } from "../../../bench/scale/fill.ts";
+import { surveyedBytesMin } from "../../../src/server/host/storeSurvey.ts";
+import { encodeMessage } from "../../support/messages.ts";
+import { Server } from "../../support/server.ts";
+import { WatchClient } from "../../support/watchClient.ts";
+
+const keys = 100_000;
+
+test("a start surveys the store, and a watcher gets a long deletion whole", async (t) => {
+  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-many-keys-"));
+  t.after(() => rmSync(dataDir, { recursive: true }));
+  {
+    await using first = await Server.start({ members: 1, dataDir });
+    const filler = await GrpcConnection.open(first.endpoints[0] ?? "");
+    await fillKeys([filler], { puts: keys, keys });
+    // A physical compaction is answered when the store has everything, however slow the disk is.
+    const messageOf = () => encodeMessage("CompactionRequest", { revision: 2, physical: true });
+    await callAll([filler], { path: "/etcdserverpb.KV/Compact", count: 1, messageOf });
+    filler.close();
+    await first.stop();
+  }
+  const member = readdirSync(dataDir).find((name) => name.startsWith("member-")) ?? "";
+  const store = join(dataDir, member, "store");
+  assert.ok(statSync(join(store, "data.mdb")).size >= surveyedBytesMin);
+  writeFileSync(join(store, "keys.cache"), "of an earlier release");
+  await using server = await Server.start({ members: 1, dataDir });
+  assert.ok(!readdirSync(store).includes("keys.cache"));
+  const [endpoint = ""] = server.endpoints;
+  const doomed = Array.from({ length: 5_000 }, (_, i) => putOf(i));
+  const range = { key: putOf(0).key, range_end: putOf(doomed.length).key };
+  const stream = new WatchClient(endpoint, { hasleader: "true" });
+  stream.create({ ...range, prev_kv: true });
+  await stream.until("created", () => stream.answers.length === 1);
+  const caller = await GrpcConnection.open(endpoint);
+  const messageOf = () => encodeMessage("DeleteRangeRequest", range);
+  await callAll([caller], { path: "/etcdserverpb.KV/DeleteRange", count: 1, messageOf });
+  await stream.until("the events", () => stream.answers.length === 2);
+  for (const each of [caller, stream]) each.close();
+  assert.deepEqual(
+    stream.answers[1]?.events?.map(({ kv, prev_kv }) => [kv?.key, prev_kv?.value]),
+    doomed.map(({ key, value }) => [key, value]),
+  );
+});

@@ -1,0 +1,92 @@
+// A quota of 64 MiB is filled under load, beside a real etcd: both refuse alike. After a compaction and a delete
+// Quorlet goes on by itself; etcd waits for its operator.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { CallError } from "../../../src/client/callError.ts";
+import type { Client } from "../../../src/client/client.ts";
+import { connect } from "../../../src/client/connect.ts";
+import { Cluster } from "../../../src/cluster/cluster.ts";
+import { onEachEngine } from "../../storage/storeFixture.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
+
+const quotaBytes = 64 << 20;
+const value = new Uint8Array(64 << 10).fill(7);
+const callers = 16;
+const binary = findEtcdctls().at(0);
+
+const refusal = "8 etcdserver: mvcc: database space exceeded";
+
+/** Puts over a few keys until each caller was refused. @returns how many were acknowledged. */
+async function fill(client: Client): Promise<number> {
+  let acked = 0;
+  const caller = async (id: number): Promise<void> => {
+    for (;;) {
+      const refused = await refusalOf(client, `load/${id}`);
+      if (refused !== undefined) return assert.equal(refused, refusal);
+      acked++;
+    }
+  };
+  await Promise.all(Array.from({ length: callers }, (_, id) => caller(id)));
+  return acked;
+}
+
+async function refusalOf(client: Client, key: string): Promise<string | undefined> {
+  try {
+    await client.put(key, value);
+    return undefined;
+  } catch (error) {
+    assert.ok(error instanceof CallError);
+    return `${error.code} ${error.message}`;
+  }
+}
+
+/** What operators are told to do: old history and what nobody needs goes. */
+async function makeRoom(client: Client): Promise<void> {
+  const { header } = await client.delete({ prefix: "load/" });
+  await client.compact(header.revision, { physical: true });
+}
+
+onEachEngine("a full store goes on when there is room again", async (storeEngine) => {
+  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-quota-"));
+  try {
+    const quota = { bytes: quotaBytes };
+    await using cluster = await Cluster.start({ members: 1, dataDir, storeEngine, quota });
+    const client = connect(`http://${cluster.endpoints[0]}`);
+    const bytes = (await fill(client)) * value.length;
+    assert.ok(bytes > 0.8 * quotaBytes && bytes <= 1.1 * quotaBytes, `${bytes} bytes`);
+    const alarms = await client.maintenance.alarms();
+    assert.deepEqual(
+      alarms.map(({ kind }) => kind),
+      ["noSpace"],
+    );
+    await makeRoom(client);
+    while ((await client.maintenance.alarms()).length > 0);
+    assert.equal(await refusalOf(client, "after"), undefined);
+    client.close();
+  } finally {
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+});
+
+test("etcd refuses alike, and waits for its operator", async (t) => {
+  const etcdBinary = findEtcd();
+  if (etcdBinary === undefined) return t.skip(noEtcdReason);
+  if (binary === undefined) return t.skip(noEtcdctlReason);
+  const flags = [`--quota-backend-bytes=${quotaBytes}`];
+  await using etcd = await Etcd.start({ binary: etcdBinary, flags });
+  const client = connect(`http://${etcd.endpoints[0]}`);
+  const acked = await fill(client);
+  assert.ok(acked * value.length > 0.8 * quotaBytes, `${acked} puts`);
+  await makeRoom(client);
+  assert.equal(await refusalOf(client, "after"), refusal);
+  for (const args of [["defrag"], ["alarm", "disarm"]]) {
+    const answer = await etcdctl({ binary, endpoints: etcd.endpoints, args });
+    assert.equal(answer.code, 0, answer.stderr);
+  }
+  assert.equal(await refusalOf(client, "after"), undefined);
+  client.close();
+});

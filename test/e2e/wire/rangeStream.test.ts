@@ -1,0 +1,60 @@
+// Ranges of any length by `client.scan`: streamed by members of Quorlet, in pages by an etcd that has no streams.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Client, Cluster, connect } from "../../../src/quorlet.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+
+const keyCount = 5_000;
+const keyOf = (i: number): string => `big/${String(i).padStart(5, "0")}`;
+
+async function fill(client: Client): Promise<void> {
+  const all = Array.from({ length: keyCount }, (_, i) => client.put(keyOf(i), `${i}`.repeat(20)));
+  await Promise.all([...all, client.put("bigger", "out of range")]);
+}
+
+/** Reads all of the range while its keys go, and must not notice. */
+async function scanWhileKeysGo(client: Client): Promise<void> {
+  await fill(client);
+  const keys: string[] = [];
+  for await (const pair of client.scan({ prefix: "big/" })) {
+    if (keys.length === 0) await client.delete({ from: keyOf(1), to: keyOf(keyCount) });
+    keys.push(pair.keyText());
+  }
+  assert.deepEqual(
+    keys,
+    Array.from({ length: keyCount }, (_, i) => keyOf(i)),
+  );
+  assert.equal((await client.getAll({ prefix: "big/" }, { countOnly: true })).count, 1);
+}
+
+test("a scan shows one revision, over every door", async () => {
+  await using cluster = await Cluster.start({ members: 3 });
+  await scanWhileKeysGo(cluster.client());
+  await scanWhileKeysGo(cluster.client().namespace("mine/"));
+  const remote = connect(cluster.endpoints);
+  await scanWhileKeysGo(remote);
+  remote.close();
+});
+
+test("a scan goes on at another member when its own dies", async () => {
+  await using cluster = await Cluster.start({ members: 3 });
+  const client = cluster.client();
+  await fill(client);
+  let count = 0;
+  for await (const pair of client.scan({ prefix: "big/" })) {
+    assert.equal(pair.keyText(), keyOf(count++));
+    if (count === 1_500) await cluster.members.find(({ role }) => role === "leader")?.kill();
+  }
+  assert.equal(count, keyCount);
+});
+
+test("a scan of an etcd without streams", {
+  skip: findEtcd() === undefined && noEtcdReason,
+}, async () => {
+  const binary = findEtcd();
+  assert.ok(binary);
+  await using etcd = await Etcd.start({ binary });
+  const client = connect(etcd.endpoints);
+  await scanWhileKeysGo(client);
+  client.close();
+});

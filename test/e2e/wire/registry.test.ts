@@ -1,0 +1,130 @@
+// Members that find each other through a registry: the keys of another cluster, of Quorlet or of etcd.
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { memberId } from "../../../src/cluster/identity.ts";
+import { membersByRegistry } from "../../../src/cluster/registry.ts";
+import { StartError } from "../../../src/cluster/startError.ts";
+import { Cluster, connect } from "../../../src/quorlet.ts";
+import { Child } from "../../support/child.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { freePorts } from "../../support/memberProcesses.ts";
+import { serverEntry } from "../../support/paths.ts";
+
+const startTimeoutMs = 60_000;
+const folderOf = (token: string): string => `/_etcd/registry/${token}`;
+const never = new AbortController().signal;
+
+interface Entering {
+  readonly name: string;
+  readonly onWaiting?: (awaited: string) => void;
+  readonly signal?: AbortSignal;
+}
+
+const urlOf = (name: string): string => `http://${name}.test:2380`;
+
+function enter(
+  endpoints: readonly string[],
+  token: string,
+  { name, onWaiting = () => {}, signal = never }: Entering,
+) {
+  const address = { token, endpoints, tls: undefined, credentials: undefined };
+  return membersByRegistry(address, { self: { name, peerUrls: [urlOf(name)] }, signal, onWaiting });
+}
+
+test("members wait for one another, and agree on the order in which they came", async () => {
+  await using registry = await Cluster.start({ members: 1 });
+  const client = registry.client();
+  await client.put(`${folderOf("t")}/_config/size`, "2");
+  const news = new EventEmitter();
+  const onWaiting = (awaited: string): boolean => news.emit("waiting", awaited);
+  const first = enter(registry.endpoints, "t", { name: "b", onWaiting });
+  assert.deepEqual(await once(news, "waiting"), ["1 of 2 members are in the registry"]);
+  const wanted = ["b", "a"].map((name) => ({ name, peerUrls: [urlOf(name)] }));
+  assert.deepEqual(await enter(registry.endpoints, "t", { name: "a" }), wanted);
+  assert.deepEqual(await first, wanted);
+  // Whoever is entered may ask again; there is no room for others.
+  assert.deepEqual(await enter(registry.endpoints, "t", { name: "a" }), wanted);
+  await assert.rejects(enter(registry.endpoints, "t", { name: "c" }), {
+    message: "failed to join discovery cluster (discovery: cluster is full)",
+  });
+  const entered = await client.getAll({ prefix: `${folderOf("t")}/members/` });
+  const ownKey = `${folderOf("t")}/members/${memberId([urlOf("a")], "t").toString(16)}`;
+  assert.equal(entered.pairs.find((pair) => pair.keyText() === ownKey)?.text(), `a=${urlOf("a")}`);
+});
+
+test("a registry that was not prepared says so, and a signal ends the waiting", async () => {
+  await using registry = await Cluster.start({ members: 1 });
+  const { endpoints } = registry;
+  const client = registry.client();
+  await assert.rejects(enter(endpoints, "none", { name: "a" }), (error) => {
+    assert.ok(error instanceof StartError);
+    assert.match(error.message, /discovery: size key not found/);
+    return true;
+  });
+  for (const size of ["0", "-1", "three", ""]) {
+    await client.put(`${folderOf("bad")}/_config/size`, size);
+    await assert.rejects(enter(endpoints, "bad", { name: "a" }), /discovery: size key is bad/);
+  }
+  await client.put(`${folderOf("odd")}/_config/size`, "2");
+  await client.put(`${folderOf("odd")}/members/1`, "no address");
+  await assert.rejects(enter(endpoints, "odd", { name: "a" }), /discovery: invalid peer URL/);
+
+  await client.put(`${folderOf("long")}/_config/size`, "2");
+  const leaving = new AbortController();
+  const waiting = enter(endpoints, "long", {
+    name: "a",
+    signal: leaving.signal,
+    onWaiting: () => leaving.abort(),
+  });
+  await assert.rejects(waiting, { name: "EtcdError", message: "etcdserver: request canceled" });
+});
+
+/** Starts three members that know nothing but the registry; each must see a put of the first one. */
+async function startThree(endpoint: string): Promise<void> {
+  const registry = connect(endpoint);
+  await registry.put(`${folderOf("three")}/_config/size`, "3");
+  registry.close();
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-registry-"));
+  const ports = await freePorts(3);
+  const children = ports.map((port, i) => {
+    const args = ["--name", `n${i}`, "--data-dir", join(folder, `n${i}`)];
+    const peers = `http://127.0.0.1:${port}`;
+    args.push("--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers);
+    args.push("--listen-client-urls", "http://127.0.0.1:0");
+    args.push("--advertise-client-urls", "http://127.0.0.1:0");
+    args.push("--discovery-token", "three", "--discovery-endpoints", endpoint);
+    return new Child({ command: process.execPath, args: [serverEntry, ...args] });
+  });
+  try {
+    const ready = { pattern: /^ready ETCDCTL_ENDPOINTS=(\S+)$/, timeoutMs: startTimeoutMs };
+    const found = await Promise.all(children.map((child) => child.line(ready)));
+    const clients = found.map(([, address = ""]) => connect(address));
+    await clients[0]?.put("greeting", "hello");
+    for (const client of clients) {
+      assert.equal((await client.get("greeting"))?.text(), "hello");
+      assert.equal((await client.memberList()).members.length, 3);
+      client.close();
+    }
+  } finally {
+    await Promise.all(children.map((child) => child.kill9()));
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+test("three members find each other by a registry in Quorlet", async () => {
+  await using registry = await Cluster.start({ members: 1 });
+  await startThree(registry.endpoints[0] ?? "");
+});
+
+test("three members find each other by a registry in etcd", {
+  skip: findEtcd() === undefined && noEtcdReason,
+}, async () => {
+  const binary = findEtcd();
+  assert.ok(binary);
+  await using etcd = await Etcd.start({ binary });
+  await startThree(etcd.endpoints[0] ?? "");
+});

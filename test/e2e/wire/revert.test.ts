@@ -1,0 +1,415 @@
+// A range goes back to an earlier revision, on Quorlet and on a real etcd, with writers beside it.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { test } from "node:test";
+import { EtcdError, StatusCode } from "../../../src/base/errors.ts";
+import type { CallError } from "../../../src/client/callError.ts";
+import type { Client } from "../../../src/client/client.ts";
+import { connect } from "../../../src/client/connect.ts";
+import type { CallOptions } from "../../../src/client/connection/channel.ts";
+import type { TxnResult } from "../../../src/client/results.ts";
+import { type RevertChange, type RevertStore, revertRange } from "../../../src/client/revert.ts";
+import { Txn } from "../../../src/client/txn.ts";
+import { Cluster } from "../../../src/cluster/cluster.ts";
+import { ownCtl } from "../../cli/testEnvironment.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+
+interface Server extends AsyncDisposable {
+  readonly endpoints: readonly string[];
+}
+
+const binary = findEtcd();
+const servers = [
+  { name: "Quorlet", skip: false, start: (): Promise<Server> => Cluster.start({ members: 1 }) },
+  {
+    name: "etcd",
+    skip: binary === undefined && noEtcdReason,
+    start: (): Promise<Server> => Etcd.start({ binary: binary ?? assert.fail("there is one") }),
+  },
+] as const;
+
+const range = { prefix: "app/" };
+
+async function valuesOf(client: Client): Promise<Readonly<Record<string, string>>> {
+  const values: Record<string, string> = {};
+  for await (const pair of client.scan(range)) values[pair.keyText()] = pair.text();
+  return values;
+}
+
+function told(change: RevertChange): string {
+  const key = Buffer.from(change.key).toString();
+  if (change.kind === "delete") return `delete ${key}`;
+  const lost = change.kind === "put" && change.lostLease !== undefined ? " without lease" : "";
+  return `${change.kind} ${key}=${change.pair?.text()}${lost}`;
+}
+
+/** The client, with something around the sending of each transaction. */
+const sendingBy = (
+  client: Client,
+  send: (commit: () => ReturnType<Txn["commit"]>) => ReturnType<Txn["commit"]>,
+): RevertStore => ({
+  get: (key, options) => client.get(key, options),
+  scan: (keys, options) => client.scan(keys, options),
+  timeToLive: (id, options) => client.timeToLive(id, options),
+  txn: () => {
+    const txn = client.txn();
+    const commit = txn.commit.bind(txn);
+    txn.commit = (options) => send(() => commit(options));
+    return txn;
+  },
+});
+
+for (const { name, skip, start } of servers) {
+  test(`${name}: keys get their old values, and newer keys go`, { skip }, async () => {
+    await using server = await start();
+    const client = connect(server.endpoints);
+    const alive = await client.lease({ ttl: 600 });
+    const ended = await client.lease({ ttl: 600 });
+    await client.put("app/alive", "1", { lease: alive.id });
+    await client.put("app/ended", "1", { lease: ended.id });
+    await client.put("app/back", "1");
+    await client.put("app/changed", "1");
+    await client.put("app/deleted", "1");
+    await client.put("other", "1");
+    const { revision } = (await client.put("app/same", "1")).header;
+    const before = await valuesOf(client);
+
+    await ended.revoke();
+    await client.delete("app/alive");
+    await client.put("app/back", "2");
+    await client.put("app/back", "1");
+    await client.put("app/changed", "2");
+    await client.delete("app/deleted");
+    await client.put("app/new", "2");
+    const { header } = await client.put("other", "2");
+
+    const want = [
+      "put app/alive=1",
+      "put app/changed=1",
+      "put app/deleted=1",
+      "put app/ended=1 without lease",
+      "delete app/new",
+    ];
+    const counts = { put: 4, deleted: 1, kept: 0 };
+    for (const dryRun of [true, false]) {
+      assert.equal((await client.getAll("other")).header.revision, header.revision);
+      const changes: string[] = [];
+      const onChange = (change: RevertChange): void => void changes.push(told(change));
+      assert.deepEqual(await client.revert(range, { revision, dryRun, onChange }), counts);
+      assert.deepEqual(changes, want);
+    }
+    assert.deepEqual(await valuesOf(client), before);
+    assert.equal((await client.get("app/alive"))?.lease, alive.id);
+    assert.equal((await client.get("app/ended"))?.lease, 0n);
+    assert.equal((await client.get("other"))?.text(), "2");
+    const nothing = { put: 0, deleted: 0, kept: 0 };
+    assert.deepEqual(await client.revert(range, { revision }), nothing, "a second time");
+    const within = client.namespace("app/");
+    await client.delete("app/same");
+    assert.deepEqual(await within.revert({ all: true }, { revision }), { ...nothing, put: 1 });
+    assert.deepEqual(await valuesOf(client), before);
+    client.close();
+  });
+
+  test(`${name}: what is written after the read stays`, { skip }, async () => {
+    await using server = await start();
+    const client = connect(server.endpoints);
+    const lease = await client.lease({ ttl: 600 });
+    await client.put("app/leased", "1", { lease: lease.id });
+    for (const key of ["a", "b", "c"]) await client.put(`app/${key}`, "1");
+    const { revision } = (await client.put("other", "1")).header;
+    for (const key of ["a", "b", "c", "d", "leased"]) await client.put(`app/${key}`, "2");
+
+    let isFirst = true;
+    const store = sendingBy(client, async (commit) => {
+      if (isFirst) {
+        isFirst = false;
+        await lease.revoke();
+        await client.put("app/a", "3");
+        await client.delete("app/b");
+      }
+      return await commit();
+    });
+    const changes: string[] = [];
+    const onChange = (change: RevertChange): void => void changes.push(told(change));
+    const counts = await revertRange(store, range, { revision, onChange });
+    assert.deepEqual(counts, { put: 2, deleted: 1, kept: 2 });
+    assert.deepEqual(changes, [
+      "kept app/a=3",
+      "kept app/b=undefined",
+      "put app/c=1",
+      "delete app/d",
+      "put app/leased=1 without lease",
+    ]);
+    assert.deepEqual(await valuesOf(client), { "app/a": "3", "app/c": "1", "app/leased": "1" });
+    client.close();
+  });
+
+  test(`${name}: writers beside a large revert lose nothing`, { skip }, async () => {
+    await using server = await start();
+    const client = connect(server.endpoints);
+    const keys = Array.from({ length: 1_050 }, (_, i) => `app/${i}`);
+    await Promise.all(keys.map((key) => client.put(key, "old")));
+    const { revision } = (await client.put("other", "1")).header;
+    await Promise.all(keys.map((key) => client.put(key, "new")));
+
+    // Each transaction goes out together with writes to keys of all transactions.
+    const written = new Set<string>();
+    const writes: Promise<unknown>[] = [];
+    let sent = 0;
+    const store = sendingBy(client, async (commit) => {
+      for (let at = sent++; at < keys.length && sent <= 20; at += 97) {
+        const key = keys[at] ?? assert.fail("within the keys");
+        written.add(key);
+        writes.push(client.put(key, "written"));
+      }
+      return await commit();
+    });
+    const { put, deleted, kept } = await revertRange(store, range, { revision });
+    await Promise.all(writes);
+    assert.equal(put + kept, keys.length);
+    assert.equal(deleted, 0);
+    assert.ok(sent >= 11, `at most 100 keys in a transaction: ${sent} transactions`);
+    const values = await valuesOf(client);
+    for (const key of keys) assert.equal(values[key], written.has(key) ? "written" : "old", key);
+    client.close();
+  });
+
+  test(`${name}: large values go in several transactions`, { skip }, async () => {
+    await using server = await start();
+    const client = connect(server.endpoints);
+    const large = "v".repeat(700_000);
+    for (const key of ["a", "b", "c"]) await client.put(`app/${key}`, large);
+    const { header } = await client.delete(range);
+    const { put } = await client.revert(range, { revision: header.revision - 1 });
+    assert.equal(put, 3);
+    assert.equal((await client.get("app/c"))?.text(), large);
+    client.close();
+  });
+
+  test(`${name}: a lost answer is no write of somebody else`, { skip }, async () => {
+    await using server = await start();
+    const client = connect(server.endpoints);
+    const { revision } = (await client.put("app/a", "1")).header;
+    await client.put("app/a", "2");
+    await client.put("app/b", "2");
+    let isFirst = true;
+    const store = sendingBy(client, async (commit) => {
+      const result = await commit();
+      if (!isFirst) return result;
+      isFirst = false;
+      throw new EtcdError(StatusCode.unavailable, "the connection was lost");
+    });
+    const counts = await revertRange(store, range, { revision });
+    assert.deepEqual(counts, { put: 1, deleted: 1, kept: 0 });
+    assert.deepEqual(await valuesOf(client), { "app/a": "1" });
+    client.close();
+  });
+
+  test(`${name}: what cannot be reverted is refused, and nothing is written`, {
+    skip,
+  }, async () => {
+    await using server = await start();
+    const client = connect(server.endpoints);
+    await client.put("app/a", "1");
+    await client.put("app/a", "2");
+    const { revision } = (await client.put("app/a", "3")).header;
+    await client.compact(revision - 1);
+    const refusals = [
+      { revision: revision - 2, message: "etcdserver: mvcc: required revision has been compacted" },
+      {
+        revision: revision + 1,
+        message: "etcdserver: mvcc: required revision is a future revision",
+      },
+    ];
+    for (const { revision: wanted, message } of refusals) {
+      await assert.rejects(client.revert(range, { revision: wanted }), { message });
+    }
+    for (const wanted of [0, -1, 1.5, Number.NaN]) {
+      await assert.rejects(client.revert(range, { revision: wanted }), RangeError);
+    }
+    const signal = AbortSignal.abort();
+    await assert.rejects(
+      client.revert(range, { revision: revision - 1, signal }),
+      (error: CallError) => error.reason === "aborted",
+    );
+    await assert.rejects(revertRange(client, range, { revision: revision - 1 }, 100), {
+      code: StatusCode.resourceExhausted,
+      message: `more than 100 bytes have changed since revision ${revision - 1}: revert smaller ranges`,
+    });
+    assert.equal((await client.get("app/a"))?.modRevision, revision);
+    client.close();
+  });
+
+  test(`${name}: quorlet revert prints a line for each key`, { skip }, async () => {
+    await using server = await start();
+    const client = connect(server.endpoints);
+    const ask = (...args: readonly string[]): ReturnType<typeof ownCtl> =>
+      ownCtl({
+        tool: "quorlet",
+        args: ["revert", `--endpoints=${server.endpoints.join(",")}`, ...args],
+      });
+    const lease = await client.lease({ ttl: 600 });
+    await client.put("app/a", "\x1b[2Jone\ntwo");
+    await client.put("app/b", "é".repeat(50), { lease: lease.id });
+    const { revision } = (await client.put("app/c", Uint8Array.of(0xff))).header;
+    await lease.revoke();
+    await client.delete(range);
+    await client.put("app/\x07new", "1");
+    const lines = [
+      'delete "app/\\anew"',
+      'put "app/a" "\\x1b[2Jone\\ntwo"',
+      `put "app/b" "${"é".repeat(30)}"… (100 bytes) without lease ${lease.id.toString(16)}, which is gone`,
+      'put "app/c" "\\xff"',
+    ];
+    const flags = ["--prefix", "app/", "--to-revision", `${revision}`];
+    assert.deepEqual(await ask(...flags, "--dry-run"), {
+      code: 0,
+      stdout: `${[...lines, "3 put back, 1 deleted, 0 kept (dry run: nothing was written)"].join("\n")}\n`,
+      stderr: "",
+    });
+    assert.deepEqual(await ask(...flags, "-w", "json"), {
+      code: 4,
+      stdout: "",
+      stderr: "Error: json not supported as output format\n",
+    });
+    assert.equal((await client.getAll(range)).count, 1);
+    assert.deepEqual(await ask(...flags), {
+      code: 0,
+      stdout: `${[...lines, "3 put back, 1 deleted, 0 kept"].join("\n")}\n`,
+      stderr: "",
+    });
+    assert.equal((await ask(...flags)).stdout, "0 put back, 0 deleted, 0 kept\n");
+    await client.compact(revision + 1);
+    const compacted = await ask(...flags);
+    assert.equal(compacted.code, 1);
+    assert.equal(
+      compacted.stderr,
+      "Error: etcdserver: mvcc: required revision has been compacted\n",
+    );
+    client.close();
+  });
+
+  test(`${name}: a user reverts the keys of a role`, { skip }, async () => {
+    await using server = await start();
+    const client = connect(server.endpoints);
+    const [alive, ended] = [await client.lease({ ttl: 600 }), await client.lease({ ttl: 600 })];
+    await client.put("app/a", "1", { lease: alive.id });
+    await client.put("app/b", "1", { lease: ended.id });
+    const { revision } = (await client.put("other", "1")).header;
+    await ended.revoke();
+    await client.put("app/a", "2");
+    await client.put("other", "2");
+    const ask = async (line: string): Promise<string> => {
+      const args = [...line.split(" "), `--endpoints=${server.endpoints.join(",")}`];
+      const { code, stdout, stderr } = await ownCtl({ tool: "quorlet", args });
+      return `${stdout}${stderr}${code}`;
+    };
+    for (const line of [
+      "user add root:r",
+      "user grant-role root root",
+      "user add alice:a",
+      "role add app",
+      "role grant-permission app readwrite --prefix app/",
+      "user grant-role alice app",
+      "auth enable",
+    ]) {
+      assert.match(await ask(line), /\n0$/, line);
+    }
+    const flags = `--to-revision=${revision} --user=alice:a`;
+    assert.equal(
+      await ask(`revert --prefix=app/ ${flags}`),
+      `put "app/a" "1"\nput "app/b" "1" without lease ${ended.id.toString(16)}, which is gone\n2 put back, 0 deleted, 0 kept\n0`,
+    );
+    assert.equal(
+      await ask(`revert --prefix=other ${flags}`),
+      "Error: etcdserver: permission denied\n1",
+    );
+    client.close();
+  });
+}
+
+test("quorlet revert finishes its work when nobody reads on, and ends when interrupted", async () => {
+  await using server = await Cluster.start({ members: 1 });
+  const client = connect(server.endpoints);
+  const keys = Array.from({ length: 250 }, (_, i) => `app/${i}`);
+  const { revision } = (await client.put("other", "1")).header;
+  await Promise.all(keys.map((key) => client.put(key, "new")));
+  const endpoints = `--endpoints=${server.endpoints.join(",")}`;
+  const args = ["revert", endpoints, "--prefix=app/", `--to-revision=${revision}`];
+  const interrupted = AbortSignal.abort();
+  assert.deepEqual(await ownCtl({ tool: "quorlet", args, interrupted }), {
+    code: 5,
+    stdout: "",
+    stderr: "Error: interrupted\n",
+  });
+  assert.equal((await client.getAll(range)).count, keys.length);
+  let writes = 0;
+  const onWrite = (): void => {
+    // The first one is the check of the format, which prints nothing.
+    if (++writes > 1) throw new Error("the reader has gone");
+  };
+  await assert.rejects(ownCtl({ tool: "quorlet", args, onWrite }), /the reader has gone/);
+  assert.equal((await client.getAll(range)).count, 0);
+  client.close();
+});
+
+test("quorlet revert tells by its exit code that a key was kept", async (t) => {
+  await using server = await Cluster.start({ members: 1 });
+  const client = connect(server.endpoints);
+  const { revision } = (await client.put("app/a", "1")).header;
+  await client.put("app/a", "2");
+  await client.put("app/b", "2");
+  const { commit } = Txn.prototype;
+  const afterWrite = async function (this: Txn, options?: CallOptions): Promise<TxnResult> {
+    await client.put("app/a", "3");
+    return await commit.call(this, options);
+  };
+  t.mock.method(Txn.prototype, "commit", afterWrite, { times: 1 });
+  const endpoints = `--endpoints=${server.endpoints.join(",")}`;
+  const args = ["revert", endpoints, "--prefix=app/", `--to-revision=${revision}`];
+  assert.deepEqual(await ownCtl({ tool: "quorlet", args }), {
+    code: 1,
+    stdout: 'keep "app/a" "3", written meanwhile\ndelete "app/b"\n0 put back, 1 deleted, 1 kept\n',
+    stderr: "",
+  });
+  assert.deepEqual(await ownCtl({ tool: "quorlet", args }), {
+    code: 0,
+    stdout: 'put "app/a" "1"\n1 put back, 0 deleted, 0 kept\n',
+    stderr: "",
+  });
+  client.close();
+});
+
+test("quorlet revert ends with the reason when no member answers", async () => {
+  const closing = createServer((socket) => socket.destroy());
+  closing.listen(0, "127.0.0.1");
+  await once(closing, "listening");
+  const endpoint = `127.0.0.1:${(closing.address() as AddressInfo).port}`;
+  const args = ["revert", "--endpoints", endpoint, "--command-timeout=300ms"];
+  try {
+    const answer = await ownCtl({
+      tool: "quorlet",
+      args: [...args, "--prefix=app/", "--to-revision=3"],
+    });
+    assert.equal(answer.code, 1);
+    assert.match(answer.stderr, /^Error: no answer from 127\.0\.0\.1:\d+ within 300ms/);
+  } finally {
+    closing.close();
+  }
+});
+
+test("quorlet revert refuses a line that does not say what to revert", async () => {
+  const rows = [
+    { args: [], why: 'required flag(s) "prefix", "to-revision" not set' },
+    { args: ["--to-revision=3"], why: 'required flag(s) "prefix" not set' },
+    { args: ["--prefix=a", "--to-revision=0"], why: "--to-revision must be 1 or more" },
+    { args: ["--prefix=a", "--to-revision=3", "b"], why: "revert takes no arguments, only flags" },
+  ];
+  for (const { args, why } of rows) {
+    const { code, stderr } = await ownCtl({ tool: "quorlet", args: ["revert", ...args] });
+    assert.notEqual(code, 0);
+    assert.ok(stderr.startsWith(`Error: ${why}\n`), stderr);
+  }
+});

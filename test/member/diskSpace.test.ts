@@ -1,0 +1,40 @@
+// What a member takes on a full disk, and when it takes everything again.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { silentLog } from "../../src/base/ports.ts";
+import { DiskRoom } from "../../src/member/store/diskSpace.ts";
+
+test("a member on a full disk refuses writes, and takes what still has a place", () => {
+  const full = { log: false, store: false, backlog: false };
+  const lines: string[] = [];
+  let looks = 0;
+  let handedOver = 0;
+  const room = new DiskRoom({
+    raftLog: {
+      get isOutOfSpace() {
+        return full.log;
+      },
+      hasRoom: (bytes) => !full.log || bytes <= 10,
+      lookForRoom: () => void looks++,
+    },
+    isStoreFull: () => full.store,
+    isBacklogFull: () => full.backlog,
+    log: { ...silentLog, warn: (message) => void lines.push(message) },
+    onFull: () => void handedOver++,
+  });
+  const accepts = (...lengths: readonly number[]): boolean =>
+    room.accepts(lengths.map((length) => new Uint8Array(length)));
+  for (const [state, want, why] of [
+    [{}, [false, true, true, true], "there is room"],
+    [{ backlog: true }, [false, true, true, true], "a slow store is not a full one"],
+    [{ log: true }, [true, true, true, false], "the rest of a segment"],
+    [{ log: false, store: true, backlog: false }, [true, true, true, true], "memory holds it"],
+    [{ backlog: true }, [true, true, false, false], "no more of it"],
+    [{ store: false, backlog: false }, [false, true, true, true], "there is room again"],
+  ] as const) {
+    Object.assign(full, state);
+    room.tick();
+    assert.deepEqual([room.isFull, accepts(), accepts(5, 5), accepts(5, 6)], want, why);
+  }
+  assert.deepEqual([looks, handedOver, lines.length], [6, 1, 2]);
+});

@@ -1,0 +1,118 @@
+// The command line's client of HTTP/2, against the server of Node.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { constants, createServer, type ServerHttp2Stream, type ServerOptions } from "node:http2";
+import { type AddressInfo, connect } from "node:net";
+import { Duplex } from "node:stream";
+import { type TestContext, test } from "node:test";
+import { Http2Client, receiveWindowBytes } from "../../../src/protocol/http2/client.ts";
+import { turnsUntil } from "../../support/turns.ts";
+
+type Serve = (stream: ServerHttp2Stream, note: string) => void;
+
+async function clientOf(t: TestContext, serve: Serve, options: ServerOptions = {}) {
+  const server = createServer(options).listen(0, "127.0.0.1");
+  server.on("stream", (stream: ServerHttp2Stream, { note }) => {
+    stream.on("error", () => {});
+    serve(stream, `${note}`);
+  });
+  await once(server, "listening");
+  const socket = connect({
+    port: (server.address() as AddressInfo).port,
+    host: "127.0.0.1",
+    noDelay: true,
+  });
+  t.after(() => {
+    socket.destroy();
+    server.close();
+  });
+  return await new Promise<Http2Client>((resolve) => {
+    const client: Http2Client = new Http2Client(socket, () => resolve(client));
+  });
+}
+
+function ask(client: Http2Client, note: string, body = Buffer.alloc(0)) {
+  const seen = { note: "", chunks: [] as Buffer[], bytes: 0, isOver: false, reads: true };
+  const head = { ":method": "POST", ":scheme": "http", ":authority": "a", ":path": "/", note };
+  const request = client.request(Object.entries(head), {
+    onHeaders: (fields) => {
+      seen.note = fields.get("note") ?? "";
+    },
+    onData: (chunk) => {
+      seen.chunks.push(chunk);
+      seen.bytes += chunk.length;
+      if (seen.reads) request.wantMore();
+    },
+    onClose: () => {
+      seen.isOver = true;
+    },
+  });
+  request.write(body);
+  request.end();
+  return { seen, request, over: () => turnsUntil(() => seen.isOver, "the stream ends") };
+}
+
+const echo: Serve = (stream, note) => {
+  stream.respond({ note });
+  stream.pipe(stream);
+};
+
+test("long heads and bodies pass small windows, few streams and padding", async (t) => {
+  const settings = { initialWindowSize: 5_000, maxConcurrentStreams: 2, headerTableSize: 0 };
+  const paddingStrategy = constants.PADDING_STRATEGY_MAX;
+  const client = await clientOf(t, echo, { settings, paddingStrategy });
+  const calls = [0, 1, 16_384, 70_000, 300_000].map((bytes) => {
+    const [note, body] = ["n".repeat(bytes / 10), randomBytes(bytes)];
+    return { note, body, call: ask(client, note, body) };
+  });
+  for (const { note, body, call } of calls) {
+    await call.over();
+    assert.equal(call.seen.note, note);
+    assert.ok(Buffer.concat(call.seen.chunks).equals(body), `${body.length} bytes`);
+  }
+});
+
+test("a stream that is not read gets one window, and holds up no other", async (t) => {
+  const body = Buffer.alloc(2 * receiveWindowBytes);
+  const serve: Serve = (stream) => void stream.end(body);
+  const client = await clientOf(t, serve, { maxSessionMemory: 100 });
+  const slow = ask(client, "");
+  slow.seen.reads = false;
+  await turnsUntil(() => slow.seen.bytes >= receiveWindowBytes, "the window is full");
+  const other = ask(client, "");
+  await other.over();
+  assert.deepEqual([slow.seen.bytes, other.seen.bytes], [receiveWindowBytes, body.length]);
+  slow.seen.reads = true;
+  slow.request.wantMore();
+  await slow.over();
+  assert.equal(slow.seen.bytes, body.length);
+});
+
+test("a reset ends one stream, and a server that leaves answers what it has taken", async (t) => {
+  const client = await clientOf(t, (stream, note) => {
+    if (note === "reset") stream.close(constants.NGHTTP2_INTERNAL_ERROR);
+    else {
+      stream.session?.ping(() => {
+        stream.session?.goaway();
+        echo(stream, note);
+      });
+    }
+  });
+  await ask(client, "reset").over();
+  const last = ask(client, "last");
+  await last.over();
+  assert.deepEqual([last.seen.note, client.isOpen], ["last", false]);
+  assert.ok(ask(client, "late").seen.isOver);
+});
+
+test("bytes of another protocol and short frames end the connection with a reason", async () => {
+  const short = ["04", "07", "08"].map((type) => Buffer.from(`000001${type}000000000000`, "hex"));
+  for (const bytes of [Buffer.from("HTTP/1.1 400 Bad Request\r\n"), ...short]) {
+    const socket = new Duplex({ read() {}, write: (_bytes, _encoding, done) => done() });
+    const call = ask(new Http2Client(socket, () => {}), "");
+    socket.push(bytes);
+    assert.match(`${await once(socket, "error")}`, /does not speak HTTP\/2/);
+    await call.over();
+  }
+});

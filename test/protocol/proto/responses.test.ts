@@ -1,0 +1,267 @@
+// The hand-written answer codecs against protobufjs, and against bytes recorded from etcd 3.5.30.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { noLease } from "../../../src/base/brand.ts";
+import {
+  decodeCompactionResponse,
+  decodeDeleteRangeResponse,
+  decodePutResponse,
+  decodeRangeResponse,
+  decodeTxnResponse,
+} from "../../../src/protocol/proto/decodeResponses.ts";
+import {
+  encodeCompactionResponse,
+  encodeDeleteRangeResponse,
+  encodeHeaderIds,
+  encodePutResponse,
+  encodeRangeResponse,
+  encodeTxnResponse,
+} from "../../../src/protocol/proto/encodeResponses.ts";
+import { decodeKeyValue } from "../../../src/protocol/proto/keyValue.ts";
+import { Malformed } from "../../../src/protocol/proto/reader.ts";
+import type {
+  AnswerHeader,
+  OpAnswer,
+  ResponseHeader,
+  ResponseOp,
+  TxnAnswer,
+} from "../../../src/protocol/proto/responses.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { encodeMessage, messageType } from "../../support/messages.ts";
+import { encodeKeyValue } from "../../support/rows.ts";
+import {
+  deleteRangeAnswers,
+  headerIds,
+  pairFields,
+  putAnswers,
+  rangeAnswers,
+  txnAnswers,
+} from "./arbitraries.ts";
+import { comparable, withUnknownFields } from "./comparable.ts";
+
+interface Codec<A> {
+  readonly name: string;
+  readonly answers: fc.Arbitrary<A>;
+  readonly encode: (writer: Writer, header: AnswerHeader, answer: A) => Uint8Array;
+  readonly decode: (bytes: Uint8Array) => unknown;
+  readonly op: (answer: A) => OpAnswer;
+}
+
+agrees({
+  name: "RangeResponse",
+  answers: rangeAnswers,
+  encode: encodeRangeResponse,
+  decode: decodeRangeResponse,
+  op: (answer) => answer,
+});
+agrees({
+  name: "PutResponse",
+  answers: putAnswers,
+  encode: encodePutResponse,
+  decode: decodePutResponse,
+  op: (answer) => answer,
+});
+agrees({
+  name: "DeleteRangeResponse",
+  answers: deleteRangeAnswers,
+  encode: encodeDeleteRangeResponse,
+  decode: decodeDeleteRangeResponse,
+  op: (answer) => answer,
+});
+agrees({
+  name: "TxnResponse",
+  answers: txnAnswers,
+  encode: encodeTxnResponse,
+  decode: decodeTxnResponse,
+  op: (answer) => answer,
+});
+
+function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void {
+  const { name, answers, encode, decode, op } = codec;
+  const writer = new Writer();
+
+  test(`${name}: encodes to the bytes of protobufjs`, () => {
+    const property = fc.property(answers, headerIds, (answer, ids) => {
+      const ours = Buffer.from(encode(writer, answerHeader(ids, answer.revision), answer));
+      const header = headerFields(ids, answer.revision);
+      const theirs = Buffer.from(encodeMessage(name, { header, ...bodyFields(op(answer)) }));
+      assert.equal(ours.toString("hex"), theirs.toString("hex"));
+    });
+    fc.assert(property, { numRuns: 200 });
+  });
+
+  test(`${name}: decodes what it encodes, between unknown fields too`, () => {
+    const stream = fc.infiniteStream(fc.nat(1000));
+    const property = fc.property(answers, headerIds, stream, (answer, ids, numbers) => {
+      const plain = Buffer.from(encode(writer, answerHeader(ids, answer.revision), answer));
+      const header: ResponseHeader = { ...ids, revision: answer.revision };
+      const wanted = comparable(decoded(op(answer), header));
+      const pick = (below: number): number => (numbers.next().value ?? 0) % below;
+      assert.deepEqual(comparable(decode(plain)), wanted);
+      assert.deepEqual(
+        comparable(decode(withUnknownFields(messageType(name), plain, pick))),
+        wanted,
+      );
+      assert.ok(decode(plain.subarray(0, -1)) instanceof Malformed, "a cut answer is malformed");
+    });
+    fc.assert(property, { numRuns: 200 });
+  });
+}
+
+test("an answer of nothing but a header", () => {
+  const header = { ids: encodeHeaderIds(2n ** 64n - 1n, 7n), revision: 5, raftTerm: 2 };
+  const bytes = Buffer.from(encodeCompactionResponse(new Writer(), header));
+  assert.deepEqual(decodeCompactionResponse(bytes), {
+    header: { clusterId: 2n ** 64n - 1n, memberId: 7n, revision: 5, raftTerm: 2 },
+  });
+});
+
+test("a txn answer has the bytes of etcd 3.5.30", () => {
+  // Recorded: txn { range a, put b, range b, delete nope, txn { put c, range c, txn {} }, txn {} }.
+  const recorded =
+    "0a1908e0e7cef4aa9baea8dc0110c8a5a0dcd782a0bc661804200210011a160a140a021803120c0a016110021803" +
+    "20022a013220011a0612040a0218041a160a140a021804120c0a01621004180420012a017620011a061a040a0218" +
+    "041a2e222c0a0010011a0612040a0218041a160a140a021804120c0a01631004180420012a017620011a0622040a" +
+    "0010011a0622040a001001";
+  const header = {
+    ids: encodeHeaderIds(15875391935852295136n, 7383792418829112008n),
+    revision: 4,
+    raftTerm: 2,
+  };
+  const emptyTxn: TxnAnswer = { kind: "txn", revision: 4, succeeded: true, results: [] };
+  const answer: TxnAnswer = {
+    kind: "txn",
+    revision: 4,
+    succeeded: true,
+    results: [
+      rangeOf(3, row({ key: "a", created: 2, modified: 3, version: 2, value: "2" })),
+      { kind: "put", revision: 4, prevRow: undefined },
+      rangeOf(4, row({ key: "b", created: 4, modified: 4, version: 1, value: "v" })),
+      { kind: "deleteRange", revision: 4, deleted: 0, prevRows: [] },
+      {
+        kind: "txn",
+        revision: 4,
+        succeeded: true,
+        results: [
+          { kind: "put", revision: 4, prevRow: undefined },
+          rangeOf(4, row({ key: "c", created: 4, modified: 4, version: 1, value: "v" })),
+          emptyTxn,
+        ],
+      },
+      emptyTxn,
+    ],
+  };
+  const bytes = Buffer.from(encodeTxnResponse(new Writer(), header, answer));
+  assert.equal(bytes.toString("hex"), recorded);
+});
+
+interface RowText {
+  readonly key: string;
+  readonly created: number;
+  readonly modified: number;
+  readonly version: number;
+  readonly value: string;
+}
+
+function row({ key, created, modified, version, value }: RowText): Uint8Array {
+  return encodeKeyValue({
+    key: Buffer.from(key),
+    createRevision: created,
+    modRevision: modified,
+    version,
+    value: Buffer.from(value),
+    lease: noLease,
+  });
+}
+
+const rangeOf = (revision: number, only: Uint8Array): OpAnswer => ({
+  kind: "range",
+  revision,
+  rows: [only],
+  more: false,
+  count: 1,
+});
+
+interface HeaderIds {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  readonly raftTerm: number;
+}
+
+const answerHeader = (ids: HeaderIds, revision: number): AnswerHeader => ({
+  ids: encodeHeaderIds(ids.clusterId, ids.memberId),
+  revision,
+  raftTerm: ids.raftTerm,
+});
+
+function headerFields(ids: HeaderIds, revision: number): object {
+  return {
+    ...(ids.clusterId === 0n ? {} : { cluster_id: ids.clusterId.toString() }),
+    ...(ids.memberId === 0n ? {} : { member_id: ids.memberId.toString() }),
+    ...(revision === 0 ? {} : { revision }),
+    ...(ids.raftTerm === 0 ? {} : { raft_term: ids.raftTerm }),
+  };
+}
+
+function pairOf(bytes: Uint8Array) {
+  const pair = decodeKeyValue(bytes);
+  assert.ok(!(pair instanceof Malformed));
+  return pair;
+}
+
+const rowFields = (bytes: Uint8Array): object => pairFields(pairOf(bytes));
+
+/** Fields of the message beside its header. */
+function bodyFields(answer: OpAnswer): object {
+  switch (answer.kind) {
+    case "range": {
+      const { rows, more, count } = answer;
+      return { kvs: rows.map(rowFields), ...(more && { more }), ...(count > 0 && { count }) };
+    }
+    case "put":
+      return answer.prevRow === undefined ? {} : { prev_kv: rowFields(answer.prevRow) };
+    case "deleteRange": {
+      const { deleted, prevRows } = answer;
+      return { ...(deleted > 0 && { deleted }), prev_kvs: prevRows.map(rowFields) };
+    }
+    case "txn": {
+      const { succeeded, results } = answer;
+      return { ...(succeeded && { succeeded }), responses: results.map(opFields) };
+    }
+  }
+}
+
+const opNames = {
+  range: "response_range",
+  put: "response_put",
+  deleteRange: "response_delete_range",
+  txn: "response_txn",
+} as const;
+
+/** Answers within a txn have a header with the revision alone, a nested txn an empty one. */
+function opFields(answer: OpAnswer): object {
+  const revision = answer.kind === "txn" ? 0 : answer.revision;
+  const header = revision === 0 ? {} : { revision };
+  return { [opNames[answer.kind]]: { header, ...bodyFields(answer) } };
+}
+
+/** What a client should see of an answer. */
+function decoded(answer: OpAnswer, header: ResponseHeader): object {
+  switch (answer.kind) {
+    case "range":
+      return { header, kvs: answer.rows.map(pairOf), more: answer.more, count: answer.count };
+    case "put":
+      return { header, prevKv: answer.prevRow === undefined ? undefined : pairOf(answer.prevRow) };
+    case "deleteRange":
+      return { header, deleted: answer.deleted, prevKvs: answer.prevRows.map(pairOf) };
+    case "txn":
+      return { header, succeeded: answer.succeeded, responses: answer.results.map(decodedOp) };
+  }
+}
+
+function decodedOp(answer: OpAnswer): { kind: ResponseOp["kind"]; response: object } {
+  const revision = answer.kind === "txn" ? 0 : answer.revision;
+  const header = { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };
+  return { kind: answer.kind, response: decoded(answer, header) };
+}

@@ -1,0 +1,65 @@
+// Who calls, on a member that has not heard yet that users count.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { MethodTable } from "../../../src/server/api/call.ts";
+import { Callers } from "../../../src/server/api/callers.ts";
+import type { Shown } from "../../../src/server/api/tokens.ts";
+import type { AuthChange } from "../../../src/state/auth/changes.ts";
+import { FakeCall, FakeMember } from "./fakeMember.ts";
+
+const path = "/etcdserverpb.KV/Put";
+const tableOf = (name: string): MethodTable => ({
+  unary: new Map([[path, (call) => call.respond(Buffer.from(name))]]),
+  stream: new Map(),
+});
+const root = { name: "root", password: "", passwordHash: "", hasNoPassword: false };
+const switchingOn: readonly AuthChange[] = [
+  { kind: "userAdd", request: root },
+  { kind: "userGrant", name: "root", role: "root" },
+  { kind: "enable" },
+];
+
+const scene = (callerOf: () => Shown) => {
+  const member = new FakeMember();
+  const tokens = { issue: () => assert.fail("nobody logs in"), callerOf };
+  const callers = new Callers(member, tokens, () => tableOf("of a user"));
+  const put = callers.wrap(tableOf("of all")).unary.get(path);
+  const ask = (token?: string): FakeCall => {
+    const call = new FakeCall(token === undefined ? {} : { token });
+    put?.(call, new Uint8Array());
+    return call;
+  };
+  const enable = (): void => {
+    for (const change of switchingOn)
+      assert.equal(
+        member.auth.apply(change, () => {}),
+        undefined,
+      );
+  };
+  return { member, ask, enable };
+};
+
+for (const [name, early] of [
+  ["that this member has not heard of", "later"],
+  ["that is signed", { user: "ann", authRevision: 3 }],
+] as const) {
+  test(`a token ${name} is looked at behind a quorum round`, () => {
+    let shown: Shown = early;
+    const { member, ask, enable } = scene(() => shown);
+    const call = ask("ann's");
+    assert.deepEqual([call.answers.length, member.reads.length], [0, 1]);
+    enable();
+    shown = { user: "ann", authRevision: undefined };
+    member.reads[0]?.onReady();
+    assert.deepEqual(call.answers.map(String), ["of a user"]);
+  });
+}
+
+test("without users calls wait for nothing, also with a token of before", () => {
+  const { member, ask } = scene(() => undefined);
+  assert.deepEqual(
+    [ask(), ask("old")].flatMap(({ answers }) => answers.map(String)),
+    ["of all", "of all"],
+  );
+  assert.equal(member.reads.length, 0);
+});

@@ -1,0 +1,199 @@
+// Ranges over many keys as the KV service answers them: step by step, in parts, with the bytes that one
+// answer at once would have.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LogIndex, Term } from "../../../src/base/brand.ts";
+import { EtcdError, errCanceled, StatusCode } from "../../../src/base/errors.ts";
+import { decodeTxnRequest } from "../../../src/protocol/proto/decodeRequests.ts";
+import { encodeRangeRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import {
+  encodeRangeResponse,
+  encodeTxnResponse,
+} from "../../../src/protocol/proto/encodeResponses.ts";
+import { Malformed } from "../../../src/protocol/proto/reader.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { Headers } from "../../../src/server/api/header.ts";
+import { KvService } from "../../../src/server/api/kv.ts";
+import { range } from "../../../src/state/apply/range.ts";
+import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
+import { readTxn } from "../../../src/state/apply/txn.ts";
+import { AnswerBytes } from "../../../src/state/mvcc/responseBytes.ts";
+import { query, StoreHarness } from "../../state/mvcc/support.ts";
+import { encodeMessage } from "../../support/messages.ts";
+import { FakeCall, FakeMember } from "./fakeMember.ts";
+
+const valueBytes = 300;
+const { keysAtOnce, step } = defaultReadBounds;
+const keyCount = 2 * keysAtOnce;
+const request = { ...query({ from: "k", to: "l" }), serializable: false };
+const message = encodeRangeRequest(new Writer(), request).slice();
+
+const serializableRange = { request_range: { key: Buffer.from("k7"), serializable: true } };
+
+function served() {
+  const harness = new StoreHarness();
+  for (let i = 0; i < keyCount; i++) harness.put(`k${i}`, "v".repeat(valueBytes));
+  const member = new FakeMember();
+  member.store = harness.store;
+  const headers = new Headers(member);
+  const kv = new KvService(member, headers, new Writer());
+  const call = new FakeCall();
+  kv.range(call, message);
+  const [read] = member.reads;
+  assert.ok(read);
+  const expected = (): Buffer => {
+    const answer = range(harness.store, request);
+    return Buffer.from(encodeRangeResponse(new Writer(), headers.at(answer.revision), answer));
+  };
+  return { member, kv, call, read, expected };
+}
+
+test("a long range is answered in parts, each of a step, with the bytes of one answer", () => {
+  const { call, read, expected } = served();
+  let steps = 0;
+  do {
+    assert.equal(call.answers.length, 0, "nothing before all is read");
+    read.onReady();
+    steps++;
+  } while (read.hasMore === true);
+  const [answer] = call.answers;
+  assert.ok(answer instanceof Buffer && answer.equals(expected()));
+  assert.ok(steps > 2, `${steps} steps`);
+  assert.ok(
+    call.partBytesMax > 0 && call.partBytesMax < answer.length / 2,
+    "no part is most of it",
+  );
+});
+
+test("a read waits while its client has too much to take, before it begins and not after", () => {
+  const { member, kv, call, read, expected } = served();
+  call.hasRoom = false;
+  read.onReady();
+  assert.deepEqual([read.hasMore, call.inLine.length], [false, 1]);
+  call.hasRoom = true;
+  // It turns out to be a long one, and stands in line with those.
+  call.inLine.pop()?.onRoom();
+  assert.deepEqual(member.longReads, [read]);
+  call.hasRoom = false;
+  read.onReady();
+  assert.deepEqual([read.hasMore, call.inLine.length], [false, 1], "its turn, and no room again");
+  call.hasRoom = true;
+  call.inLine.pop()?.onRoom();
+  assert.deepEqual(member.longReads, [read, read]);
+  read.onReady();
+  call.hasRoom = false;
+  while (read.hasMore === true) read.onReady();
+  assert.ok(call.answers[0] instanceof Buffer && call.answers[0].equals(expected()));
+  // A txn that need not ask others waits with a copy of its request.
+  const txn = new FakeCall();
+  txn.hasRoom = false;
+  const asked = Buffer.from(encodeMessage("TxnRequest", { success: [serializableRange] }));
+  kv.txn(txn, asked);
+  asked.fill(0);
+  txn.hasRoom = true;
+  txn.inLine.pop()?.onRoom();
+  assert.ok(txn.answers[0] instanceof Buffer && txn.answers[0].includes("k7"));
+});
+
+test("a long range that its caller cannot take is refused before all is read", () => {
+  const { call, read } = served();
+  call.answerBytesMax = (keyCount * valueBytes) / 2;
+  let steps = 0;
+  do {
+    read.onReady();
+    steps++;
+  } while (read.hasMore === true);
+  const [answer] = call.answers;
+  assert.ok(answer instanceof EtcdError && answer.code === StatusCode.resourceExhausted);
+  assert.ok(steps <= 1 + keyCount / 2 / step.rows, `${steps} steps`);
+});
+
+test("a long range whose caller goes away is read no further", () => {
+  const { call, read } = served();
+  read.onReady();
+  read.onReady();
+  assert.equal(read.hasMore, true);
+  call.cancelled = true;
+  read.onReady();
+  assert.equal(read.hasMore, false);
+  assert.deepEqual(call.answers, [errCanceled]);
+});
+
+test("a range over few keys and a txn of reads are bounded by what their caller can take", () => {
+  const { member, kv } = served();
+  const few = { ...request, limit: 8 };
+  const range = encodeRangeRequest(new Writer(), few).slice();
+  const key = { key: few.key, range_end: few.rangeEnd, limit: 4 };
+  const txn = encodeMessage("TxnRequest", {
+    success: [{ request_range: key }, { request_range: key }],
+  });
+  const serve = (answerBytesMax: number) => {
+    const [asked, guarded] = [new FakeCall(), new FakeCall()];
+    for (const call of [asked, guarded]) call.answerBytesMax = answerBytesMax;
+    member.reads.length = 0;
+    kv.range(asked, range);
+    kv.txn(guarded, txn);
+    for (const read of member.reads) read.onReady();
+    return [asked, guarded].map(({ answers: [answer] }) =>
+      answer instanceof EtcdError ? answer.code : answer !== undefined,
+    );
+  };
+  assert.deepEqual(serve(8 * 2 * valueBytes), [true, true]);
+  const { resourceExhausted } = StatusCode;
+  assert.deepEqual(serve(8 * valueBytes), [resourceExhausted, resourceExhausted]);
+});
+
+test("a long range of the past or sorted is answered in parts, with the bytes of one answer", () => {
+  const { member, kv } = served();
+  const { store } = member;
+  assert.ok(store);
+  for (const fields of [{ revision: store.revision - 1 }, { sortOrder: 2 }]) {
+    const asked = { ...request, ...fields };
+    const call = new FakeCall();
+    kv.range(call, encodeRangeRequest(new Writer(), asked).slice());
+    const read = member.reads.pop();
+    assert.ok(read);
+    do read.onReady();
+    while (read.hasMore === true);
+    const told = range(store, asked);
+    const header = new Headers(member).at(told.revision);
+    const want = Buffer.from(encodeRangeResponse(new Writer(), header, told));
+    const [answer] = call.answers;
+    assert.ok(answer instanceof Buffer && answer.equals(want));
+    assert.ok(call.partBytesMax > 0 && call.partBytesMax < answer.length * 0.75);
+  }
+});
+
+test("a txn over many keys is answered in parts, with the bytes of one answer", () => {
+  const { member, kv } = served();
+  const { store } = member;
+  assert.ok(store);
+  const all = { key: request.key, range_end: request.rangeEnd };
+  const asked = encodeMessage("TxnRequest", {
+    compare: [{ ...all, target: 2, result: 1, mod_revision: 1 }],
+    success: [{ request_range: all }, { request_range: { key: Buffer.from("k7") } }],
+  });
+  const [whole, broken] = [new FakeCall(), new FakeCall()];
+  for (const call of [whole, broken]) kv.txn(call, asked);
+  const [read, other] = member.reads.slice(-2);
+  assert.ok(read && other);
+  for (let i = 0; i < 3; i++) other.onReady();
+  broken.cancelled = true;
+  other.onReady();
+  assert.deepEqual(broken.answers, [errCanceled]);
+  do read.onReady();
+  while (read.hasMore === true);
+  const decoded = decodeTxnRequest(asked);
+  assert.ok(!(decoded instanceof Malformed));
+  const told = readTxn(store, decoded, new AnswerBytes(Number.POSITIVE_INFINITY));
+  const header = new Headers(member).at(told.revision);
+  const [answer] = whole.answers;
+  assert.ok(answer instanceof Buffer);
+  assert.ok(answer.equals(encodeTxnResponse(new Writer(), header, told)));
+  assert.ok(whole.partBytesMax < answer.length / 2);
+  store.compact(store.revision);
+  while (store.sweep(100));
+  assert.equal(store.takeBatch({ index: LogIndex(9), term: Term(1) })?.deletes.length, 0);
+  store.flushed();
+  assert.ok(store.compactionSettled, "neither holds its revision any more");
+});

@@ -1,0 +1,179 @@
+// RangeStream: all messages together are the answer of Range at one revision, read as the client takes them.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type EtcdError, StatusCode } from "../../../src/base/errors.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import type { StreamCall } from "../../../src/server/api/call.ts";
+import { Headers } from "../../../src/server/api/header.ts";
+import { KvService } from "../../../src/server/api/kv.ts";
+import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
+import { StoreHarness } from "../../state/mvcc/support.ts";
+import { decodeMessage, encodeMessage } from "../../support/messages.ts";
+import { FakeMember } from "./fakeMember.ts";
+
+interface Part {
+  readonly header?: { readonly revision: string };
+  readonly kvs?: readonly {
+    readonly key: Buffer;
+    readonly value?: Buffer;
+    readonly lease?: string;
+  }[];
+  readonly more?: boolean;
+  readonly count?: string;
+}
+
+class FakeCall implements StreamCall {
+  readonly parts: Part[] = [];
+  readonly cancelled = false;
+  readonly backlogBytes = 0;
+  isFull = false;
+  ending: EtcdError | "ok" | undefined;
+
+  metadata(): undefined {}
+
+  write(message: Uint8Array): boolean {
+    const answer = decodeMessage("RangeStreamResponse", Buffer.from(message));
+    this.parts.push((answer as { range_response: Part }).range_response);
+    return !this.isFull;
+  }
+
+  end(): void {
+    this.ending = "ok";
+  }
+
+  fail(error: EtcdError): void {
+    this.ending = error;
+  }
+}
+
+const all = { key: Buffer.from("k"), range_end: Buffer.from("l") };
+
+function ask(harness: StoreHarness, request: object, member = new FakeMember()) {
+  member.store = harness.store;
+  const kv = new KvService(member, new Headers(member), new Writer());
+  const call = new FakeCall();
+  const stream = kv.rangeStream(call);
+  stream.onMessage(encodeMessage("RangeRequest", request));
+  stream.onHalfClose();
+  /** One turn of the member; a completion that has more is served again. */
+  const turn = (): boolean => {
+    const read = member.reads.shift() ?? member.longReads.shift();
+    if (read === undefined) return false;
+    read.onReady();
+    if (read.hasMore === true) member.reads.push(read);
+    return true;
+  };
+  const finish = (): FakeCall => {
+    while (turn());
+    return call;
+  };
+  return { call, stream, turn, finish };
+}
+
+const keysOf = ({ parts }: FakeCall): readonly string[] =>
+  parts.flatMap(({ kvs = [] }) => kvs.map(({ key }) => `${key}`));
+
+function filled(count: number): StoreHarness {
+  const harness = new StoreHarness();
+  for (let i = 0; i < count; i++) harness.put(`k${String(i).padStart(6, "0")}`);
+  return harness;
+}
+
+test("parts from one revision, whatever is written meanwhile; only the last one has a header", () => {
+  const count = 2 * defaultReadBounds.step.rows + 5;
+  const harness = filled(count);
+  const began = harness.store.revision;
+  const { call, turn, finish } = ask(harness, all);
+  turn();
+  for (let i = 0; i < count; i += 2) harness.delete(`k${String(i).padStart(6, "0")}`);
+  harness.put("k999999");
+  finish();
+  assert.equal(call.ending, "ok");
+  assert.ok(call.parts.length > 2);
+  const keys = keysOf(call);
+  assert.equal(keys.length, count);
+  assert.deepEqual(keys, keys.toSorted());
+  const last = call.parts.at(-1);
+  assert.equal(last?.header?.revision, `${began}`);
+  assert.equal(last?.count, `${count}`);
+  for (const part of call.parts.slice(0, -1)) assert.deepEqual(Object.keys(part), ["kvs"]);
+});
+
+test("a limit holds for the whole stream, and the count is that of the range", () => {
+  const harness = filled(1_500);
+  const { parts } = ask(harness, { ...all, limit: 700 }).finish();
+  assert.equal(parts.flatMap(({ kvs = [] }) => kvs).length, 700);
+  assert.equal(parts.at(-1)?.more, true);
+  assert.equal(parts.at(-1)?.count, "1500");
+  const counted = ask(harness, { ...all, count_only: true }).finish().parts;
+  assert.deepEqual(
+    counted.map(({ count, kvs }) => [count, kvs]),
+    [["1500", undefined]],
+  );
+  const none = ask(harness, { key: Buffer.from("x") }).finish().parts;
+  assert.equal(none.length, 1);
+  assert.equal(none[0]?.header?.revision, `${harness.store.revision}`);
+  const one = ask(harness, { key: Buffer.from("k000001"), keys_only: true }).finish().parts;
+  assert.deepEqual(
+    one[0]?.kvs?.map(({ value }) => value),
+    [undefined],
+  );
+});
+
+test("nothing more is read while the client takes nothing", () => {
+  const harness = filled(3_000);
+  const { call, stream, turn, finish } = ask(harness, all);
+  call.isFull = true;
+  turn();
+  assert.ok(!turn(), "it waits");
+  assert.equal(call.parts.length, 1);
+  call.isFull = false;
+  stream.onDrain();
+  finish();
+  assert.equal(keysOf(call).length, 3_000);
+  const left = ask(harness, all);
+  left.turn();
+  left.stream.onCancel();
+  left.finish();
+  assert.equal(left.call.parts.length, 1);
+  assert.equal(left.call.ending, undefined);
+});
+
+test("a compaction of its revision ends the stream", () => {
+  const harness = filled(3_000);
+  const { turn, finish } = ask(harness, all);
+  turn();
+  harness.put("k");
+  harness.put("k");
+  harness.store.compact(harness.store.revision);
+  const { ending } = finish();
+  assert.ok(typeof ending === "object");
+  assert.equal(ending.code, StatusCode.outOfRange);
+  assert.equal(ending.message, "etcdserver: mvcc: required revision has been compacted");
+});
+
+test("what etcd 3.7 refuses is refused in its order, with its codes", () => {
+  const { invalidArgument, unimplemented, outOfRange, failedPrecondition } = StatusCode;
+  const rows: readonly [request: object, code: StatusCode, text: RegExp][] = [
+    [{ sort_order: 7 }, invalidArgument, /key is not provided/],
+    [{ ...all, sort_order: 7 }, invalidArgument, /invalid sort option/],
+    [{ ...all, sort_target: 7 }, invalidArgument, /invalid sort option/],
+    [{ ...all, sort_order: 2, min_mod_revision: 1 }, unimplemented, /custom sort orders$/],
+    [{ ...all, sort_order: 1, sort_target: 4 }, unimplemented, /custom sort orders$/],
+    [{ ...all, max_create_revision: -1 }, unimplemented, /revision filters$/],
+    [{ ...all, revision: 1_000 }, outOfRange, /future revision/],
+  ];
+  for (const [request, code, text] of rows) {
+    const { ending } = ask(filled(3), request).finish();
+    assert.ok(typeof ending === "object", `${text}`);
+    assert.equal(ending.code, code, `${text}`);
+    assert.match(ending.message, text);
+  }
+  assert.equal(ask(filled(3), { ...all, sort_order: 1 }).finish().ending, "ok");
+  assert.equal(keysOf(ask(filled(3), { ...all, sort_target: 4 }).finish()).length, 3);
+  const learner = new FakeMember();
+  learner.isLearner = true;
+  const { ending } = ask(filled(3), { ...all, serializable: true }, learner).finish();
+  assert.ok(typeof ending === "object");
+  assert.equal(ending.code, failedPrecondition);
+});

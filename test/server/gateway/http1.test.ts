@@ -1,0 +1,538 @@
+// HTTP/1.1 on the one port with raw sockets: deadlines, bounds, hosts and origins, what is no request.
+import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { type TestContext, test } from "node:test";
+import type {
+  MethodTable,
+  StreamCall,
+  StreamHandler,
+  UnaryCall,
+} from "../../../src/server/api/call.ts";
+import type { AccessRules } from "../../../src/server/gateway/access.ts";
+import { defaultGatewayLimits, type GatewayLimits } from "../../../src/server/gateway/exchange.ts";
+import type { UpgradeHandler } from "../../../src/server/gateway/http1.ts";
+import { textPage } from "../../../src/server/gateway/pages.ts";
+import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { Listener } from "../../../src/server/listener/listener.ts";
+import { encodeMessage } from "../../support/messages.ts";
+import { Raw } from "../../support/rawConnection.ts";
+
+interface Door {
+  readonly port: number;
+  /** Calls of Range, answered by the test. */
+  readonly hung: UnaryCall[];
+  /** Calls of Watch and LeaseKeepAlive. */
+  readonly streams: StreamCall[];
+  readonly events: string[];
+}
+
+async function openDoor(
+  t: TestContext,
+  options: {
+    readonly limits?: Partial<GatewayLimits>;
+    readonly access?: AccessRules;
+    readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;
+    readonly isSlow?: boolean;
+  } = {},
+): Promise<Door> {
+  const hung: UnaryCall[] = [];
+  const streams: StreamCall[] = [];
+  const events: string[] = [];
+  const listen = (call: StreamCall): StreamHandler => {
+    streams.push(call);
+    return {
+      onMessage: () => void events.push("message"),
+      onHalfClose: () => void events.push("half-close"),
+      onDrain: () => void events.push("drain"),
+      onCancel: () => void events.push("cancel"),
+    };
+  };
+  const methods: MethodTable = {
+    unary: new Map<string, (call: UnaryCall, message: Uint8Array) => void>([
+      // Answers with the message that it got: its fields are those of a PutResponse by number.
+      [
+        "/etcdserverpb.KV/Put",
+        (call) => {
+          events.push("put");
+          call.respond(putAnswer);
+        },
+      ],
+      ["/etcdserverpb.KV/Range", (call) => void hung.push(call)],
+    ]),
+    stream: new Map([
+      ["/etcdserverpb.Watch/Watch", listen],
+      ["/etcdserverpb.Lease/LeaseKeepAlive", listen],
+    ]),
+  };
+  const onMistake = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onMistake });
+  const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
+  listener.serve(methods, openHttpDoor({ methods, onMistake, ...options }));
+  t.after(() => listener.close({ graceMs: 0 }));
+  return { port, hung, streams, events };
+}
+
+const putAnswer = encodeMessage("PutResponse", { header: { revision: 5 } });
+const put = request("POST /v3/kv/put", '{"key":"YQ=="}');
+
+function request(line: string, body: string, headers = ""): string {
+  const length = Buffer.byteLength(body);
+  return `${line} HTTP/1.1\r\nhost: a\r\n${headers}content-length: ${length}\r\n\r\n${body}`;
+}
+
+test("a request is understood however its bytes are cut, and pipelined ones in their order", async (t) => {
+  const { port } = await openDoor(t);
+  for (const cut of [1, 2, 3, 4, 5, 20, put.length - 1]) {
+    const raw = new Raw(port);
+    raw.socket.setNoDelay(true);
+    raw.send(put.slice(0, cut));
+    raw.socket.once("ready", () => setImmediate(() => raw.send(put.slice(cut))));
+    await raw.until(/revision":"5"}}$/);
+    assert.match(raw.text, /^HTTP\/1\.1 200 OK\r\n/, `cut at ${cut}`);
+    raw.socket.destroy();
+  }
+  const raw = new Raw(port);
+  raw.send(put + request("POST /v3/kv/nothing", "{}") + put);
+  await raw.until(/revision":"5"}}.*Not Found.*revision":"5"}}$/s);
+});
+
+test("deadlines begin with the first byte, and idle connections end", async (t) => {
+  const limits = { headersMsMax: 150, requestMsMax: 300, idleMsMax: 100, checkEveryMs: 20 };
+  const { port, hung } = await openDoor(t, { limits });
+  const rows: readonly (readonly [name: string, first: string, trickle: string])[] = [
+    ["no more than a verb", "POST ", ""],
+    ["headers that trickle", "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\nx: ", "y"],
+    ["a body that trickles", request("POST /v3/kv/put", " ".repeat(999)).slice(0, -900), " "],
+    ["idle behind an answer", put, ""],
+  ];
+  await Promise.all(
+    rows.map(async ([name, first, trickle]) => {
+      const raw = new Raw(port);
+      raw.send(first);
+      const timer = trickle === "" ? undefined : setInterval(() => raw.send(trickle), 30);
+      await raw.closed();
+      clearInterval(timer);
+      const isAnswered = first === put;
+      assert.equal(/^HTTP\/1\.1 200/.test(raw.text), isAnswered, `${name}: ${raw.text}`);
+    }),
+  );
+  assert.equal(hung.length, 0);
+});
+
+test("bodies have bounds: one alone, and all that have begun together", async (t) => {
+  const limits = { bodyBytesMax: 1000, heldBytesMax: 1500 };
+  const { port } = await openDoor(t, { limits });
+  const long = new Raw(port);
+  long.send(request("POST /v3/kv/put", "x".repeat(1001)));
+  await long.until(/^HTTP\/1\.1 429 .*received message larger than max \(1001 vs\. 2097152\)/s);
+  const begun = request("POST /v3/kv/put", `{"key":"YQ==","value":"${"A".repeat(960)}"}`);
+  const first = new Raw(port);
+  first.send(begun.slice(0, -4));
+  const echo = new Raw(port);
+  echo.send(put);
+  await echo.until(/200 OK/);
+  const second = new Raw(port);
+  second.send(begun.slice(0, -4));
+  await second.until(/^HTTP\/1\.1 429 .*unfinished requests/s);
+  // What was held is free again when its request is complete, or gone.
+  first.send(begun.slice(-4));
+  await first.until(/200 OK/);
+  const third = new Raw(port);
+  third.send(begun);
+  await third.until(/200 OK/);
+});
+
+test("hosts and origins that are not listed are told apart", async (t) => {
+  const access = {
+    cors: ["https://a.example"],
+    hostWhitelist: ["good.example", "127.0.0.1", "::1"],
+  };
+  const { port } = await openDoor(t, { access });
+  const rows = [
+    { headers: "host: good.example", status: 200, origin: undefined },
+    { headers: "host: good.example:2379", status: 200, origin: undefined },
+    { headers: "host: [::1]:2379", status: 200, origin: undefined },
+    { headers: "host: evil.example", status: 421, origin: undefined },
+    {
+      headers: "host: good.example\r\norigin: https://a.example",
+      status: 200,
+      origin: "https://a.example",
+    },
+    {
+      headers: "host: good.example\r\norigin: https://evil.example",
+      status: 200,
+      origin: undefined,
+    },
+  ];
+  for (const { headers, status, origin } of rows) {
+    const raw = new Raw(port);
+    raw.send(
+      `POST /v3/kv/put HTTP/1.1\r\nconnection: close\r\n${headers}\r\ncontent-length: 2\r\n\r\n{}`,
+    );
+    await raw.closed();
+    assert.match(raw.text, new RegExp(`^HTTP/1\\.1 ${status} `), headers);
+    const allowed = /access-control-allow-origin: (\S+)/i.exec(raw.text)?.[1];
+    assert.equal(allowed, origin, headers);
+    if (status === 421) assert.match(raw.text, /the Host header was unrecognized\./);
+  }
+});
+
+test("preflights are answered, and by default everybody may ask", async (t) => {
+  const { port } = await openDoor(t);
+  const raw = new Raw(port);
+  raw.send(request("OPTIONS /anything", "", "origin: https://x.example\r\n"));
+  await raw.until(/\r\n\r\n$/);
+  assert.match(raw.text, /^HTTP\/1\.1 200 OK/);
+  assert.match(raw.text, /Access-Control-Allow-Origin: \*/);
+  assert.match(raw.text, /Access-Control-Allow-Methods: POST, GET, OPTIONS, PUT, DELETE/);
+  assert.match(raw.text, /Access-Control-Allow-Headers: accept, content-type, authorization/);
+});
+
+test("an offer of another protocol is passed over, whatever came before it and comes after", async (t) => {
+  const offer =
+    "connection: Upgrade, HTTP2-Settings\r\nupgrade: h2c\r\nhttp2-settings: AAMAAABk\r\n";
+  const call = request("POST /v3/kv/put", '{"key":"YQ=="}', offer);
+  const chunked = `POST /v3/kv/put HTTP/1.1\r\nhost: a\r\n${offer}transfer-encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n`;
+  const page = `GET /version HTTP/1.1\r\nhost: a\r\n${offer}\r\n`;
+  const range = request("POST /v3/kv/range?later", "{}");
+  const upgrades = new Map<string, UpgradeHandler>([["/v1/ws", () => assert.fail("an upgrade")]]);
+  const { port, hung } = await openDoor(t, { upgrades });
+  const rows: readonly (readonly [name: string, sent: readonly string[], want: RegExp])[] = [
+    ["a page", [page], /^HTTP\/1\.1 200 .*etcdserver/s],
+    ["a call", [call], /^HTTP\/1\.1 200 .*"5"}}$/s],
+    ["a body in chunks", [chunked], /^HTTP\/1\.1 200 .*"5"}}$/s],
+    ["a body that comes later", [chunked.slice(0, -9), chunked.slice(-9)], /"5"}}$/],
+    ["a path of WebSockets", [page.replace("version", "v1/ws")], /^HTTP\/1\.1 404 /],
+    [
+      "one after the other",
+      [page + call + page + put + chunked + page],
+      /(etcds.*"5".*){2}"5".*etcds/s,
+    ],
+    ["behind a call that waits", [range + page], /"count":"7".*etcdserver/s],
+  ];
+  for (const [name, sent, want] of rows) {
+    const raw = new Raw(port);
+    for (const piece of sent) {
+      raw.send(piece);
+      await new Promise((done) => raw.socket.write("", done));
+    }
+    if (sent[0]?.startsWith(range)) {
+      await settled(() => hung.length === 1);
+      hung[0]?.respond(encodeMessage("RangeResponse", { count: 7 }));
+    }
+    await raw.until(want);
+    assert.ok(!raw.socket.closed, name);
+    raw.socket.destroy();
+  }
+});
+
+test("an upgrade to WebSocket goes to whoever has its path", async (t) => {
+  const upgrades = new Map<string, UpgradeHandler>([
+    ["/v1/ws", (_request, socket, head) => void socket.end(`took ${head.toString()}`)],
+  ]);
+  const { port } = await openDoor(t, { upgrades });
+  const rows = [
+    { path: "/v1/ws", want: /^took first$/ },
+    { path: "/v1/ws?a=b", want: /^took first$/ },
+    { path: "/other", want: /^HTTP\/1\.1 404 Not Found\r\n/ },
+  ];
+  const strict = await openDoor(t, {
+    upgrades,
+    access: { cors: ["*"], hostWhitelist: ["good.example"] },
+  });
+  const strange = new Raw(strict.port);
+  strange.send(
+    "GET /v1/ws HTTP/1.1\r\nhost: evil.example\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n",
+  );
+  await strange.until(/^HTTP\/1\.1 421 /);
+  for (const { path, want } of rows) {
+    const raw = new Raw(port);
+    raw.send(
+      `GET ${path} HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\nfirst`,
+    );
+    await raw.until(want);
+  }
+});
+
+test("what is no HTTP is refused and closed", async (t) => {
+  const { port } = await openDoor(t, { limits: { headerBytesMax: 2000 } });
+  for (const text of [
+    "POST / HTTP/1.1\r\nhost: a\r\nbad header\r\n\r\n",
+    `GET / HTTP/1.1\r\nhost: a\r\nx: ${"y".repeat(3000)}\r\n\r\n`,
+    "POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 1\r\ntransfer-encoding: chunked\r\n\r\n",
+    "GET / HTTP/9.9\r\n\r\n",
+  ]) {
+    const raw = new Raw(port);
+    raw.send(text);
+    await raw.closed();
+    assert.match(raw.text, /^HTTP\/1\.1 400 /, text.slice(0, 40));
+  }
+});
+
+test("a caller that goes away is known to be gone", async (t) => {
+  const { port, hung, streams, events } = await openDoor(t);
+  const waiting = new Raw(port);
+  waiting.send(request("POST /v3/kv/range", "{}"));
+  const watching = new Raw(port);
+  watching.send(request("POST /v3/watch", '{"create_request":{}}'));
+  await settled(() => hung.length === 1 && events.includes("half-close"));
+  assert.deepEqual(events, ["message", "half-close"]);
+  assert.equal(hung[0]?.cancelled, false);
+  hung[0]?.onCancel(() => void events.push("gone"));
+  waiting.socket.destroy();
+  watching.socket.destroy();
+  await settled(() => events.includes("gone") && events.includes("cancel"));
+  assert.equal(hung[0]?.cancelled, true);
+  // Answers to nobody go nowhere.
+  hung[0]?.respond(new Uint8Array(0));
+  assert.equal(streams[0]?.write(new Uint8Array(0)), false);
+});
+
+for (const isSlow of [false, true]) {
+  const reader = isSlow ? "Node's reader" : "our reader";
+  test(`a client that has said all gets its answers, ${reader}`, async (t) => {
+    const { port, hung, streams, events } = await openDoor(t, { isSlow });
+    const range = request("POST /v3/kv/range", "{}");
+    const page = "GET /version HTTP/1.1\r\nhost: a\r\n\r\n";
+    const rows: readonly (readonly [name: string, sent: string, want: RegExp])[] = [
+      ["a page", page, /^HTTP\/1\.1 200 .*etcdserver[^}]*}$/s],
+      ["a page of HTTP/1.0", "GET /version HTTP/1.0\r\n\r\n", /^HTTP\/1\.1 200 .*etcdserver/s],
+      ["a call", put, /^HTTP\/1\.1 200 .*"5"}}$/s],
+      ["a call that waits", range, /^HTTP\/1\.1 200 .*"count":"7"}$/s],
+      ["what stands behind it", range + put + page, /"count":"7"}.*"5"}}.*etcdserver[^}]*}$/s],
+      ["half a call behind it", range + put.slice(0, -1), /"count":"7"}HTTP\/1\.1 400 /s],
+      ["half a call", put.slice(0, -1), /^HTTP\/1\.1 400 /],
+      ["half a head", "GET /version HT", /^HTTP\/1\.1 400 /],
+    ];
+    for (const [name, sent, want] of rows) {
+      const raw = new Raw(port);
+      raw.socket.end(sent);
+      if (sent.startsWith(range)) {
+        await settled(() => hung.length === 1);
+        // Its end has come by the time that another connection is served.
+        const other = new Raw(port);
+        other.send(put);
+        await other.until(/"5"}}$/);
+        other.socket.destroy();
+        hung.pop()?.respond(encodeMessage("RangeResponse", { count: 7 }));
+      }
+      await raw.closed();
+      assert.match(raw.text, want, name);
+    }
+    // What waits for others, or never ends, is over: nobody may be left.
+    const inLine = new Raw(port);
+    inLine.send(range);
+    await settled(() => hung.length === 1);
+    hung[0]?.onCancel(() => void events.push("left the line"));
+    inLine.socket.end();
+    await inLine.closed();
+    assert.match(inLine.text, /^HTTP\/1\.1 499 .*context canceled/s);
+    assert.ok(events.includes("left the line"));
+    const watching = new Raw(port);
+    watching.socket.end(request("POST /v3/watch", '{"create_request":{}}'));
+    await watching.closed();
+    assert.match(watching.text, /^HTTP\/1\.1 499 .*"http_code":499,"message":"context canceled"/s);
+    assert.deepEqual(events.slice(-3), ["message", "half-close", "cancel"]);
+    const renewing = new Raw(port);
+    renewing.socket.end(request("POST /v3/lease/keepalive", '{"ID":"5"}'));
+    await settled(() => streams.length === 2 && events.at(-1) === "half-close");
+    streams[1]?.write(encodeMessage("LeaseKeepAliveResponse", { ID: "5" }));
+    streams[1]?.end();
+    await renewing.closed();
+    assert.match(renewing.text, /{"result":{"ID":"5"}}\n\r\n0\r\n\r\n$/);
+  });
+}
+
+test("the requests of a stream may come for as long as it lives", async (t) => {
+  const { port, events } = await openDoor(t, { limits: { requestMsMax: 50, checkEveryMs: 10 } });
+  const message = '{"create_request":{}}';
+  const piece = `${message.length.toString(16)}\r\n${message}\r\n`;
+  const watching = new Raw(port);
+  watching.send(`POST /v3/watch HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n${piece}`);
+  await settled(() => events.length === 1);
+  for (const name of ["put", "nothing"]) {
+    const late = new Raw(port);
+    late.send(request(`POST /v3/kv/${name}?x`, "{}").slice(0, -1));
+    await late.closed();
+    assert.match(late.text, name === "put" ? /^HTTP\/1\.1 400 / : /^HTTP\/1\.1 404 /);
+  }
+  watching.send(piece);
+  await settled(() => events.length === 2);
+  assert.deepEqual(events, ["message", "message"]);
+  watching.socket.destroy();
+});
+
+test("a stream's backlog is bounded, and drains", async (t) => {
+  const limits = { streamBacklogBytesMax: 100_000 };
+  const { port, streams, events } = await openDoor(t, { limits });
+  const raw = new Raw(port);
+  raw.socket.pause();
+  raw.send(request("POST /v3/watch", "{}"));
+  await settled(() => streams.length === 1);
+  const [stream] = streams;
+  assert.ok(stream);
+  const message = encodeMessage("WatchResponse", { cancel_reason: "x".repeat(50_000) });
+  let written = 0;
+  // The system's own buffers take some of it first.
+  while (written < 1000 && stream.write(message)) {
+    written++;
+    await new Promise(setImmediate);
+  }
+  assert.ok(written < 1000, "it says when to stop");
+  assert.ok(stream.backlogBytes > 100_000);
+  assert.ok(!events.includes("drain"));
+  raw.socket.resume();
+  await settled(() => events.includes("drain"));
+});
+
+test("what is pipelined behind a long answer is done once, plain or not", async (t) => {
+  const body = '{"key":"YQ=="}';
+  const chunked = `${body.length.toString(16)}\r\n${body}\r\n0\r\n\r\n`;
+  const rows = [
+    ["plain", put],
+    [
+      "chunked",
+      `POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n${chunked}`,
+    ],
+  ] as const;
+  const long = encodeMessage("RangeResponse", { kvs: [{ value: Buffer.alloc(16 << 20) }] });
+  for (const [name, behind] of rows) {
+    const { port, hung, events } = await openDoor(t);
+    const socket = connect(port, "127.0.0.1");
+    t.after(() => socket.destroy());
+    socket.pause();
+    socket.write(request("POST /v3/kv/range", "{}") + behind);
+    await settled(() => hung.length === 1);
+    hung[0]?.respond(long);
+    await settled(() => name === "plain" || events.includes("put"));
+    // Behind the long one.
+    let last = "";
+    socket.on("data", (chunk) => {
+      last = (last + chunk.toString("latin1")).slice(-1_000);
+    });
+    socket.resume();
+    const answers = (): number => last.split('revision":"5"}}').length - 1;
+    await settled(() => answers() === 1);
+    socket.write(put);
+    await settled(() => answers() === 2);
+    assert.equal(last.match(/HTTP\/1\.1 /g)?.length, 2, name);
+    assert.deepEqual(events, ["put", "put"], name);
+  }
+});
+
+test("who takes its answer slowly is not idle", async (t) => {
+  const limits = { idleMsMax: 40, requestMsMax: 40, checkEveryMs: 10 };
+  const { port, hung } = await openDoor(t, { limits });
+  const slow = connect(port, "127.0.0.1");
+  slow.pause();
+  slow.write(request("POST /v3/kv/range", "{}"));
+  await settled(() => hung.length === 1);
+  const value = Buffer.alloc(16 << 20);
+  hung[0]?.respond(encodeMessage("RangeResponse", { kvs: [{ value }] }));
+  for (let i = 0; i < 3; i++) {
+    const idle = new Raw(port);
+    idle.send(put);
+    await idle.closed();
+  }
+  let bytes = 0;
+  for await (const chunk of slow) bytes += chunk.length;
+  assert.ok(bytes > (value.length / 3) * 4, `${bytes} bytes`);
+});
+
+test("an answer whose text would be too long for a string is refused", async (t) => {
+  const { port, hung, streams, events } = await openDoor(t);
+  const { wholeAnswerBytesMax } = defaultGatewayLimits;
+  const tooLong = Buffer.alloc(wholeAnswerBytesMax + 1);
+  const refusal = `larger than max \\(${tooLong.length} vs. ${wholeAnswerBytesMax}\\)`;
+  const raw = new Raw(port);
+  raw.send(request("POST /v3/kv/range", "{}"));
+  await settled(() => hung.length === 1);
+  hung[0]?.respond(tooLong);
+  await raw.until(new RegExp(`^HTTP/1.1 429 .*trying to send message ${refusal}.*"code":8}$`, "s"));
+  const watching = new Raw(port);
+  watching.send(request("POST /v3/watch", '{"create_request":{}}'));
+  await settled(() => streams.length === 1);
+  assert.equal(streams[0]?.write(tooLong), false);
+  await watching.until(new RegExp(refusal));
+  assert.ok(events.includes("cancel"));
+});
+
+test("a deadline of the client ends a call", async (t) => {
+  const { port, hung } = await openDoor(t);
+  const raw = new Raw(port);
+  raw.send(request("POST /v3/kv/range", "{}", "grpc-timeout: 20m\r\n"));
+  await raw.until(/^HTTP\/1\.1 504 .*context deadline exceeded.*"code":4}$/s);
+  assert.equal(hung[0]?.cancelled, true);
+});
+
+/** Turns of the event loop until `done`. */
+async function settled(done: () => boolean): Promise<void> {
+  const giveUp = Date.now() + 60_000;
+  while (!done()) {
+    assert.ok(Date.now() < giveUp, "nothing more happens");
+    await new Promise(setImmediate);
+  }
+}
+
+test("the error that ends a stream is told as by every generation of etcd", async (t) => {
+  const { port, streams } = await openDoor(t);
+  const error = {
+    grpc_code: 4,
+    http_code: 504,
+    message: "context deadline exceeded",
+    http_status: "Gateway Timeout",
+    code: 4,
+  };
+  const begun = new Raw(port);
+  begun.send(request("POST /v3/watch", '{"create_request":{}}', "grpc-timeout: 200m\r\n"));
+  await settled(() => streams.length === 1);
+  streams[0]?.write(encodeMessage("WatchResponse", { created: true }));
+  await begun.until(/0\r\n\r\n$/);
+  assert.ok(begun.text.includes(`{"result":{"created":true}}\n`), begun.text);
+  assert.ok(begun.text.includes(`${JSON.stringify({ error })}\n`), begun.text);
+  const silent = new Raw(port);
+  silent.send(request("POST /v3/watch", "{}", "grpc-timeout: 20m\r\n"));
+  await silent.until(/}\n$/);
+  assert.match(silent.text, /^HTTP\/1\.1 504 /);
+  const body: unknown = JSON.parse(silent.text.slice(silent.text.indexOf("\r\n\r\n")));
+  assert.deepEqual(body, { error });
+  const unreadable = new Raw(port);
+  unreadable.send(request("POST /v3/watch", '{"create_request":7}'));
+  await unreadable.until(
+    /^HTTP\/1\.1 400 .*{"error":"proto: ([^"]*)","message":"proto: \1","code":3}$/s,
+  );
+});
+
+test("an address for metrics tells numbers and health, and nothing else", async (t) => {
+  const methods: MethodTable = {
+    unary: new Map([["/etcdserverpb.KV/Put", (call) => call.respond(putAnswer)]]),
+    stream: new Map(),
+  };
+  const onMistake = (error: unknown): void => assert.fail(`${error}`);
+  const pages = new Map(
+    ["/metrics", "/health"].map((path) => [path, textPage("text/plain", () => path)]),
+  );
+  const upgrades = new Map<string, UpgradeHandler>([["/v1/ws", () => assert.fail("an upgrade")]]);
+  const listener = new Listener({ onMistake });
+  listener.serve(methods, openHttpDoor({ methods, onMistake, pages, upgrades }));
+  t.after(() => listener.close({ graceMs: 0 }));
+  const { port } = await listener.listen({ host: "127.0.0.1", port: 0 }, { serves: "metrics" });
+  const head = "host: a\r\nconnection: close\r\n";
+  const rows: readonly (readonly [sent: string, want: RegExp])[] = [
+    [`GET /metrics HTTP/1.1\r\n${head}\r\n`, /^HTTP\/1.1 200 .*\/metrics$/s],
+    [`GET /health HTTP/1.1\r\n${head}\r\n`, /^HTTP\/1.1 200 .*\/health$/s],
+    [`GET /version HTTP/1.1\r\n${head}\r\n`, /^HTTP\/1.1 404 /],
+    [request("POST /v3/kv/put", '{"key":"YQ=="}', "connection: close\r\n"), /^HTTP\/1.1 404 /],
+    [
+      "GET /v1/ws HTTP/1.1\r\nhost: a\r\nconnection: upgrade, close\r\nupgrade: websocket\r\n\r\n",
+      /^HTTP\/1.1 404 /,
+    ],
+    ["PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", /^$/],
+  ];
+  for (const [sent, want] of rows) {
+    const raw = new Raw(port);
+    raw.send(sent);
+    await raw.closed();
+    assert.match(raw.text, want, sent);
+  }
+});

@@ -1,0 +1,96 @@
+// The file of the access log: nobody waits for it, and what is missing is counted.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import {
+  closeSync,
+  constants,
+  createReadStream,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { systemClock } from "../../../src/base/system.ts";
+import { AccessFile } from "../../../src/server/host/accessFile.ts";
+import { turnsUntil } from "../../support/turns.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "quorlet-access-"));
+after(() => rmSync(folder, { recursive: true }));
+const silent = { debug() {}, info() {}, warn() {}, error() {} };
+const parts = { log: silent, clock: systemClock };
+const line = (number: number): string => `${JSON.stringify({ number, text: "x".repeat(1_000) })}\n`;
+
+test("a reader that stands still costs lines, which are counted, and holds up nobody", async () => {
+  const pipe = join(folder, "pipe");
+  execFileSync("mkfifo", [pipe]);
+  const held = openSync(pipe, constants.O_RDWR);
+  const file = new AccessFile({ to: pipe, hasReads: false }, parts, { charsMax: 200_000 });
+  const sent = 1_000;
+  for (let number = 0; number < sent; number++) file.write(line(number));
+  const reader = createReadStream(pipe, "utf8");
+  let text = "";
+  reader.on("data", (part) => {
+    text += part;
+  });
+  await turnsUntil(() => text.includes('"dropped"'), "what is missing is counted");
+  const told = text
+    .split("\n")
+    .slice(0, -1)
+    .map((one) => JSON.parse(one));
+  const dropped = told.find((one) => one.dropped !== undefined)?.dropped;
+  const numbers = told.flatMap((one) => one.number ?? []);
+  assert.ok(dropped > 0 && numbers.length > 0);
+  assert.equal(numbers.length + dropped, sent);
+  assert.deepEqual(numbers, [...numbers.keys()], "those that came first, whole and in order");
+  await file.close();
+  reader.destroy();
+  closeSync(held);
+});
+
+test("a pipe whose reader comes later holds up no start", async () => {
+  const pipe = join(folder, "late");
+  execFileSync("mkfifo", [pipe]);
+  const file = new AccessFile({ to: pipe, hasReads: false }, parts);
+  file.write(line(1));
+  const reader = createReadStream(pipe, "utf8");
+  let text = "";
+  reader.on("data", (part) => {
+    text += part;
+  });
+  await turnsUntil(() => text === line(1), "the line is there");
+  await file.close();
+});
+
+for (const isReplaced of [false, true]) {
+  const after = isReplaced ? ", also behind an empty one" : "";
+  test(`a file that is moved away is begun anew${after}`, async () => {
+    const path = join(folder, `log${isReplaced}`);
+    const file = new AccessFile({ to: path, hasReads: false }, parts, { lookMs: 10 });
+    let number = 0;
+    const writeUntilIn = (): Promise<void> => {
+      const isIn = (): boolean => {
+        file.write(`${++number}\n`);
+        return existsSync(path) && readFileSync(path, "utf8") !== "";
+      };
+      return turnsUntil(isIn, "lines go to the file of that name");
+    };
+    await writeUntilIn();
+    renameSync(path, `${path}.1`);
+    if (isReplaced) writeFileSync(path, "");
+    await writeUntilIn();
+    await file.close();
+    const all = readFileSync(`${path}.1`, "utf8") + readFileSync(path, "utf8");
+    assert.equal(all, Array.from({ length: number }, (_, i) => `${i + 1}\n`).join(""));
+  });
+}
+
+test("a file that cannot be written is said at the start", () => {
+  const open = () => new AccessFile({ to: folder, hasReads: false }, parts);
+  assert.throws(open, /--access-log: EISDIR/);
+});

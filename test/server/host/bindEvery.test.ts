@@ -1,0 +1,94 @@
+// A name that stands for several addresses is bound on all of them, with one port.
+import assert from "node:assert/strict";
+import { createServer } from "node:net";
+import { test } from "node:test";
+import type { Address } from "../../../src/server/host/address.ts";
+import { BindError } from "../../../src/server/host/bindError.ts";
+import { type Bound, bindEvery } from "../../../src/server/host/bindEvery.ts";
+import { bindClientDoor } from "../../../src/server/host/clientListeners.ts";
+import { Listener } from "../../../src/server/listener/listener.ts";
+
+/** In place of a hosts file. */
+const named =
+  (...hosts: readonly string[]) =>
+  () =>
+    Promise.resolve(hosts);
+
+async function bind({ host, port }: Address): Promise<Bound & Address> {
+  const server = createServer();
+  await new Promise<void>((resolve, reject) => {
+    server.once("error", reject).listen(port, host, resolve);
+  });
+  const address = server.address();
+  assert.ok(address !== null && typeof address === "object");
+  const close = (): Promise<void> => new Promise((resolve) => server.close(() => resolve()));
+  return { host, port: address.port, close };
+}
+
+const hostsOf = (bound: readonly Address[]): readonly string[] => bound.map(({ host }) => host);
+
+test("every address of a name gets the same port, and one that this machine has not is left out", async () => {
+  // "::2" stands for IPv6 that is off.
+  const addresses = named("::2", "127.0.0.1", "127.0.0.2");
+  const bound = await bindEvery({ host: "name", port: 0 }, bind, addresses);
+  const port = bound[0]?.port ?? 0;
+  assert.deepEqual(hostsOf(bound), ["127.0.0.1", "127.0.0.2"]);
+  assert.ok(port > 0 && bound.every((one) => one.port === port));
+  // Taken on one of them: nothing stays bound on the others.
+  await bound[0]?.close();
+  await assert.rejects(
+    bindEvery({ host: "name", port }, bind, addresses),
+    new BindError(
+      `name:${port} (127.0.0.2:${port}) is in use by another process: end that, or listen on another port`,
+    ),
+  );
+  await (await bind({ host: "127.0.0.1", port })).close();
+  await bound[1]?.close();
+});
+
+test("another port is tried when one of any is taken on a further address", async () => {
+  const other = await bind({ host: "127.0.0.2", port: 0 });
+  let first = true;
+  const unlucky = (at: Address): Promise<Bound & Address> => {
+    const port = first ? other.port : at.port;
+    first = false;
+    return bind({ host: at.host, port });
+  };
+  const bound = await bindEvery(
+    { host: "name", port: 0 },
+    unlucky,
+    named("127.0.0.1", "127.0.0.2"),
+  );
+  assert.equal(bound.length, 2);
+  assert.notEqual(bound[0]?.port, other.port);
+  await Promise.all([other, ...bound].map((one) => one.close()));
+});
+
+test("no address at all is an error with the name that the user wrote", async () => {
+  await assert.rejects(
+    bindEvery({ host: "name", port: 1 }, bind, named("::2")),
+    new BindError("name:1 ([::2]:1) is not an address of this machine"),
+  );
+});
+
+test("a port for which rights are missing says which", async () => {
+  const refusal = Object.assign(new Error("listen EACCES"), { code: "EACCES" });
+  await assert.rejects(
+    bindEvery({ host: "127.0.0.1", port: 80 }, () => Promise.reject(refusal)),
+    new BindError(
+      "127.0.0.1:80 may not be used: ports below 1024 need root or CAP_NET_BIND_SERVICE",
+    ),
+  );
+});
+
+test("an address that is named twice for clients is bound once", async () => {
+  const listener = new Listener();
+  const port = await bindClientDoor(listener, { host: "127.0.0.1", port: 0 });
+  const manner = { secure: false, serves: "all" } as const;
+  const again = [{ at: { host: "127.0.0.1", port }, ...manner }];
+  const other = new Listener();
+  await assert.rejects(bindClientDoor(other, { host: "127.0.0.1", port }), BindError);
+  await listener.close({ graceMs: 0 });
+  assert.equal(await bindClientDoor(other, { host: "127.0.0.1", port }, { more: again }), port);
+  await other.close({ graceMs: 0 });
+});

@@ -1,0 +1,76 @@
+// Memory is given back by a thread that is idle and has grown, and by no other.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { silentLog } from "../../../src/base/ports.ts";
+import {
+  busyShareMax,
+  grownBytesMin,
+  IdleMemory,
+  quietLooksMin,
+  thisThread,
+} from "../../../src/server/host/idleMemory.ts";
+
+class Thread {
+  busy = 0;
+  used = 50 << 20;
+  /** Of that, what is no garbage. */
+  needed = 50 << 20;
+  collections = 0;
+
+  busyShare(): number {
+    return this.busy;
+  }
+  usedBytes(): number {
+    return this.used;
+  }
+  collect(): void {
+    this.collections++;
+    this.used = this.needed;
+  }
+}
+
+test("garbage is collected once a thread has been idle for some looks, and then no more", () => {
+  const thread = new Thread();
+  const idle = new IdleMemory(silentLog, thread);
+  idle.look();
+  thread.used += grownBytesMin;
+  thread.busy = 2 * busyShareMax;
+  for (let i = 0; i < 9; i++) idle.look();
+  assert.equal(thread.collections, 0, "it is busy");
+  thread.busy = 0;
+  for (let i = 1; i < quietLooksMin; i++) idle.look();
+  assert.equal(thread.collections, 0, "it may only have paused");
+  idle.look();
+  assert.equal(thread.collections, 1);
+  for (let i = 0; i < 9; i++) idle.look();
+  assert.equal(thread.collections, 1, "there is nothing to gain");
+});
+
+test("what is needed is looked at once", () => {
+  const thread = new Thread();
+  const idle = new IdleMemory(silentLog, thread);
+  idle.look();
+  thread.used = thread.needed = 50 * grownBytesMin;
+  for (let i = 0; i < 9; i++) idle.look();
+  assert.equal(thread.collections, 1);
+  thread.used += grownBytesMin - 1;
+  for (let i = 0; i < 9; i++) idle.look();
+  assert.equal(thread.collections, 1, "little more is no reason");
+});
+
+test("a store that was emptied is a reason, too", () => {
+  const thread = new Thread();
+  const idle = new IdleMemory(silentLog, thread, () => true);
+  for (let i = 0; i < quietLooksMin; i++) idle.look();
+  assert.equal(thread.collections, 1);
+});
+
+test("a thread finds its garbage", () => {
+  const { collect, usedBytes } = thisThread();
+  let garbage: object[] | undefined = Array.from({ length: 1_000_000 }, (_, i) => ({ i }));
+  const before = usedBytes();
+  assert.equal(garbage.length, 1_000_000);
+  garbage = undefined;
+  collect();
+  assert.ok(usedBytes() < before - (16 << 20), `${usedBytes()} of ${before} bytes`);
+});

@@ -1,0 +1,50 @@
+// A member works for the page only while one is open and keeps up.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Histogram } from "../../../src/base/histogram.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import type { StreamCall } from "../../../src/server/api/call.ts";
+import { Activity } from "../../../src/server/inspect/activity.ts";
+import { pulseMs } from "../../../src/server/inspect/protocol.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { drawOdds } from "../../../src/simulator/odds.ts";
+
+class Reader implements StreamCall {
+  readonly cancelled = false;
+  backlogBytes = 0;
+  pulses = 0;
+  metadata = (): undefined => undefined;
+  write = (): boolean => ++this.pulses > 0;
+  end = (): void => assert.fail("the stream has no end");
+  fail = (error: Error): void => assert.fail(error);
+}
+
+test("a reader that lags gets no pulse, and the last one to leave ends all observing", (t) => {
+  const random = new Prng(1);
+  const cluster = new SimCluster({
+    random,
+    odds: drawOdds(random),
+    doubles: {},
+    traceSink: undefined,
+  });
+  cluster.begin();
+  const { member, clock } = cluster.members[0] ?? {};
+  assert.ok(member && clock);
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const observe = t.mock.method(member, "observe");
+  const activity = new Activity({ member, clock, syncSec: new Histogram([]) });
+  assert.equal(observe.mock.callCount(), 0);
+
+  const [quick, slow] = [new Reader(), new Reader()];
+  slow.backlogBytes = 1;
+  const streams = [quick, slow].map((reader) => activity.open(reader, member.access));
+  t.mock.timers.tick(2 * pulseMs);
+  assert.ok(quick.pulses > 0);
+  assert.equal(slow.pulses, 0);
+
+  for (const stream of streams) stream.onCancel();
+  const status = t.mock.method(member, "status");
+  t.mock.timers.tick(10 * pulseMs);
+  assert.equal(status.mock.callCount(), 0);
+  assert.deepEqual(observe.mock.calls.at(-1)?.arguments, [undefined]);
+});

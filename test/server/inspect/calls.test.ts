@@ -1,0 +1,178 @@
+// What the page's calls tell, and what they keep from a user.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { Prng } from "../../../src/base/prng.ts";
+import { op } from "../../../src/client/txn.ts";
+import { Cluster } from "../../../src/cluster/cluster.ts";
+import { switchUsersOn } from "../../../src/cluster/testing/users.ts";
+import { encodePairRequest } from "../../../src/protocol/proto/authCodec.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { changesPerPulseMax } from "../../../src/server/inspect/activity.ts";
+import { itemsMax } from "../../../src/server/inspect/budget.ts";
+import { inspectPath, type Slice } from "../../../src/server/inspect/protocol.ts";
+import { gather, inspect } from "../../../src/ui/live/inspect.ts";
+import { pageChannel, pulseOf } from "./pageCalls.ts";
+
+const cluster = await Cluster.start({ members: 1, ui: "write" });
+const users = { root: { password: "r" }, ann: { password: "a", read: ["app/a/", "app/c/"] } };
+await cluster.asOwner((channel) => switchUsersOn(channel, users));
+const client = cluster.client({ user: "root", password: "r" });
+const root = pageChannel(cluster, { user: "root", password: "r" });
+const ann = pageChannel(cluster, { user: "ann", password: "a" });
+after(async () => {
+  root.close();
+  ann.close();
+  await cluster.close();
+});
+
+async function all<Item, Cursor>(
+  from: Cursor,
+  read: (from: Cursor) => Promise<Slice<Item, Cursor>>,
+): Promise<readonly Item[]> {
+  return (await gather(read, { from, count: Number.POSITIVE_INFINITY })).items;
+}
+
+test("lists agree with a plain model, for all bytes and separators", async () => {
+  const random = new Prng(24);
+  const draw = (): string =>
+    `t${Array.from({ length: random.integer(8) }, () => "ab/\0\xff"[random.integer(5)]).join("")}`;
+  const keys = [...new Set(Array.from({ length: 3_000 }, draw))].sort();
+  await Promise.all(keys.map((key) => client.put(Buffer.from(key, "latin1"), "")));
+  await client.delete({ prefix: "tb" });
+  for (const separator of ["/", "", "\xff", "ab"]) {
+    for (const withDeleted of [false, true]) {
+      const counts = new Map<string, number>();
+      for (const key of keys.filter((each) => withDeleted || !each.startsWith("tb"))) {
+        const at = separator === "" ? -1 : key.indexOf(separator);
+        const name = at < 0 ? key : key.slice(0, at + separator.length);
+        counts.set(name, (counts.get(name) ?? 0) + 1);
+      }
+      const items = await all("" as string, async (from) => {
+        const slice = await inspect(root, "List", { prefix: "t", separator, withDeleted, from });
+        assert.ok(slice.items.length <= itemsMax);
+        return slice;
+      });
+      assert.deepEqual(
+        items.map((item) => [item.key, item.kind === "folder" ? item.count : 1]),
+        [...counts],
+      );
+    }
+  }
+});
+
+test("a history spans all lives of a key, back to the compaction", async () => {
+  const first = (await client.put("h", "1")).header.revision;
+  await client.put("h", "2");
+  await client.put("other", "");
+  await client.delete("h");
+  await client.put("h", "3");
+  const history = async (): Promise<string> => {
+    const { items } = await inspect(root, "History", { key: "h", from: 0 });
+    return items.map(({ version, readAt }) => `${version}@${readAt - first}`).join(" ");
+  };
+  assert.equal(await history(), "1@4 0@3 2@1 1@0");
+  await client.compact(first + 2);
+  assert.equal(await history(), "1@4 0@3 2@2");
+});
+
+test("a pulse holds a bounded sample of the changes", async () => {
+  await client
+    .txn()
+    .then(...Array.from({ length: 100 }, (_, i) => op.put(`many/${i}`, "")))
+    .commit();
+  assert.equal((await pulseOf(root)).changes.length, changesPerPulseMax);
+});
+
+test("requests that would hold the member are refused", async () => {
+  const long = "a".repeat(251);
+  const fields = { prefix: "", from: '\\"['.repeat(2_000), inValues: true, withDeleted: false };
+  await inspect(root, "Search", { ...fields, text: long.slice(1) });
+  await assert.rejects(inspect(root, "Search", { ...fields, text: long }), /at most 250/);
+  await assert.rejects(inspect(root, "List", { ...fields, separator: long }), /at most 250/);
+  const nested = Buffer.from("[".repeat(2_000) + "]".repeat(2_000));
+  await assert.rejects(root.unary(inspectPath("Hello"), nested), /too many parts/);
+});
+
+test("a lease shows fewer keys if they are long", async () => {
+  await using lease = await client.lease({ ttl: 600 });
+  for (const letter of "xyz") await client.put(letter.repeat(70_000), "", { lease: lease.id });
+  const [shown] = (await inspect(root, "Leases", { from: 0 })).items;
+  assert.deepEqual([shown?.keyCount, shown?.keys.length], [3, 1]);
+});
+
+test("without a login nothing is told", async () => {
+  using nobody = pageChannel(cluster);
+  await assert.rejects(pulseOf(nobody), /user name is empty/);
+  for (const name of [
+    "List",
+    "Search",
+    "History",
+    "Leases",
+    "Queues",
+    "Watchers",
+    "Users",
+    "Harm",
+    "Order",
+  ] as const) {
+    await assert.rejects(inspect(nobody, name, { kind: "mend" }), /user name is empty/, name);
+  }
+});
+
+test("a user learns nothing of other keys", async () => {
+  await pulseOf(ann);
+  const seen: string[] = [];
+  const heard = pulseOf(ann, ({ changes }) => {
+    seen.push(...changes.map(({ key }) => key));
+    return seen.includes("app/c/1");
+  });
+  const { users: known } = await inspect(ann, "Users", {});
+  assert.deepEqual(known, [{ name: "ann", roles: ["ann"] }]);
+  for (const key of ["app/a/1", "app/b/1", "app/c/1"]) await client.put(key, "needle");
+  assert.equal((await heard).isRoot, false);
+  assert.deepEqual(seen, ["app/a/1", "app/c/1"]);
+
+  const listed = await inspect(ann, "List", {
+    prefix: "",
+    separator: "/",
+    from: "",
+    withDeleted: true,
+  });
+  assert.deepEqual(listed.items, [{ kind: "folder", key: "app/", count: 2 }]);
+  const found = await inspect(ann, "Search", {
+    text: "needle",
+    inValues: true,
+    from: "",
+    withDeleted: true,
+  });
+  assert.deepEqual(
+    found.items.map(({ key }) => key),
+    seen,
+  );
+  await assert.rejects(inspect(ann, "History", { key: "app/b/1", from: 0 }), /permission denied/);
+  await assert.rejects(inspect(ann, "Order", { kind: "mend" }), /permission denied/);
+
+  for (const name of ["app/a/lock", "app/b/lock"]) {
+    await client.lock(name);
+    await client.watch(name).ready();
+  }
+  assert.deepEqual((await inspect(ann, "Queues", { from: 0 })).items, ["app/a/lock"]);
+  assert.equal((await inspect(root, "Queues", { from: 0 })).items.length, 2);
+  for (const answer of [
+    await inspect(ann, "Leases", { from: 0 }),
+    await inspect(ann, "Watchers", {}),
+  ]) {
+    assert.match(JSON.stringify(answer), /app\/a\/lock/);
+    assert.doesNotMatch(JSON.stringify(answer), /app\/b|address/);
+  }
+});
+
+test("the stream of a user ends with the user", async () => {
+  const ended = assert.rejects(
+    pulseOf(ann, () => false),
+    /the login is over/,
+  );
+  await pulseOf(ann);
+  const request = encodePairRequest(new Writer(), ["ann", ""]);
+  await cluster.asOwner((channel) => channel.unary("/etcdserverpb.Auth/UserDelete", request));
+  await ended;
+});

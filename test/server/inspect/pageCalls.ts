@@ -1,0 +1,32 @@
+// Calls a member as its page does, without a browser.
+import { WebSocket } from "ws";
+import { utf8Text } from "../../../src/base/bytes.ts";
+import { asUser } from "../../../src/client/connection/authChannel.ts";
+import { dialWith, type WebSocketClass } from "../../../src/client/connection/browserSocket.ts";
+import type { Channel, Credentials } from "../../../src/client/connection/channel.ts";
+import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
+import type { Cluster } from "../../../src/cluster/cluster.ts";
+import { inspectPath, type Pulse } from "../../../src/server/inspect/protocol.ts";
+
+export function pageChannel(
+  { endpoints }: Pick<Cluster, "endpoints">,
+  { path = "/ui/ws", ...who }: Partial<Credentials> & { readonly path?: string } = {},
+): Channel & Disposable {
+  const dial = dialWith(WebSocket as unknown as WebSocketClass);
+  const channel = asUser(new SocketChannel([`ws://${endpoints[0]}${path}`], dial), who);
+  return Object.assign(channel, { [Symbol.dispose]: () => channel.close() });
+}
+
+/** Opens a stream of activity, which stays open. Resolves with the first pulse that matches. */
+export function pulseOf(
+  channel: Channel,
+  matches: (pulse: Pulse) => boolean = () => true,
+): Promise<Pulse> {
+  return new Promise((resolve, reject) => {
+    function onMessage(message: Uint8Array): void {
+      const pulse: Pulse = JSON.parse(utf8Text(message));
+      if (matches(pulse)) resolve(pulse);
+    }
+    channel.stream(inspectPath("Activity"), { onMessage, onEnd: reject });
+  });
+}

@@ -1,0 +1,201 @@
+// Who is served the page, and what its WebSocket may do.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { get, type IncomingMessage } from "node:http";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { after, test } from "node:test";
+import { WebSocket } from "ws";
+import { command } from "../../../src/cli/serve/command.ts";
+import { Client } from "../../../src/client/client.ts";
+import { Cluster } from "../../../src/cluster/cluster.ts";
+import { readersMax } from "../../../src/server/inspect/activity.ts";
+import { inspectPath } from "../../../src/server/inspect/protocol.ts";
+import { SiteRules } from "../../../src/server/inspect/siteRules.ts";
+import { inspect } from "../../../src/ui/live/inspect.ts";
+import { Child } from "../../support/child.ts";
+import { freePorts } from "../../support/memberProcesses.ts";
+import { projectRoot, serverEntry } from "../../support/paths.ts";
+import { pageChannel, pulseOf } from "./pageCalls.ts";
+
+const cluster = await Cluster.start({ members: 2, ui: "read", cors: ["*"] });
+after(() => cluster.close());
+const [own = "", peer = ""] = cluster.endpoints;
+const rebound = own.replace("127.0.0.1", "other.example");
+
+async function answerTo(url: string, headers = {}): Promise<IncomingMessage> {
+  const [answer] = await once(get(url, { headers, agent: false }), "response");
+  return answer.resume();
+}
+
+test("the page is off unless it is asked for, or dev listens on loopback", async () => {
+  await using plain = await Cluster.start({ members: 1 });
+  assert.equal((await answerTo(`http://${plain.endpoints[0]}/ui/`)).statusCode, 404);
+  const modes: string[] = [];
+  for (const line of [
+    "dev",
+    "dev --host ::1",
+    "dev --host 0.0.0.0",
+    "dev --host 0.0.0.0 --ui=write",
+  ]) {
+    const program = command({ dev: async ({ ui }) => void modes.push(ui), bench: async () => {} });
+    await program.parseAsync(line.split(" "), { from: "user" });
+  }
+  assert.deepEqual(modes, ["read", "read", "off", "write"]);
+});
+
+test("a member with etcd's flags takes no orders, and logs who gave one", async (t) => {
+  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-page-"));
+  const [clients = "", peers] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const child = new Child({
+    command: process.execPath,
+    args: [
+      serverEntry,
+      "--ui=write",
+      "--access-log=stdout",
+      `--data-dir=${dataDir}`,
+      `--listen-client-urls=http://${clients}`,
+      `--advertise-client-urls=http://${clients}`,
+      `--listen-peer-urls=http://${peers}`,
+      `--initial-advertise-peer-urls=http://${peers}`,
+      `--initial-cluster=default=http://${peers}`,
+    ],
+  });
+  t.after(async () => {
+    await child.stop();
+    rmSync(dataDir, { recursive: true });
+  });
+  await child.line({ pattern: /^ready/, timeoutMs: 60_000 });
+  assert.ok(child.output.includes(`Live page: http://${clients}/ui/`));
+  using channel = pageChannel({ endpoints: [clients] });
+  await new Client(channel).put("a", "1");
+  await assert.rejects(
+    inspect(channel, "Order", { kind: "add" }),
+    /only the members of quorlet dev/,
+  );
+  await child.line({ pattern: /"remote":.*"Inspect\/Order".*add/, timeoutMs: 60_000 });
+});
+
+test("dev insists on a number of members only if it is said, since the page may change it", async () => {
+  const said: boolean[] = [];
+  for (const line of ["dev", "dev --members 3", "dev --client-ports 0,0,0"]) {
+    const program = command({
+      dev: async ({ isCountSaid }) => void said.push(isCountSaid),
+      bench: async () => {},
+    });
+    await program.parseAsync(line.split(" "), { from: "user" });
+  }
+  assert.deepEqual(said, [false, true, true]);
+});
+
+test("files come with a strict policy, and only under known names", async () => {
+  const { statusCode, headers } = await answerTo(`http://${own}/ui/`);
+  assert.equal(statusCode, 200);
+  assert.match(
+    `${headers["content-security-policy"]}`,
+    /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'/,
+  );
+  assert.equal((await answerTo(`http://${own}/ui/`, { host: rebound })).statusCode, 421);
+  assert.equal((await answerTo(`http://${own}/ui/member.js`)).statusCode, 404);
+});
+
+test("only pages of members may connect, whatever --cors says", async () => {
+  const rows = [
+    { host: own, origin: `http://${own}`, want: /open/ },
+    { host: own, origin: `http://${peer}`, want: /open/ },
+    { host: own, origin: "http://127.0.0.1:1", want: /403/ },
+    { host: own, origin: `http://${rebound}`, want: /403/ },
+    { host: own, origin: "null", want: /403/ },
+    { host: rebound, origin: `http://${rebound}`, want: /403/ },
+  ];
+  for (const { host, origin, want } of rows) {
+    const socket = new WebSocket(`ws://${own}/ui/ws`, { origin, headers: { host } });
+    assert.match(
+      await once(socket, "open").then(() => "open", String),
+      want,
+      `${origin} at ${host}`,
+    );
+    socket.terminate();
+  }
+});
+
+test("advertised and listed names are served, and no name adds to the policy", () => {
+  const clientUrls = () => ["http://a.example:2379", "http://b;sandbox:1", "unix://c"];
+  const rules = new SiteRules({
+    clientUrls,
+    hostWhitelist: ["*", "proxy.example"],
+    addsMembers: false,
+  });
+  const hosts = [
+    "a.example:2379",
+    "proxy.example",
+    "[::1]:2379",
+    "other.example",
+    "a.example@x",
+    "",
+    undefined,
+  ];
+  assert.deepEqual(
+    hosts.filter((host) => rules.siteOf(host, false)),
+    hosts.slice(0, 3),
+  );
+  assert.match(
+    rules.fields(new URL("http://a.example")).join(),
+    /connect-src 'self' ws:\/\/a.example:2379; base/,
+  );
+});
+
+test("the member refuses the writes and orders of a page that may only read", async () => {
+  using channel = pageChannel(cluster);
+  const client = new Client(channel);
+  await assert.rejects(client.put("a", "1"), /may only read/);
+  await assert.rejects(client.create("a", "1"), /may only read/);
+  await assert.rejects(client.delete("a"), /unknown method/);
+  await assert.rejects(inspect(channel, "Order", { kind: "add" }), /may only read/);
+  assert.equal(await client.get("a", { serializable: true }), undefined);
+});
+
+test("the door of other clients has none of the page's calls", async () => {
+  using channel = pageChannel(cluster, { path: "/v1/ws" });
+  await assert.rejects(inspect(channel, "Order", { kind: "mend" }), /quorlet.Inspect/);
+});
+
+test("a request of another shape is refused", async () => {
+  using channel = pageChannel(cluster);
+  for (const text of [
+    "",
+    "{",
+    "null",
+    "[]",
+    '{"key":1}',
+    '{"key":"€","from":0}',
+    '{"key":"a","from":-1}',
+  ]) {
+    await assert.rejects(
+      channel.unary(inspectPath("History"), Buffer.from(text)),
+      /invalid request/,
+      text,
+    );
+  }
+});
+
+test("a member serves a bounded number of pages", async () => {
+  using channel = pageChannel(cluster);
+  await Promise.all(Array.from({ length: readersMax }, () => pulseOf(channel)));
+  await assert.rejects(pulseOf(channel), /too many requests/);
+});
+
+test("a member's start runs no module of the page", () => {
+  const built = (path: string): string => join(projectRoot, ".build", path);
+  const started = new Set(["workers/member.js", "src/cli/serve/server.js"].map(built));
+  for (const file of started) {
+    const imports = readFileSync(file, "utf8").matchAll(/(?:from|import) "(\.[^"]+\.js)"/g);
+    for (const [, next = ""] of imports) started.add(join(dirname(file), next));
+  }
+  assert.ok(started.has(built("src/server/host/dashboardRoutes.js")));
+  assert.deepEqual(
+    [...started].filter((file) => file.startsWith(built("src/server/inspect"))),
+    [],
+  );
+});

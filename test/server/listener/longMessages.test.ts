@@ -1,0 +1,130 @@
+// A long message of a stream passes each door in parts, and later messages stay behind it.
+import assert from "node:assert/strict";
+import { on, once } from "node:events";
+import { type TestContext, test } from "node:test";
+import { WebSocket } from "ws";
+import { errStopped } from "../../../src/base/errors.ts";
+import { BatchWriter, readAnswers, StreamFlag } from "../../../src/protocol/batch/callBatch.ts";
+import { findMessage } from "../../../src/protocol/proto/descriptors.ts";
+import { type StreamCall, type StreamMethod, writeParts } from "../../../src/server/api/call.ts";
+import { defaultGatewayLimits } from "../../../src/server/gateway/exchange.ts";
+import { writeJson } from "../../../src/server/gateway/jsonWriter.ts";
+import { EmbeddedDoor } from "../../../src/server/listener/batchServer.ts";
+import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { Listener } from "../../../src/server/listener/listener.ts";
+import type { SessionLimits } from "../../../src/server/listener/session.ts";
+import { encodeMessage } from "../../support/messages.ts";
+import { turnsUntil } from "../../support/turns.ts";
+
+const path = "/etcdserverpb.Watch/Watch";
+const head = encodeMessage("WatchResponse", { watch_id: "3", fragment: true });
+const event = (i: number) =>
+  encodeMessage("WatchResponse", { events: [{ kv: { value: Buffer.alloc(100_000, i) } }] });
+const parts = [head, ...Array.from({ length: 30 }, (_, i) => event(i))];
+const onMistake = (error: unknown): void => assert.fail(`${error}`);
+
+function methodsOf(start: (call: StreamCall) => void, onDrain = (_call: StreamCall): void => {}) {
+  const method: StreamMethod = (call) => {
+    start(call);
+    return { onMessage() {}, onHalfClose() {}, onDrain: () => onDrain(call), onCancel() {} };
+  };
+  return { unary: new Map(), stream: new Map([[path, method]]) };
+}
+
+function sendAndEnd(call: StreamCall): void {
+  writeParts(call, parts);
+  call.write(head);
+  call.end();
+}
+
+async function urlOf(t: TestContext, methods: ReturnType<typeof methodsOf>): Promise<string> {
+  const listener = new Listener({ onMistake });
+  const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
+  listener.serve(methods, openHttpDoor({ methods, onMistake }));
+  t.after(() => listener.close({ graceMs: 0 }));
+  return `http://127.0.0.1:${port}/v3/watch`;
+}
+
+const post = async (url: string, accept = "*/*"): Promise<string> =>
+  (await fetch(url, { method: "POST", body: "{}", headers: { accept } })).text();
+
+test("JSON has the text of the whole message: as lines, as events and over a WebSocket", async (t) => {
+  const url = await urlOf(
+    t,
+    methodsOf((call) => writeParts(call, parts), sendAndEnd),
+  );
+  const type = findMessage("etcdserverpb.WatchResponse");
+  const whole = Buffer.concat(parts);
+  const lines = [whole, whole, head].map(
+    (one) => `{"result":${writeJson(one, type, { utf8: false })}}`,
+  );
+  assert.ok((await post(url)) === lines.map((line) => `${line}\n`).join(""));
+  assert.ok(
+    (await post(url, "text/event-stream")) === lines.map((line) => `data: ${line}\n\n`).join(""),
+  );
+  const socket = new WebSocket(url);
+  const closed = once(socket, "close");
+  const frames = on(socket, "message");
+  for (const line of lines) assert.ok(`${(await frames.next()).value[0]}` === line);
+  await closed;
+});
+
+test("JSON: a failure within a message cuts the answer off, and too long a message is refused", async (t) => {
+  const failing = methodsOf((call) => {
+    writeParts(call, parts);
+    setImmediate(() => call.fail(errStopped));
+  });
+  await assert.rejects(post(await urlOf(t, failing)));
+  const part = event(0);
+  const tooMany = Array(Math.ceil(defaultGatewayLimits.answerBytesMax / part.length)).fill(part);
+  assert.match(
+    await post(
+      await urlOf(
+        t,
+        methodsOf((call) => writeParts(call, tooMany)),
+      ),
+    ),
+    /larger than max/,
+  );
+});
+
+async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise<string> {
+  let heard = "";
+  const hear = (letter: string) => (): void => {
+    heard += letter;
+  };
+  const visitor = {
+    onPart: hear("p"),
+    onMessage: hear("m"),
+    onEnd: hear("."),
+    onFailure: hear("!"),
+    onAnswer: hear("a"),
+    onLeader() {},
+  };
+  const door = new EmbeddedDoor({
+    requestFlush: () => setImmediate(() => door.flush()),
+    onMistake,
+    limits,
+  });
+  const writer = new BatchWriter();
+  writer.define(0, path);
+  writer.open({ id: 1, method: 0, creditBytes: 1_000, flags });
+  door.attach({
+    backlogBytes: 0,
+    listen: (onBatch) => setImmediate(() => onBatch(writer.finish())),
+    post: (batch) => assert.ok(readAnswers(batch, visitor)),
+    onClose() {},
+    onRoom() {},
+    close() {},
+  });
+  door.serve(methodsOf(sendAndEnd));
+  await turnsUntil(() => /[.!]/.test(heard), "the stream ends");
+  return heard;
+}
+
+test("batches carry parts only for a client that takes them, up to the limit of answers", async () => {
+  const { takesParts } = StreamFlag;
+  assert.match(await recordsOf(takesParts, { overdraftBytesMax: 1_000 }), /^p{30}mm\.$/);
+  assert.equal(await recordsOf(0, {}), "mm.");
+  assert.equal(await recordsOf(takesParts, { answerBytesMax: 1 << 20 }), "!");
+});

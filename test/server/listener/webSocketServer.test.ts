@@ -1,0 +1,69 @@
+// Clients behind WebSockets that are slow, deaf or gone.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { type TestContext, test } from "node:test";
+import { WebSocket } from "ws";
+import type { DoorPort } from "../../../src/server/listener/sessionPort.ts";
+import { WsDoor, type WsDoorLimits } from "../../../src/server/listener/webSocketServer.ts";
+import { turnsUntil } from "../../support/turns.ts";
+
+const limits = { beatMs: 5, silentBeatsMax: 3 };
+const longBytes = 32 << 20;
+
+async function openDoor(t: TestContext, more: Partial<WsDoorLimits> = {}) {
+  const ports: DoorPort[] = [];
+  const attach = (port: DoorPort) => {
+    port.listen(() => {});
+    ports.push(port);
+    return { tellLeader() {} };
+  };
+  const door = new WsDoor({ attach, limits: { ...limits, ...more } });
+  const server = createServer().on("upgrade", (request, socket, head) =>
+    door.accept(request, socket, head),
+  );
+  server.listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => {
+    door.close();
+    server.close();
+  });
+  const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const dial = async (options = {}): Promise<WebSocket> => {
+    const socket = new WebSocket(url, options);
+    await once(socket, "open");
+    return socket;
+  };
+  return { ports, dial };
+}
+
+test("a client that is slow to take an answer is not taken for silent", async (t) => {
+  const { ports, dial } = await openDoor(t);
+  const slow = await dial();
+  slow.pause();
+  ports[0]?.post(Buffer.alloc(longBytes));
+  assert.ok((ports[0]?.backlogBytes ?? 0) > 0, "it waits");
+  const other = await dial();
+  let pings = 0;
+  other.on("ping", () => pings++);
+  await turnsUntil(() => pings > 3 * limits.silentBeatsMax, "many beats");
+  const message = once(slow, "message");
+  slow.resume();
+  const [data] = await message;
+  assert.equal((data as Buffer).length, longBytes);
+});
+
+test("a client that says nothing, or takes nothing, is given up", async (t) => {
+  const { ports, dial } = await openDoor(t, { stallMsMax: 50 });
+  await once(await dial({ autoPong: false }), "close");
+  const deaf = await dial();
+  deaf.pause();
+  let isClosed = false;
+  ports[1]?.onClose(() => {
+    isClosed = true;
+  });
+  ports[1]?.post(Buffer.alloc(longBytes));
+  await turnsUntil(() => isClosed, "the member gives it up");
+  deaf.terminate();
+});

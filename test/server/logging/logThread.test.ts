@@ -1,0 +1,83 @@
+// A log whose target takes nothing holds nobody up, and says later what it lost.
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { type TestContext, test } from "node:test";
+import { LogThread } from "../../../src/server/logging/logThread.ts";
+import { feedWriter, waitingBytesMax } from "../../../src/server/logging/outputs.ts";
+import { turnsUntil } from "../../support/turns.ts";
+
+test("a pipe that nobody reads: lines are dropped in no time, and counted when somebody does", async (t) => {
+  const pipe = join(folderFor(t), "pipe");
+  execFileSync("mkfifo", [pipe]);
+  // It opens the pipe, and reads when it is told to.
+  const reader = spawn("sh", ["-c", 'exec 3<"$0"; echo open; read go; exec cat <&3', pipe]);
+  t.after(() => reader.kill());
+  const thread = new LogThread();
+  const write = feedWriter(thread.feed({ targets: [{ path: pipe }], format: "json" }));
+  const line = `${"x".repeat(1_000)}\n`;
+  write(line);
+  for await (const text of createInterface({ input: reader.stdout })) {
+    if (text === "open") {
+      // The thread waits for its reader, and nobody for the thread.
+      for (let bytes = 0; bytes < 2 * waitingBytesMax; bytes += line.length) write(line);
+      reader.stdin.write("go\n");
+    } else if (text.includes("lost")) return assert.ok(JSON.parse(text).lines > 1_000, text);
+    // The one that comes through tells of those that did not.
+    write(line);
+  }
+  assert.fail("nobody said it");
+});
+
+test("two threads write to one file, and the end of the process waits for the last line", (t) => {
+  const path = join(folderFor(t), "log");
+  const thread = new LogThread();
+  const outputs = { targets: [{ path }, { path: "/dev/full" }], format: "json" } as const;
+  const writes = [thread.feed(outputs), thread.feed(outputs)].map(feedWriter);
+  for (let i = 0; i < 100; i++) writes[i % 2]?.("line\n");
+  thread.begin();
+  while (readLength(path) < 500) thread.flush();
+  assert.equal(readFileSync(path, "utf8"), "line\n".repeat(100));
+});
+
+test("a process that ends before the thread has begun loses no line", (t) => {
+  const path = join(folderFor(t), "log");
+  const thread = new LogThread();
+  feedWriter(thread.feed({ targets: [{ path }], format: "json" }))("last words\n");
+  thread.flush();
+  assert.equal(readFileSync(path, "utf8"), "last words\n");
+});
+
+test("the last lines of a thread that has ended are kept", async (t) => {
+  for (const isLate of [false, true]) {
+    const path = join(folderFor(t), "log");
+    const thread = new LogThread();
+    const feed = thread.feed({ targets: [{ path }], format: "json" });
+    feedWriter(feed)("last words\n");
+    feed.port.close();
+    await once(feed.port, "close");
+    // The other side of the channel hears of it a moment later.
+    await turnsUntil(() => thread.endedFeeds === 1, "the end is known");
+    if (isLate) thread.begin();
+    while (readLength(path) === 0) thread.flush();
+    assert.equal(readFileSync(path, "utf8"), "last words\n");
+  }
+});
+
+function folderFor(t: TestContext): string {
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-log-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+function readLength(path: string): number {
+  try {
+    return readFileSync(path).length;
+  } catch {
+    return 0;
+  }
+}

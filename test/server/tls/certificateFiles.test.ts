@@ -1,0 +1,136 @@
+// Certificates and keys as people save them, and what is said of those that cannot be used.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { createSecureContext } from "node:tls";
+import { readCertificates, readPair } from "../../../src/server/tls/certificateFiles.ts";
+import { issuersOfSystem } from "../../../src/server/tls/issuers.ts";
+import { RevocationLists } from "../../../src/server/tls/revocation.ts";
+import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
+
+const skip = hasOpenssl() ? false : noOpensslReason;
+
+test("pairs are read in the forms in which tools write them", { skip }, () => {
+  using folder = new CertificateFolder();
+  const { cert, key } = folder.issue("own");
+  folder.openssl("ec -in own.key -out sec1");
+  folder.openssl("x509 -in own.crt -outform DER -out der");
+  const [certText, keyText] = [readFileSync(cert, "utf8"), readFileSync(key, "utf8")];
+  const rows: readonly [why: string, certFile: string, keyFile: string][] = [
+    ["SEC 1", cert, folder.file("sec1")],
+    ["DER", folder.file("der"), key],
+    ["in one file", folder.write("both", keyText + certText), folder.file("both")],
+    [
+      "a mark",
+      folder.write("mark", `\uFEFF${certText}`),
+      folder.write("mark.key", `\uFEFF${keyText}`),
+    ],
+    ["UTF-16", folder.write("utf16", Buffer.from(`\uFEFF${certText}`, "utf16le")), key],
+    ["CRLF", folder.write("crlf", certText.replaceAll("\n", "\r\n")), key],
+    [
+      "indented",
+      folder.write("indented", certText.replace(/^/gm, "  ")),
+      folder.write("indented.key", keyText.replace(/^/gm, "  ")),
+    ],
+    [
+      "CR",
+      folder.write("cr", certText.replaceAll("\n", "\r")),
+      folder.write("cr.key", keyText.replaceAll("\n", "\r")),
+    ],
+  ];
+  for (const [why, certFile, keyFile] of rows) {
+    const pair = readPair(certFile, keyFile);
+    assert.equal(pair.cert, certText, why);
+    assert.doesNotThrow(() => createSecureContext({ ...pair }), why);
+  }
+});
+
+test("a chain is shown in its order, whatever the order in the file", { skip }, () => {
+  using folder = new CertificateFolder();
+  using foreign = new CertificateFolder();
+  const middle = folder.authority("middle");
+  const { cert, key } = folder.issue("own", { by: middle });
+  const [own, issuer, root, other] = [cert, middle.cert, folder.ca.cert, foreign.ca.cert].map(
+    (path) => readFileSync(path, "utf8"),
+  );
+  const rows = [
+    [own, issuer, root],
+    [root, issuer, own],
+    [issuer, own, root],
+  ];
+  for (const parts of rows) {
+    const chain = folder.write("chain", parts.join("some words\n"));
+    assert.equal(readPair(chain, key).cert, `${own}${issuer}${root}`);
+  }
+  const more = folder.write("more", `${other}${root}${own}`);
+  assert.equal(readPair(more, key).cert, `${own}${other}${root}`, "the others stay as they are");
+});
+
+test("RSA and Ed25519 keys are read", { skip }, () => {
+  using folder = new CertificateFolder();
+  const [cert, key, old] = [folder.file("cert"), folder.file("key"), folder.file("old")];
+  const selfSigned = "req -x509 -nodes -subj /CN=a -keyout key -out cert";
+  folder.openssl(`${selfSigned} -newkey ed25519`);
+  assert.match(readPair(cert, key).key, /PRIVATE KEY/);
+  folder.openssl(`${selfSigned} -newkey rsa:2048`);
+  folder.openssl("rsa -in key -traditional -out old");
+  assert.match(readFileSync(old, "utf8"), /BEGIN RSA PRIVATE KEY/);
+  assert.match(readPair(cert, old).key, /PRIVATE KEY/);
+});
+
+test("files that cannot be used are refused by their names", { skip }, () => {
+  using folder = new CertificateFolder();
+  const [{ cert, key }, other] = [folder.issue("own"), folder.issue("other")];
+  const [pkcs8, legacy] = [folder.file("pkcs8"), folder.file("legacy")];
+  folder.openssl("pkcs8 -topk8 -in own.key -passout pass:x -out pkcs8");
+  folder.openssl("ec -in own.key -aes128 -passout pass:x -out legacy");
+  const junk = folder.write("junk", "junk");
+  const damaged = folder.write("damaged", readFileSync(cert, "utf8").replace("MII", "MIA"));
+  const cut = folder.write("cut", readFileSync(cert).subarray(0, 300));
+  const utf32 = folder.write("utf32", Uint8Array.of(0xff, 0xfe, 0, 0, 0x2d, 0, 0, 0));
+  const list = readFileSync(folder.revoke(other));
+  const half = folder.write("half", Buffer.concat([list, list.subarray(0, 200)]));
+  const rows: readonly [read: () => unknown, message: RegExp][] = [
+    [() => readPair(folder.file("none"), key), /none: no such file or directory$/],
+    [() => readPair(folder.path, key), /^\S+: illegal operation on a directory$/],
+    [() => readPair(junk, key), /junk: it contains no certificate$/],
+    [() => readPair(damaged, key), /damaged: it contains a damaged certificate$/],
+    [() => readPair(cut, key), /cut: a PEM block has no END line$/],
+    [() => readPair(utf32, key), /utf32: the file is UTF-32: save it as UTF-8$/],
+    [() => RevocationLists.read(half), /half: a PEM block has no END line$/],
+    [() => readPair(cert, cert), /own\.crt: it contains no private key in PEM$/],
+    [() => readPair(cert, pkcs8), /pkcs8: the private key is encrypted/],
+    [() => readPair(cert, legacy), /legacy: the private key is encrypted/],
+    [
+      () => readPair(cert, other.key),
+      /other\.key: the private key does not belong to a certificate in .*own\.crt$/,
+    ],
+    [() => RevocationLists.read(junk), /junk: it is not a revocation list$/],
+    [() => RevocationLists.read(cert), /own\.crt: it is not a revocation list$/],
+  ];
+  for (const [read, message] of rows) {
+    assert.throws(read, { name: "CertificateFileError", message });
+  }
+});
+
+test("what the system trusts is found where its variables say", { skip }, () => {
+  using folder = new CertificateFolder();
+  using other = new CertificateFolder();
+  const subjects = (environment: Readonly<Record<string, string>>): readonly string[] =>
+    issuersOfSystem({ SSL_CERT_FILE: "/none", SSL_CERT_DIR: "/none", ...environment }).map(
+      ({ fingerprint256 }) => fingerprint256,
+    );
+  const [one] = readCertificates(folder.ca.cert);
+  const [two] = readCertificates(other.ca.cert);
+  assert.deepEqual(subjects({}), []);
+  assert.deepEqual(subjects({ SSL_CERT_FILE: folder.ca.cert }), [one?.fingerprint256]);
+  // Each folder also holds keys and settings, which are passed over; so are parts of certificates.
+  const start = readFileSync(other.ca.cert, "utf8").slice(0, 300);
+  folder.write("part", `${start}\n${readFileSync(folder.ca.cert)}${start}`);
+  assert.deepEqual(subjects({ SSL_CERT_FILE: folder.file("part") }), [one?.fingerprint256]);
+  const folders = `${folder.path}:${other.path}`;
+  const both = [one?.fingerprint256, two?.fingerprint256];
+  assert.deepEqual(subjects({ SSL_CERT_DIR: folders }), both);
+  const twice = { SSL_CERT_FILE: folder.ca.cert, NODE_EXTRA_CA_CERTS: other.ca.cert };
+  assert.deepEqual(subjects({ ...twice, SSL_CERT_DIR: folder.path }), both);
+});

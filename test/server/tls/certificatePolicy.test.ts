@@ -1,0 +1,272 @@
+// Whom certificates let in: the same callers knock at a clients' and at a peers' door with the same files.
+import assert from "node:assert/strict";
+import { copyFileSync, readFileSync, rmSync, utimesSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { type ConnectionOptions, connect } from "node:tls";
+import { silentLog } from "../../../src/base/ports.ts";
+import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { Listener } from "../../../src/server/listener/listener.ts";
+import { PeerTls, type PeerTlsSettings } from "../../../src/server/tls/peerTls.ts";
+import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
+import {
+  CertificateFolder,
+  hasOpenssl,
+  type Issued,
+  noOpensslReason,
+} from "../../support/certificates.ts";
+
+const skip = hasOpenssl() ? false : noOpensslReason;
+
+type Rules = Partial<PeerTlsSettings>;
+
+interface Caller extends Issued {
+  /** Sent behind its own certificate. */
+  readonly with?: readonly Issued[];
+}
+
+type Callers = Readonly<Record<string, Caller>>;
+
+/** @returns a question: who of these gets in, at each door. Who comes again resumes its session. */
+async function openDoors(
+  t: TestContext,
+  { cert, key }: Issued,
+  rules: Rules,
+): Promise<(callers: Callers, offer?: ConnectionOptions) => Promise<readonly string[]>> {
+  const tls = { certFile: cert, keyFile: key, clientCertAuth: true, ...rules };
+  const methods = { unary: new Map(), stream: new Map() };
+  const onMistake = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onMistake });
+  listener.serve(methods, openHttpDoor({ methods, onMistake }));
+  t.after(() => listener.close({ graceMs: 0 }));
+  const address = { host: "127.0.0.1", port: 0 };
+  const clients = await listener.listen(address, { tls });
+  const peers = await listenForPeers(
+    { accept: () => assert.fail("nobody upgrades"), members: () => "[]" },
+    { ...address, tls: new PeerTls(tls, silentLog) },
+  );
+  t.after(() => peers.close());
+  const sessions = new Map<string, Buffer>();
+  return async (callers, offer = {}) => {
+    const found: string[] = [];
+    for (const [door, port] of Object.entries({ client: clients.port, peer: peers.port })) {
+      for (const [name, caller] of Object.entries(callers)) {
+        const who = `${door} ${name}`;
+        const session = sessions.get(who);
+        const keep = (made: Buffer): void => void sessions.set(who, made);
+        if (await isAnswered({ ...offer, port, ...(session && { session }) }, caller, keep))
+          found.push(who);
+      }
+    }
+    return found;
+  };
+}
+
+function isAnswered(
+  offer: ConnectionOptions,
+  caller: Caller,
+  keep: (session: Buffer) => void,
+): Promise<boolean> {
+  const chain = [caller, ...(caller.with ?? [])].map(({ cert }) => readFileSync(cert, "utf8"));
+  const socket = connect({
+    host: "127.0.0.1",
+    rejectUnauthorized: false,
+    cert: chain.join(""),
+    key: readFileSync(caller.key),
+    ...offer,
+  });
+  socket.on("session", keep);
+  socket.write("GET / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
+  return new Promise((resolve) => {
+    socket.on("data", (answer: Buffer) => {
+      socket.destroy();
+      resolve(!answer.includes(" 403 "));
+    });
+    socket.on("error", () => resolve(false));
+    socket.on("close", () => resolve(false));
+  });
+}
+
+const atBoth = (...names: readonly string[]): readonly string[] =>
+  ["client", "peer"].flatMap((door) => names.map((name) => `${door} ${name}`));
+
+test("any certificate among the trusted ones ends a chain, as in etcd", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  using foreign = new CertificateFolder();
+  const middle = folder.authority("middle");
+  const [leaf, stranger] = [folder.issue("leaf", { by: middle }), foreign.issue("stranger")];
+  const callers = {
+    alone: leaf,
+    chain: { ...leaf, with: [middle] },
+    "odd order": { ...leaf, with: [foreign.ca, folder.ca, middle] },
+    stranger,
+  };
+  const read = ({ cert }: Issued): string => readFileSync(cert, "utf8");
+  folder.openssl("x509 -in middle.crt -outform DER -out der");
+  const all = ["alone", "chain", "odd order"];
+  const rows: readonly [why: string, trustedCaFile: string, wanted: readonly string[]][] = [
+    ["an intermediate", middle.cert, all],
+    ["its root", folder.ca.cert, ["chain", "odd order"]],
+    ["the certificate itself", leaf.cert, all],
+    [
+      "text between two",
+      folder.write("a", `one\n${read(foreign.ca)}two\n${read(middle)}`),
+      [...all, "stranger"],
+    ],
+    ["a mark and CRLF", folder.write("b", `\uFEFF${read(middle)}`.replaceAll("\n", "\r\n")), all],
+    ["UTF-16", folder.write("c", Buffer.from(`\uFEFF${read(middle)}`, "utf16le")), all],
+    ["DER", folder.file("der"), all],
+  ];
+  for (const [why, trustedCaFile, wanted] of rows) {
+    const whoGetsIn = await openDoors(t, leaf, { trustedCaFile });
+    assert.deepEqual(await whoGetsIn(callers), atBoth(...wanted), why);
+  }
+});
+
+test("serials on a revocation list are kept out, and nobody else", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  const middle = folder.authority("middle");
+  const [good, bad] = [folder.issue("good", { by: middle }), folder.issue("bad", { by: middle })];
+  const other = folder.issue("other");
+  const callers = { good: { ...good, with: [middle] }, bad: { ...bad, with: [middle] }, other };
+  const fresh = folder.revocationList("fresh", { by: middle, revoked: [bad] });
+  const old = folder.revocationList("old", { by: middle, revoked: [bad], isOld: true });
+  const ofRoot = folder.revocationList("root", { revoked: [other] });
+  const ofMiddle = folder.revocationList("middle", { revoked: [middle] });
+  folder.openssl("crl -in fresh -outform DER -out der");
+  const both = folder.write("both", `of the root\n${readFileSync(ofRoot)}\n${readFileSync(fresh)}`);
+  const rows: readonly [why: string, crlFile: string, wanted: readonly string[]][] = [
+    ["one of an intermediate", fresh, ["good", "other"]],
+    ["one whose time has passed", old, ["good", "other"]],
+    ["in DER", folder.file("der"), ["good", "other"]],
+    ["several", both, ["good"]],
+    ["one with the intermediate itself", ofMiddle, ["other"]],
+  ];
+  for (const [why, crlFile, wanted] of rows) {
+    const whoGetsIn = await openDoors(t, good, { trustedCaFile: folder.ca.cert, crlFile });
+    assert.deepEqual(await whoGetsIn(callers), atBoth(...wanted), why);
+  }
+});
+
+test("a list that changes counts from then on, and nobody gets in without", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  const middle = folder.authority("middle");
+  const callers = {
+    one: folder.issue("one"),
+    two: folder.issue("two"),
+    far: { ...folder.issue("far", { by: middle }), with: [middle] },
+  };
+  const { one, two } = callers;
+  const crlFile = folder.file("in-use");
+  const use = (list: string, count: number): void => {
+    copyFileSync(list, crlFile);
+    utimesSync(crlFile, count, count);
+  };
+  use(folder.revocationList("first", { revoked: [one] }), 1);
+  const whoGetsIn = await openDoors(t, one, { trustedCaFile: folder.ca.cert, crlFile });
+  assert.deepEqual(await whoGetsIn(callers), atBoth("two", "far"));
+  use(folder.revocationList("second", { revoked: [two] }), 2);
+  assert.deepEqual(await whoGetsIn(callers), atBoth("one", "far"));
+  use(folder.revocationList("third", { revoked: [middle] }), 3);
+  assert.deepEqual(await whoGetsIn(callers), atBoth("one", "two"));
+  use(one.cert, 4);
+  assert.deepEqual(await whoGetsIn(callers), [], "it is no list");
+  rmSync(crlFile);
+  assert.deepEqual(await whoGetsIn(callers), [], "it is gone");
+  use(folder.file("first"), 5);
+  assert.deepEqual(await whoGetsIn(callers), atBoth("two", "far"));
+});
+
+test("serials count for the issuer that has a list, where two issuers use the same", {
+  skip,
+}, async (t) => {
+  using folder = new CertificateFolder();
+  const [one, other] = [folder.authority("one"), folder.authority("other")];
+  const bad = folder.issue("bad", { by: one, serial: 7 });
+  const good = folder.issue("good", { by: other, serial: 7 });
+  const join = (name: string, ...paths: readonly string[]): string =>
+    folder.write(name, paths.map((path) => readFileSync(path, "utf8")).join(""));
+  const lists = [
+    folder.revocationList("one.crl", { by: one, revoked: [bad] }),
+    folder.revocationList("other.crl", { by: other, revoked: [] }),
+  ];
+  const trustedCaFile = join("issuers", one.cert, other.cert);
+  const whoGetsIn = await openDoors(t, bad, { trustedCaFile, crlFile: join("lists", ...lists) });
+  assert.deepEqual(await whoGetsIn({ bad, good }), atBoth("good"));
+});
+
+test("without a file of issuers those count that the system trusts", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  using foreign = new CertificateFolder();
+  const callers = { known: folder.issue("known"), stranger: foreign.issue("stranger") };
+  const { SSL_CERT_FILE: before } = process.env;
+  t.after(() => {
+    if (before === undefined) delete process.env.SSL_CERT_FILE;
+    else process.env.SSL_CERT_FILE = before;
+  });
+  process.env.SSL_CERT_FILE = folder.ca.cert;
+  const whoGetsIn = await openDoors(t, callers.known, {});
+  assert.deepEqual(await whoGetsIn(callers), atBoth("known"));
+});
+
+test("names of hosts that callers must have, one of several", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  const named = (name: string, names: string): Issued =>
+    folder.issue(name, { extensions: `subjectAltName=${names}` });
+  const callers = {
+    "a.b.c": folder.issue("a.b.c", { extensions: "" }),
+    name: named("name", "DNS:a.b.c"),
+    star: named("star", "DNS:*.b.c"),
+    address: named("address", "IP:10.0.0.1"),
+    address6: named("address6", "IP:fd00::1"),
+  };
+  const rows: readonly [allowedHostname: string, wanted: readonly string[]][] = [
+    ["a.b.c", ["name", "star"]],
+    ["x.a.b.c,10.0.0.1", ["address"]],
+    ["d.b.c, fd00:0::1, fe80::1%eth0", ["star", "address6"]],
+  ];
+  const rules = { trustedCaFile: folder.ca.cert, fromAnywhere: true };
+  for (const [allowedHostname, wanted] of rows) {
+    const whoGetsIn = await openDoors(t, callers.name, { ...rules, allowedHostname });
+    assert.deepEqual(await whoGetsIn(callers), atBoth(...wanted), allowedHostname);
+  }
+});
+
+test("what a certificate may be used for counts as in Go", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  using foreign = new CertificateFolder();
+  const encipherment = "keyUsage=keyEncipherment,dataEncipherment";
+  const issue = (name: string, extensions: string, by = folder.ca): Issued =>
+    folder.issue(name, { extensions, by });
+  const callers = {
+    none: issue("none", ""),
+    client: issue("client", "extendedKeyUsage=clientAuth"),
+    any: issue("any", "extendedKeyUsage=anyExtendedKeyUsage"),
+    encipherment: issue("encipherment", `${encipherment}\nextendedKeyUsage=serverAuth,clientAuth`),
+    server: issue("server", "extendedKeyUsage=serverAuth"),
+    "encipherment of a server": issue("server2", `${encipherment}\nextendedKeyUsage=serverAuth`),
+    "encipherment of a stranger": issue("stranger", encipherment, foreign.ca),
+  };
+  const whoGetsIn = await openDoors(t, callers.none, { trustedCaFile: folder.ca.cert });
+  assert.deepEqual(await whoGetsIn(callers), atBoth("none", "client", "any", "encipherment"));
+});
+
+test("versions and cipher suites hold at both doors", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  const callers = { one: folder.issue("one") };
+  const suite = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256";
+  const rows: readonly [Rules, ConnectionOptions, wanted: readonly string[]][] = [
+    [{ minVersion: "TLSv1.3" }, { maxVersion: "TLSv1.2" }, []],
+    [{ maxVersion: "TLSv1.2" }, { minVersion: "TLSv1.3" }, []],
+    [{ maxVersion: "TLSv1.2" }, {}, atBoth("one")],
+    [{ cipherSuites: [suite] }, { maxVersion: "TLSv1.2" }, atBoth("one")],
+    [
+      { cipherSuites: [suite] },
+      { maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-GCM-SHA256" },
+      [],
+    ],
+  ];
+  for (const [rules, offer, wanted] of rows) {
+    const whoGetsIn = await openDoors(t, callers.one, { trustedCaFile: folder.ca.cert, ...rules });
+    assert.deepEqual(await whoGetsIn(callers, offer), wanted, JSON.stringify([rules, offer]));
+  }
+});

@@ -1,0 +1,266 @@
+// Bugs of what is applied and of what is kept: store, log, recovery.
+import { torn } from "./corners.ts";
+import type { Mutant } from "./mutant.ts";
+
+const outside = "consistent index saved outside the apply transaction";
+const compaction = "compaction racing with watch, tombstones, hash";
+/** Every read goes to the store, which writes slowly. */
+const coldReads = { recentBytesMax: 0, disk: { storeUsMax: 500_000 } } as const;
+
+const state: readonly Mutant[] = [
+  {
+    name: "the applied index is saved a batch early",
+    trap: outside,
+    file: "src/state/apply/applier.ts",
+    find: `    return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });`,
+    replace: `    const batch = this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
+    const rows = batch?.puts.filter(({ table }) => table !== Table.key) ?? [];
+    if (batch === undefined || rows.length === batch.puts.length) return batch;
+    return this.#applied % 7 === 0 ? { puts: rows, deletes: [] } : batch;`,
+  },
+  {
+    name: "the applied index is saved behind the changes",
+    trap: outside,
+    file: "src/state/mvcc/savedState.ts",
+    find: `LogIndex(view.getFloat64(1))`,
+    replace: `LogIndex(Math.max(0, view.getFloat64(1) - 1))`,
+  },
+  {
+    name: "which batches were applied is not saved",
+    trap: outside,
+    file: "src/state/apply/applier.ts",
+    find: `    this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));\n`,
+    replace: ``,
+  },
+  {
+    name: "a batch counts as written before it is",
+    trap: "own",
+    file: "src/member/store/storeWriter.ts",
+    find: `    this.#engine.submit(batch, (error) => {
+      this.#isUnderWay = false;
+      const tookMs = this.#clock.nowMs() - nowMs;
+      this.#flushSec?.observe(tookMs / 1000);
+      this.#restsUntilMs = nowMs + tookMs + Math.min(tookMs, restMsMax);
+      if (error !== undefined && isOutOfSpace(error)) {
+        this.#waiting = batch;
+        return;
+      }
+      this.#waiting = undefined;
+      if (error === undefined) {
+        this.#written++;
+        this.#source.batchWritten();
+`,
+    replace: `    this.#source.batchWritten();
+    this.#engine.submit(batch, (error) => {
+      this.#isUnderWay = false;
+      const tookMs = this.#clock.nowMs() - nowMs;
+      this.#flushSec?.observe(tookMs / 1000);
+      this.#restsUntilMs = nowMs + tookMs + Math.min(tookMs, restMsMax);
+      if (error !== undefined && isOutOfSpace(error)) {
+        this.#waiting = batch;
+        return;
+      }
+      this.#waiting = undefined;
+      if (error === undefined) {
+        this.#written++;
+`,
+    focus: coldReads,
+  },
+  {
+    name: "the digest of the state begins anew with each life",
+    trap: "own",
+    file: "src/state/mvcc/store.ts",
+    find: `      digest: state.digest,`,
+    replace: `      digest: 0,`,
+  },
+  {
+    name: "a guard on a missing key's revision never holds",
+    trap: "own",
+    file: "src/state/apply/compare.ts",
+    find: `      return verdict(guard.result, order(0, numberOperand(guard)));`,
+    replace: `      return false;`,
+  },
+  {
+    name: "a txn takes the wrong branch when it has no guard on value",
+    trap: "own",
+    file: "src/state/apply/compare.ts",
+    find: `  for (const guard of guards) if (!holds(store, guard)) return false;`,
+    replace: `  for (const guard of guards) if (holds(store, guard)) return true;`,
+  },
+  {
+    name: "reads of the past see the next change",
+    trap: "own",
+    file: "src/state/mvcc/keyHistory.ts",
+    find: `      if (this.#main(middle) <= revision) low = middle + 1;`,
+    replace: `      if (this.#main(middle) <= revision + 1) low = middle + 1;`,
+  },
+  {
+    name: "compaction drops the version at its own revision",
+    trap: compaction,
+    file: "src/state/mvcc/keyHistory.ts",
+    find: `=== 0 ? visible + 1 : visible;`,
+    replace: `=== 0 || visible < this.#count ? visible + 1 : visible;`,
+    focus: { load: { compact: 20 } },
+  },
+  {
+    name: "compaction drops the newest version of a quiet key",
+    trap: compaction,
+    file: "src/state/mvcc/index.ts",
+    find: `    return this.#histories.compact(slot, revision, drop);`,
+    replace: `    return this.#histories.compact(slot, revision, drop) || this.main(slot) < revision;`,
+    focus: { load: { compact: 20 } },
+  },
+  {
+    name: "compaction forgets deletions that it owes to the store",
+    trap: compaction,
+    file: "src/state/mvcc/compaction.ts",
+    find: `if (!rows.recent.drop(main, sub)) deletions.push(main, sub);`,
+    replace: `rows.recent.drop(main, sub);`,
+    focus: { load: { compact: 20 } },
+  },
+  {
+    name: "a compaction removes what a long read still needs",
+    trap: compaction,
+    file: "src/state/mvcc/compaction.ts",
+    find: `Math.min(this.#state.compacted, this.#state.holds.lowest)`,
+    replace: `this.#state.compacted`,
+    focus: { load: { compact: 20 } },
+  },
+  {
+    name: "a long read sees writes that came after its start",
+    trap: "own",
+    file: "src/state/mvcc/rangeSteps.ts",
+    find: `index.at(slot, this.#revision)`,
+    replace: `index.current(slot)`,
+  },
+  {
+    name: "a compacted revision can be read",
+    trap: compaction,
+    file: "src/state/mvcc/readView.ts",
+    find: `    if (revision > 0 && revision < this.#state.compacted) return errCompacted;\n`,
+    replace: ``,
+    focus: { load: { compact: 20 } },
+  },
+  {
+    name: "a deleted key comes back after a restart",
+    trap: compaction,
+    file: "src/state/mvcc/indexBuilder.ts",
+    find: `index.restoreTombstone(slot, main, sub);`,
+    replace: `continue;`,
+  },
+];
+
+/** Deletions of a few keys, which here are long ones, on members that die all the time. */
+const long = {
+  longDeleteKeysMin: 1,
+  load: { clients: 5, keys: 10, thinkUsMax: 20_000, leaseClients: 0, lockClients: 0 },
+  disk: { storeUsMax: 20_000 },
+  faults: { gapUs: 100_000 },
+} as const;
+
+const longDeletions: readonly Mutant[] = [
+  {
+    name: "keys of a long deletion live until it comes to them",
+    trap: "own",
+    file: "src/state/mvcc/index.ts",
+    find: `    return this.#table.version(slot) > 0 && !this.#owed.has(slot);`,
+    replace: `    return this.#table.version(slot) > 0;`,
+    focus: long,
+  },
+  {
+    name: "a key that is put again forgets its long deletion",
+    trap: "own",
+    file: "src/state/mvcc/index.ts",
+    find: `    if (found === noKey) return this.#create(key, main, sub);\n    this.#settle(found);`,
+    replace: `    if (found === noKey) return this.#create(key, main, sub);`,
+    focus: long,
+  },
+  {
+    name: "half of a long deletion moves the saved state",
+    trap: "own",
+    file: "src/state/mvcc/store.ts",
+    find: `    if (!this.#takeRows(puts)) {`,
+    replace: `    if (!this.#takeRows(puts) && state.revision < 0) {`,
+    focus: long,
+  },
+  {
+    name: "what a crash left of a long deletion counts",
+    trap: "own",
+    file: "src/state/mvcc/indexBuilder.ts",
+    find: `    while (kept > 0 && mainOf(kept - 1) > this.revision) kept--;\n`,
+    replace: ``,
+    focus: long,
+  },
+  {
+    name: "the deleted keys of a snapshot count",
+    trap: "own",
+    file: "src/state/mvcc/index.ts",
+    find: `this.#sorted.noteDead(slot, isPut ? -1 : 1);`,
+    replace: `return;`,
+  },
+  {
+    name: "the past of a key is read without its long deletion",
+    trap: "own",
+    file: "src/state/mvcc/index.ts",
+    find: `  at(slot: number, revision: number): KeyVersion | undefined {\n    this.#settle(slot);`,
+    replace: `  at(slot: number, revision: number): KeyVersion | undefined {`,
+    focus: long,
+  },
+];
+
+const log: readonly Mutant[] = [
+  {
+    name: "the log says that a save is durable before its sync",
+    trap: "own",
+    file: "src/storage/wal/logFile.ts",
+    find: `    this.#wait(done);\n    this.#startSync();\n    return false;`,
+    replace: `    this.#startSync();\n    return true;`,
+    focus: { disk: { log: "pooled" } },
+  },
+  {
+    name: "a torn end of the log is accepted",
+    trap: "own",
+    file: "src/storage/wal/replay.ts",
+    find: `    if (this.#firstBadRecord(head) !== undefined) return false;\n`,
+    replace: ``,
+    focus: torn,
+  },
+  {
+    name: "what lies behind a torn end comes back",
+    trap: "own",
+    file: "src/storage/wal/replay.ts",
+    find: `    return this.#expected === undefined || head.number === this.#expected;`,
+    replace: `    return this.#expected === undefined || head.number >= this.#expected;`,
+    // Nothing lies there where what was cut is cleared.
+    also: {
+      file: "src/storage/wal/openLog.ts",
+      find: `  if (active.isNew !== true) zeroRest(active.file, recovered.tailOffset);\n`,
+      replace: ``,
+    },
+    focus: torn,
+  },
+  {
+    name: "a vote is kept like a commit, without a sync",
+    trap: "own",
+    file: "src/storage/wal/logWrite.ts",
+    find: `  return next.term === present.term && next.vote === present.vote;`,
+    replace: `  return next.term === present.term || next.vote !== present.vote;`,
+    // Raft says it too.
+    also: {
+      file: "src/storage/wal/raftLog.ts",
+      find: `    if (!mustSync && onlyCommitMoves(write`,
+      replace: `    if (onlyCommitMoves(write`,
+    },
+    focus: { disk: { log: "pooled" } },
+  },
+  {
+    name: "a segment is left before it is synced",
+    trap: "own",
+    file: "src/storage/wal/logFile.ts",
+    find: `    if (!this.syncNow()) return false;\n    const sequence`,
+    replace: `    const sequence`,
+    focus: { disk: { log: "pooled", syncUsMax: 60_000 } },
+  },
+];
+
+export const storeMutants: readonly Mutant[] = [...state, ...longDeletions, ...log];

@@ -1,0 +1,36 @@
+// One downgrade at a time, over restarts too. Expected answers were observed at etcd 3.5.30.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemberId } from "../../../src/base/brand.ts";
+import { DowngradeAction } from "../../../src/protocol/proto/maintenanceCodec.ts";
+import { BatchBuilder, batchOrigin, CommandKind } from "../../../src/state/apply/command.ts";
+import { command, Machine, show } from "./support.ts";
+
+const { validate, enable, cancel } = DowngradeAction;
+
+test("asked for, begun, refused while it is under way, ended", () => {
+  const machine = new Machine();
+  const rows = [
+    [validate, "@1 downgrade"],
+    [cancel, "refused 9 etcdserver: no inflight downgrade job"],
+    [enable, "@1 downgrade"],
+    [validate, "refused 9 etcdserver: cluster has a downgrade job in progress"],
+    [enable, "refused 9 etcdserver: cluster has a downgrade job in progress"],
+    [cancel, "@1 downgrade"],
+    [validate, "@1 downgrade"],
+  ] as const;
+  for (const [action, want] of rows) {
+    assert.equal(show(machine.do(command.downgrade(action, "3.4"))), want);
+    machine.flush();
+    machine.restart();
+  }
+});
+
+test("members of releases that do not know it read the batch", () => {
+  const batch = new BatchBuilder();
+  batch.add(CommandKind.downgrade, new Uint8Array(0));
+  const origin = { member: MemberId(1n), incarnation: 1, sequence: 1 };
+  const data = batch.finish(origin);
+  assert.deepEqual(batchOrigin(data), origin);
+  assert.equal(data[0], 1);
+});

@@ -1,0 +1,41 @@
+// Which ranges a set of permissions covers.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { KeySpan } from "../../../src/protocol/proto/auth.ts";
+import { intervalOf, KeySet } from "../../../src/state/auth/keySet.ts";
+
+const span = (key: string, rangeEnd = ""): KeySpan => ({
+  key: Buffer.from(key),
+  rangeEnd: Buffer.from(rangeEnd),
+});
+
+test("a range is covered by the union of permissions, without a gap", () => {
+  const set = KeySet.of([
+    span("m", "p"),
+    span("a", "c"),
+    span("c", "e"),
+    span("f"),
+    span("x", "\0"),
+  ]);
+  const rows = [
+    { of: span("a"), want: true, why: "the first key" },
+    { of: span("e"), want: false, why: "an end is not in it" },
+    { of: span("a", "e"), want: true, why: "two that touch are one" },
+    { of: span("a", "f"), want: false, why: "the last key is missing" },
+    { of: span("b", "n"), want: false, why: "there is a gap" },
+    { of: span("f"), want: true, why: "a single key" },
+    { of: span("f", "f\0"), want: true, why: "the same as a range" },
+    { of: span("f\0"), want: false, why: "the key behind a single one" },
+    { of: span("f", "\0"), want: false, why: "a single key is no open end" },
+    { of: span("x", "\0"), want: true, why: "an open end" },
+    { of: span("y", "\0"), want: true, why: "within an open end" },
+    { of: span("y", "zz"), want: true, why: "an end within an open one" },
+    { of: span("m", "\0"), want: false, why: "an end is no open one" },
+    { of: span("0"), want: false, why: "before the first" },
+  ];
+  for (const { of, want, why } of rows) assert.equal(set.covers(intervalOf(of)), want, why);
+});
+
+test("no permission covers nothing", () => {
+  assert.equal(KeySet.of([]).covers(intervalOf(span("a"))), false);
+});

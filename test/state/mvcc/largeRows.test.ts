@@ -1,0 +1,22 @@
+// The cache of large rows and its bound.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LargeRows, largeRowsBytesMax } from "../../../src/state/mvcc/largeRows.ts";
+
+test("the least recently used row leaves when the bound is passed", () => {
+  const rows = new LargeRows();
+  const half = new Uint8Array(largeRowsBytesMax / 2);
+  rows.add(1, 11, half);
+  rows.add(11, 1, half);
+  assert.equal(rows.get(1, 11), half);
+  rows.add(12, 0, new Uint8Array(1));
+  assert.equal(rows.get(11, 1), undefined);
+  assert.equal(rows.get(1, 11), half);
+});
+
+test("a row above the bound displaces nothing", () => {
+  const rows = new LargeRows();
+  rows.add(1, 0, new Uint8Array(5));
+  rows.add(2, 0, new Uint8Array(largeRowsBytesMax + 1));
+  assert.deepEqual([rows.get(1, 0)?.length, rows.get(2, 0)], [5, undefined]);
+});

@@ -1,0 +1,47 @@
+// Two processes on one log in spite of all locks: the first one answers for nothing that the second cannot know.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { after, test } from "node:test";
+import { MemberId } from "../../src/base/brand.ts";
+import { claimDataDir } from "../../src/storage/directory/dataDir.ts";
+import { LifeGuard } from "../../src/storage/directory/incarnationGuard.ts";
+import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
+
+const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-guard-"));
+after(() => fs.rmSync(folder, { recursive: true, force: true }));
+
+test("a log takes and promises nothing more once another life has begun", async () => {
+  const id = MemberId(1n);
+  const marker = { clusterId: 1n, members: [{ name: "m1", id }] };
+  const first = await claimDataDir(folder, marker);
+  // As if the lock were not there.
+  await first.release();
+  const second = await claimDataDir(folder, marker);
+  const { logDirectory, incarnation, markStarted } = await first.boot(id);
+  const guard = new LifeGuard(path.dirname(logDirectory), incarnation);
+  const disk = new FsLogDisk(logDirectory, () => guard.check());
+  const bytes = new Uint8Array([7]);
+  const file = disk.create("segment", bytes, 8);
+  file.write(bytes, 1, 1);
+  await markStarted();
+  file.syncNow();
+  const sync = (): Promise<Error | undefined> => new Promise((resolve) => file.sync(resolve));
+  assert.equal(await sync(), undefined, "to mark the start is no other life");
+  file.write(bytes, 1, 2);
+  await second.boot(id);
+  const taken = /is in use by another process/;
+  assert.match(String(await sync()), taken);
+  assert.throws(() => file.syncNow(), taken);
+  assert.throws(() => file.write(bytes, 1, 3), taken);
+  assert.throws(() => disk.create("next", bytes, 8), taken);
+  assert.throws(() => disk.rename("segment", "other"), taken);
+  assert.throws(() => disk.remove("segment"), taken);
+  const got = new Uint8Array(4);
+  file.read(got, 0);
+  assert.deepEqual([...got], [7, 7, 7, 0]);
+  file.close();
+  disk.close();
+  await second.release();
+});
