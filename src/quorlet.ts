@@ -1,6 +1,7 @@
 // biome-ignore-all lint/performance/noBarrelFile: what the package offers to programs stands here.
 // The package's exports for programs.
 export { EtcdError, StatusCode } from "./base/errors.ts";
+export { StartError } from "./base/startError.ts";
 export { CallError, type FailureReason } from "./client/callError.ts";
 export { Client } from "./client/client.ts";
 export type { ClusterMember, MemberListResult, StatusResult } from "./client/clusterResponses.ts";
@@ -45,7 +46,6 @@ export type { ClusterClock } from "./cluster/clusterClock.ts";
 export type { ClusterOptions, MemberHandle, MemberNotice } from "./cluster/clusterOptions.ts";
 export type { ClusterTls } from "./cluster/clusterTls.ts";
 export type { CutDirection, Faults } from "./cluster/faults.ts";
-export { StartError } from "./cluster/startError.ts";
 export type { MemberTiming } from "./member/events.ts";
 export type { Compare as Condition, RequestOp as Operation } from "./protocol/proto/kv.ts";
 export { DataDirError } from "./storage/directory/dataDirError.ts";

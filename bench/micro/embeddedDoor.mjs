@@ -3,11 +3,11 @@ import { parentPort } from "node:worker_threads";
 import { register } from "tsx/esm/api";
 
 register();
-const { EmbeddedDoor } = await import("../../src/server/listener/batchServer.ts");
+const { BatchServer } = await import("../../src/server/listener/batchServer.ts");
 const { overMessagePort } = await import("../../src/server/listener/sessionPort.ts");
 
 const answer = Buffer.from("0a0c0801100218ffffff0320ff01", "hex");
-const door = new EmbeddedDoor({
+const door = new BatchServer({
   requestFlush: () => setImmediate(() => door.flush()),
   onMistake: (error) => {
     throw error;

@@ -8,7 +8,7 @@ import { fromLatin1 } from "../../src/base/bytes.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { systemClock } from "../../src/base/system.ts";
-import { MemberTally } from "../../src/member/counters.ts";
+import { MemberCounters } from "../../src/member/counters.ts";
 import type { MemberService, MemberStatus } from "../../src/member/service.ts";
 import { RequestTimes } from "../../src/member/turn/requestTimes.ts";
 import { pairOf } from "../../src/protocol/proto/row.ts";
@@ -68,7 +68,7 @@ class World {
       id: MemberId(0x8000_0000_0000_0002n),
       term: Term(7),
       watches: hub,
-      times: new RequestTimes({ clock: systemClock, log: silentLog }, new MemberTally()),
+      times: new RequestTimes({ clock: systemClock, log: silentLog }, new MemberCounters()),
       access: new Access(
         () => new AuthState(),
         anonymous,

@@ -16,7 +16,7 @@ import { Writer } from "../../src/protocol/proto/writer.ts";
 import { openStore } from "../../src/server/host/openStore.ts";
 import { PortLink } from "../../src/server/transport/port.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
-import type { StoreHome } from "../../src/storage/storeBackend.ts";
+import type { StoreBackend } from "../../src/storage/storeBackend.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import type { RaftLog } from "../../src/storage/wal/log.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
@@ -67,7 +67,7 @@ class PipelineThread {
   readonly #post: (message: FromPipelineThread) => void;
   readonly #link = new PortLink();
   readonly #log: RaftLog;
-  readonly #home: StoreHome;
+  readonly #home: StoreBackend;
   readonly #member: Member;
   readonly #ticker: NodeJS.Timeout;
   #turnRequested = false;

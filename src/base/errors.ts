@@ -308,7 +308,7 @@ export const errServiceNotServed = (service: string): EtcdError =>
 export const errMessageTooLarge = (size: number, sizeMax: number): EtcdError =>
   refusal(resourceExhausted, `grpc: received message larger than max (${size} vs. ${sizeMax})`);
 /** RESOURCE_EXHAUSTED: an answer above the send limit; sizes in bytes. */
-export const errAnswerTooLarge = (size: number, sizeMax: number): EtcdError =>
+export const errResponseTooLarge = (size: number, sizeMax: number): EtcdError =>
   refusal(
     resourceExhausted,
     `grpc: trying to send message larger than max (${size} vs. ${sizeMax})`,

@@ -8,7 +8,7 @@ export const seldomMs = 600_000;
 /** Kinds of warnings within one interval; one line reports that the limit is reached. */
 export const seldomKindsMax = 256;
 
-export class SeldomLog {
+export class RateLimitedLog {
   readonly #log: Log;
   readonly #clock: Clock;
   /** End of each kind's interval; ascending, since all intervals have the same length. */

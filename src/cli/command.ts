@@ -38,7 +38,7 @@ export interface Call<Table extends FlagTable = FlagTable> {
   print(report: Report): Promise<void>;
 }
 
-export interface VerbRow {
+export interface CommandRow {
   /** The arguments, without flags. */
   readonly usage: string;
   readonly summary: string;
@@ -50,7 +50,7 @@ export interface VerbRow {
 }
 
 /** By the full name of the command: "lease grant". */
-export type VerbTable = Readonly<Record<string, VerbRow>>;
+export type CommandTable = Readonly<Record<string, CommandRow>>;
 
 /** A command without the types of its flags. */
 export interface Verb {

@@ -1,6 +1,6 @@
-// The commands for a running cluster. To add one, add a row here, or in offlineVerbs.ts if it works
+// The commands for a running cluster. To add one, add a row here, or in offlineCommands.ts if it works
 // on files, and a file in `verbs`.
-import type { VerbTable } from "./command.ts";
+import type { CommandTable } from "./command.ts";
 // Commands that scripts call often are imported here. The others are loaded when they are used,
 // since each file adds a millisecond to every command.
 import { del, get, put } from "./commands/kv.ts";
@@ -16,7 +16,7 @@ const role = () => import("./commands/role.ts");
 const snapshot = () => import("./commands/snapshot.ts");
 const user = () => import("./commands/user.ts");
 
-export const verbs: VerbTable = {
+export const verbs: CommandTable = {
   "alarm disarm": {
     usage: "",
     summary: "Let writes in again after an alarm",

@@ -1,6 +1,6 @@
 // Suggests words for the end of an incomplete command line.
 import type { ClientLine } from "./clientLine.ts";
-import { findVerb, nextWords } from "./findCommand.ts";
+import { findCommand, nextWords } from "./findCommand.ts";
 import type { Flag, FlagTable } from "./flags/clientSyntax.ts";
 import { globalFlags } from "./globals.ts";
 import { formats } from "./output/report.ts";
@@ -23,7 +23,7 @@ export async function completions(
   const typed = words.at(-1) ?? "";
   const before = words.slice(0, -1);
   const table = verbsOf(tool);
-  const found = findVerb(table, before);
+  const found = findCommand(table, before);
   if (/^(-w|--write-out)$/.test(before.at(-1) ?? "")) return startingWith(typed, formats);
   if (typed.startsWith("--write-out=")) {
     return startingWith(

@@ -1,14 +1,14 @@
 // Finds the command in a line. Its words may be shortened if they remain unambiguous, and flags may
 // precede them.
 
-import type { VerbRow, VerbTable } from "./command.ts";
+import type { CommandRow, CommandTable } from "./command.ts";
 import { globalFlags } from "./globals.ts";
 
-export interface FoundVerb {
+export interface FoundCommand {
   readonly kind: "verb";
   /** For example "lease grant". */
   readonly name: string;
-  readonly row: VerbRow;
+  readonly row: CommandRow;
   /** The arguments without the words of the command. */
   readonly args: readonly string[];
 }
@@ -22,7 +22,7 @@ export interface NoVerb {
   readonly unknown: string | undefined;
 }
 
-export function findVerb(table: VerbTable, args: readonly string[]): FoundVerb | NoVerb {
+export function findCommand(table: CommandTable, args: readonly string[]): FoundCommand | NoVerb {
   let group = "";
   let left = args;
   for (;;) {
@@ -61,7 +61,7 @@ function takesNext(arg: string): boolean {
 }
 
 /** @returns the name of the command, or the common first words of several. */
-function match(table: VerbTable, group: string, word: string): string | undefined {
+function match(table: CommandTable, group: string, word: string): string | undefined {
   const found = new Set<string>();
   for (const [name, words] of nextWords(table, group)) {
     if (words.includes(word)) return name;
@@ -72,7 +72,10 @@ function match(table: VerbTable, group: string, word: string): string | undefine
 }
 
 /** The words that may follow, with their aliases. */
-export function nextWords(table: VerbTable, group: string): ReadonlyMap<string, readonly string[]> {
+export function nextWords(
+  table: CommandTable,
+  group: string,
+): ReadonlyMap<string, readonly string[]> {
   const prefix = group === "" ? "" : `${group} `;
   const next = new Map<string, readonly string[]>();
   for (const [name, { aliases = [] }] of Object.entries(table)) {

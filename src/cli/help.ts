@@ -1,10 +1,10 @@
 // Help texts: the list of commands, the flags of each one, and suggestions for misspelled words.
 import { editsBetween } from "../base/editDistance.ts";
 import type { ClientLine } from "./clientLine.ts";
-import type { VerbTable } from "./command.ts";
+import type { CommandTable } from "./command.ts";
 import type { World } from "./environment.ts";
 import { ExitCode } from "./failure.ts";
-import { type FoundVerb, findVerb, type NoVerb, nextWords } from "./findCommand.ts";
+import { type FoundCommand, findCommand, type NoVerb, nextWords } from "./findCommand.ts";
 import type { Flag, FlagTable, UsageError } from "./flags/clientSyntax.ts";
 import { globalFlags } from "./globals.ts";
 import { quoted } from "./goText.ts";
@@ -46,7 +46,7 @@ export async function helpFor(
 }
 
 async function helpAbout(args: readonly string[], { tool, world }: Circumstances): Promise<number> {
-  const found = findVerb(verbsOf(tool), args.toSpliced(args.indexOf("help"), 1));
+  const found = findCommand(verbsOf(tool), args.toSpliced(args.indexOf("help"), 1));
   if (found.kind === "none") world.write(listText(found.group, tool));
   else {
     const { flags } = await found.row.load();
@@ -56,7 +56,7 @@ async function helpAbout(args: readonly string[], { tool, world }: Circumstances
 }
 
 /** Commands within two edits of the word, or that start with it. */
-function nearWords(typed: string, group: string, table: VerbTable): readonly string[] {
+function nearWords(typed: string, group: string, table: CommandTable): readonly string[] {
   const word = typed.toLowerCase();
   return [...nextWords(table, group).values()]
     .map(([name = ""]) => name)
@@ -66,7 +66,12 @@ function nearWords(typed: string, group: string, table: VerbTable): readonly str
 /** Prints the error for an invalid command line. */
 export function tellMistake(
   error: UsageError,
-  { found, tool, flags, world }: { found: FoundVerb; tool: Tool; flags: FlagTable; world: World },
+  {
+    found,
+    tool,
+    flags,
+    world,
+  }: { found: FoundCommand; tool: Tool; flags: FlagTable; world: World },
 ): void {
   const { message } = error;
   if (tool !== "quorlet") {
@@ -92,7 +97,7 @@ function nearFlag(typed: string, flags: FlagTable): string | undefined {
 }
 
 export function verbHelp(
-  { name, row }: Pick<FoundVerb, "name" | "row">,
+  { name, row }: Pick<FoundCommand, "name" | "row">,
   { tool, flags }: { readonly tool: Tool; readonly flags: FlagTable },
 ): string {
   const own = Object.keys(flags).length === 0 ? [] : ["Flags:", ...flagRows(flags), ""];

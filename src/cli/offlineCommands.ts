@@ -1,10 +1,10 @@
 // The commands of etcdutl, which work on files without a cluster. To add one, add a row here and a
 // file in `verbs`.
-import type { VerbTable } from "./command.ts";
+import type { CommandTable } from "./command.ts";
 
 const snapshot = () => import("./commands/snapshot.ts");
 
-export const offlineVerbs: VerbTable = {
+export const offlineCommands: CommandTable = {
   completion: {
     usage: "<bash|fish|powershell|zsh>",
     summary: "Print what lets a shell complete lines",

@@ -6,7 +6,7 @@ import { settingsOf } from "./clusterSettings.ts";
 import type { Call } from "./command.ts";
 import type { World } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
-import { findVerb } from "./findCommand.ts";
+import { findCommand } from "./findCommand.ts";
 import { type FlagTable, type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
 import { type Globals, globalFlags, globalsOf } from "./globals.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
@@ -24,7 +24,7 @@ export async function run({ tool, args }: ClientLine, world: World): Promise<num
     for (const word of await completions(tool, args.slice(1))) world.write(`${word}\n`);
     return ExitCode.success;
   }
-  const found = findVerb(verbsOf(tool), args);
+  const found = findCommand(verbsOf(tool), args);
   if (found.kind === "none") {
     const { helpFor } = await import("./help.ts");
     return helpFor(found, { tool, args, world });

@@ -3,6 +3,7 @@
 import { MemberId } from "../base/brand.ts";
 import type { Log } from "../base/ports.ts";
 import { requestLimitsOf } from "../base/requestLimits.ts";
+import { StartError } from "../base/startError.ts";
 import { systemLog } from "../base/system.ts";
 import { Client } from "../client/client.ts";
 import { asUser } from "../client/connection/authChannel.ts";
@@ -11,7 +12,7 @@ import type { Channel, ClientOptions } from "../client/connection/channel.ts";
 import { untilAnswered } from "../client/connection/retry.ts";
 import { defaultTiming } from "../member/events.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
-import type { ClientDoor } from "../server/host/control.ts";
+import type { ClientListeners } from "../server/host/control.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
 import { memberDirectory } from "../storage/directory/dataDir.ts";
 import { ClusterClock } from "./clusterClock.ts";
@@ -24,7 +25,7 @@ import {
 import { clientTlsOf } from "./clusterTls.ts";
 import { compactionOf } from "./compaction.ts";
 import { obey } from "./dashboardActions.ts";
-import { type Home, openHome, planCluster } from "./dataLocation.ts";
+import { type DataLocation, openDataLocation, planCluster } from "./dataLocation.ts";
 import { EmbeddedClients } from "./embeddedClients.ts";
 import { Faults } from "./faults.ts";
 import { whileHeld } from "./heldProcess.ts";
@@ -33,7 +34,6 @@ import { feedTo } from "./logFeed.ts";
 import type { MemberState } from "./memberState.ts";
 import { Mesh } from "./mesh.ts";
 import { askToAdd, askToRemove } from "./operator.ts";
-import { StartError } from "./startError.ts";
 import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -49,7 +49,7 @@ export class Cluster implements AsyncDisposable {
   readonly clock: ClusterClock;
   readonly #options: ClusterOptions;
   /** Settings for clients' connections. */
-  readonly #door: ClientDoor;
+  readonly #door: ClientListeners;
   readonly #log: Log;
   readonly #seed: ClusterSeed;
   /** Follows the membership; other objects share this array. */
@@ -61,7 +61,7 @@ export class Cluster implements AsyncDisposable {
   readonly #logEnds = new Map<MemberId, { lastIndex: number; lastTerm: number }>();
   /** Woken after every change of a member's state. */
   readonly #waiters: Waiters;
-  #home: Home | undefined;
+  #home: DataLocation | undefined;
   /**
    * Members that are being removed. The caller of `removeMember` and the report of another member
    * share one promise.
@@ -347,7 +347,7 @@ export class Cluster implements AsyncDisposable {
     for (const supervisor of this.#supervisors) supervisor.spawn();
     await this.#until(() => this.#all("bound"));
     const { dataDir, storeEngine, walDir } = this.#options;
-    const home = await openHome(this.#seed, dataDir, {
+    const home = await openDataLocation(this.#seed, dataDir, {
       ...(storeEngine && { storeEngine }),
       ...(walDir && { logDirectoryOf: (id) => memberDirectory(walDir, id) }),
       log: this.#log,

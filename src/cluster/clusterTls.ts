@@ -1,6 +1,6 @@
 // The certificates that a cluster uses for its clients.
 
-import type { ClientDoor } from "../server/host/control.ts";
+import type { ClientListeners } from "../server/host/control.ts";
 import { makeCertificate } from "../server/tls/selfSigned.ts";
 
 /** Paths of files, which are read again when they change. */
@@ -21,7 +21,7 @@ export interface ClusterTls {
 export function clientTlsOf(
   wanted: "self-signed" | ClusterTls,
   host: string,
-): NonNullable<ClientDoor["tls"]> {
+): NonNullable<ClientListeners["tls"]> {
   if (wanted !== "self-signed") return wanted;
   const hosts = new Set([host, "localhost", "127.0.0.1", "::1"]);
   return { auto: true, own: makeCertificate([...hosts], Date.now()) };

@@ -2,6 +2,7 @@
 // process.
 import { randomBytes } from "node:crypto";
 import type { MemberId } from "../base/brand.ts";
+import { StartError } from "../base/startError.ts";
 import type { MemberFolders } from "../server/host/control.ts";
 import {
   type ClaimedDataDir,
@@ -15,7 +16,6 @@ import { EngineFault } from "../storage/engineFault.ts";
 import type { EngineName, StoreEngine } from "../storage/engineNames.ts";
 import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
 import { type ClusterSeed, type MemberSeed, seedCluster, seedOf } from "./identity.ts";
-import { StartError } from "./startError.ts";
 
 /** The parameters of one start of a member. */
 export interface Boot {
@@ -30,7 +30,7 @@ export interface Boot {
   started(): Promise<void>;
 }
 
-export interface Home {
+export interface DataLocation {
   boot(id: MemberId): Promise<Boot>;
   /**
    * Adds a member.
@@ -60,7 +60,7 @@ export async function planCluster(
   return { seed: seedCluster(memberCount, randomBytes(16).toString("hex")), isNew: true };
 }
 
-export interface HomeOptions extends ClaimOptions {
+export interface DataLocationOptions extends ClaimOptions {
   /** Package that opens the stores. */
   readonly storeEngine?: StoreEngine;
   /** Folder for a member's log from now on; missing: it stays where it is. */
@@ -73,11 +73,11 @@ export interface HomeOptions extends ClaimOptions {
  * @throws {DataDirError} if it is in use or not writable.
  * @throws {StartError} if no package can open a store.
  */
-export async function openHome(
+export async function openDataLocation(
   marker: DataMarker,
   dataDir: string | undefined,
-  { storeEngine = "auto", logDirectoryOf, ...options }: HomeOptions = {},
-): Promise<Home> {
+  { storeEngine = "auto", logDirectoryOf, ...options }: DataLocationOptions = {},
+): Promise<DataLocation> {
   if (dataDir === undefined) return new MemoryHome();
   const engine = await chooseEngine(dataDir, storeEngine);
   const format = formatOf[engine];
@@ -107,10 +107,10 @@ async function chooseEngine(dataDir: string, wanted: StoreEngine): Promise<Engin
   }
 }
 
-class DiskHome implements Home {
+class DiskHome implements DataLocation {
   readonly #directory: ClaimedDataDir;
   readonly #engine: EngineName;
-  readonly #logDirectoryOf: HomeOptions["logDirectoryOf"];
+  readonly #logDirectoryOf: DataLocationOptions["logDirectoryOf"];
   /** Members whose stores this engine has already opened, and converted if necessary. */
   readonly #opened = new Set<MemberId>();
   /** Changes of the directory that are still being written. */
@@ -118,7 +118,7 @@ class DiskHome implements Home {
 
   constructor(
     directory: ClaimedDataDir,
-    options: { readonly engine: EngineName } & Pick<HomeOptions, "logDirectoryOf">,
+    options: { readonly engine: EngineName } & Pick<DataLocationOptions, "logDirectoryOf">,
   ) {
     this.#directory = directory;
     this.#engine = options.engine;
@@ -163,7 +163,7 @@ class DiskHome implements Home {
   }
 }
 
-class MemoryHome implements Home {
+class MemoryHome implements DataLocation {
   readonly #boots = new Map<MemberId, number>();
 
   async boot(id: MemberId): Promise<Boot> {

@@ -2,12 +2,12 @@
 // flags say. With a new directory, the member is one of the initial members according to its flags,
 // or was added to a running cluster, which then provides its id.
 import { MemberId } from "../base/brand.ts";
+import { StartError } from "../base/startError.ts";
 import { linkUrl } from "../server/host/address.ts";
 import type { PeerTls } from "../server/tls/peerTls.ts";
 import { askForMembers } from "../server/transport/fetchMembers.ts";
 import { type DataMarker, inspectDataDir } from "../storage/directory/dataDir.ts";
 import { type ClusterSeed, type MemberSeed, seedMembers, tokenFor } from "./identity.ts";
-import { StartError } from "./startError.ts";
 
 export interface WantedMember {
   readonly name: string;

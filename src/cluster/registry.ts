@@ -1,6 +1,7 @@
 // Finds the members of a new cluster in a registry: keys in another cluster, in the format of etcd
 // 3.6.
 import { readFileSync } from "node:fs";
+import { StartError } from "../base/startError.ts";
 import { isCompacted } from "../client/callError.ts";
 import type { Client } from "../client/client.ts";
 import { connect } from "../client/connect.ts";
@@ -8,7 +9,6 @@ import { untilAnswered } from "../client/connection/retry.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
 import type { Pair } from "../client/results.ts";
 import { type MemberSeed, memberId } from "./identity.ts";
-import { StartError } from "./startError.ts";
 
 export interface RegistryAddress {
   /** Identifies the new cluster in the registry. It is also used as the cluster's token. */

@@ -2,6 +2,7 @@
 
 import type { Log } from "../base/ports.ts";
 import type { RequestLimits } from "../base/requestLimits.ts";
+import { StartError } from "../base/startError.ts";
 import { type LogFormat, type LogLevel, systemLog } from "../base/system.ts";
 import { defaultTiming, type MemberTiming, type SlowMs } from "../member/events.ts";
 import type { ChangePolicy } from "../member/membership/changeRequest.ts";
@@ -13,20 +14,19 @@ import type { Address } from "../server/host/address.ts";
 import type { AuthSettings } from "../server/host/authSettings.ts";
 import type {
   AccessLogSettings,
-  ClientDoor,
+  ClientListeners,
   MemberThreadData,
   MeshAddress,
-  MeshDoor,
+  MeshEndpoint,
 } from "../server/host/control.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
 import { feedWriter, type LogFeed } from "../server/logging/outputs.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
 import type { MemberNotice } from "./clusterOptions.ts";
 import { compactionOf } from "./compaction.ts";
-import { type Home, openHome } from "./dataLocation.ts";
+import { type DataLocation, openDataLocation } from "./dataLocation.ts";
 import { type ClusterSeed, isWhole, type MemberSeed } from "./identity.ts";
 import type { MemberState } from "./memberState.ts";
-import { StartError } from "./startError.ts";
 import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -40,10 +40,10 @@ export interface SoloOptions {
   readonly walDir?: string;
   /** At least one. */
   readonly listenPeers: readonly MeshAddress[];
-  readonly peerTls?: MeshDoor["tls"];
+  readonly peerTls?: MeshEndpoint["tls"];
   readonly listenClient: Address;
   /** TLS, additional addresses and access rules for clients. Default: open to all, without TLS. */
-  readonly door?: ClientDoor;
+  readonly door?: ClientListeners;
   /**
    * URLs at which clients reach this member. Default: http:// and the address on which it listens.
    */
@@ -154,7 +154,7 @@ export class SoloMember {
   readonly #log: Log;
   readonly #supervisor: Supervisor;
   readonly #waiters: Waiters;
-  #home: Promise<Home> | undefined;
+  #home: Promise<DataLocation> | undefined;
   /** Whether ports and directory were acquired, so that later starts happen automatically. */
   #started = false;
   /** Whether the member has ever served. */
@@ -251,7 +251,7 @@ export class SoloMember {
   async #claim(): Promise<void> {
     const { seed, self, dataDir, walDir, storeEngine } = this.#options;
     const { clusterId, members: peers } = seed;
-    this.#home = openHome({ clusterId, members: [self], peers }, dataDir, {
+    this.#home = openDataLocation({ clusterId, members: [self], peers }, dataDir, {
       ...(storeEngine && { storeEngine }),
       ...(walDir && { logDirectoryOf: () => walDir }),
       patience: { ms: directoryWaitMsMax, signal: this.#leaving.signal },

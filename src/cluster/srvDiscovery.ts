@@ -1,9 +1,9 @@
 // Finds the members of a new cluster in DNS: SRV records of _etcd-server._tcp and
 // _etcd-server-ssl._tcp.
 import type { SrvRecord } from "node:dns";
+import { StartError } from "../base/startError.ts";
 import { addressText } from "../server/host/address.ts";
 import type { MemberSeed } from "./identity.ts";
-import { StartError } from "./startError.ts";
 
 export interface SrvQuestion {
   readonly domain: string;

@@ -44,7 +44,7 @@ export interface SupervisorHooks {
 }
 
 /** The parameters of a start that are not in `Boot`. */
-export type StartedLife = Pick<
+export type StartedIncarnation = Pick<
   Extract<ToMember, { kind: "start" }>,
   "clientUrls" | "members" | "begunWith" | "forceAlone"
 >;
@@ -140,7 +140,7 @@ export class Supervisor {
   }
 
   /** Second step of a start, after all members have bound their ports. */
-  start(boot: Boot, life: StartedLife): void {
+  start(boot: Boot, life: StartedIncarnation): void {
     this.#boot = boot;
     this.#doing = "opens its data";
     const { incarnation, birth, folders, mayCreate } = boot;

@@ -1,6 +1,6 @@
 // Waits for conditions that callbacks change.
 import { type Log, silentLog } from "../base/ports.ts";
-import { StartError } from "./startError.ts";
+import { StartError } from "../base/startError.ts";
 
 /** Interval of messages about a start that takes long. */
 export const waitingLineSec = 10;

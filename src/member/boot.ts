@@ -8,7 +8,7 @@ import type { IndexBuilder } from "../state/mvcc/indexBuilder.ts";
 import { drawHashSeed } from "../state/mvcc/keyHash.ts";
 import { WatchHub } from "../state/watch/hub.ts";
 import { LogFault, type RaftLog } from "../storage/wal/log.ts";
-import { MemberTally } from "./counters.ts";
+import { MemberCounters } from "./counters.ts";
 import { Member } from "./member.ts";
 import type { MemberConfig, MemberPorts } from "./memberParts.ts";
 import { forceAlone } from "./membership/forceAlone.ts";
@@ -36,7 +36,7 @@ export function bootMember(
   builder?: IndexBuilder,
 ): Member {
   const { recentBytesMax, readBounds, longDeletes } = config;
-  const tally = new MemberTally(config.slowMs?.request);
+  const tally = new MemberCounters(config.slowMs?.request);
   const times = new RequestTimes(ports, tally, config.slowMs?.apply);
   const hashSeed = drawHashSeed(ports.random);
   const options = {

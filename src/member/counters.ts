@@ -4,14 +4,14 @@
 import type { MemberId } from "../base/brand.ts";
 import { exponentialBounds, Histogram } from "../base/histogram.ts";
 import type { Log } from "../base/ports.ts";
-import type { SeldomLog } from "../base/rateLimitedLog.ts";
+import type { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import type { Applier } from "../state/apply/applier.ts";
-import { ApplyTally } from "../state/apply/applyCounters.ts";
-import { RequestTally } from "../state/apply/requestCounters.ts";
+import { ApplyCounters } from "../state/apply/applyCounters.ts";
+import { RequestCounters } from "../state/apply/requestCounters.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { MemberTiming } from "./events.ts";
 import type { MemberStatus } from "./service.ts";
-import { SnapshotTally } from "./snapshots/snapshotCounters.ts";
+import { SnapshotCounters } from "./snapshots/snapshotCounters.ts";
 import type { QuotaNumbers } from "./store/quota.ts";
 import type { Pending } from "./turn/pending.ts";
 import type { Reads } from "./turn/reads.ts";
@@ -33,7 +33,7 @@ const pauseBoundsMs: readonly number[] = exponentialBounds(1, 2, 13);
 const indexPauseBoundsMs: readonly number[] = exponentialBounds(0.5, 2, 14);
 const compactionBoundsMs: readonly number[] = exponentialBounds(100, 2, 14);
 
-export class MemberTally {
+export class MemberCounters {
   readonly #slowRequestMs: number;
   leaderChanges = 0;
   /**
@@ -45,13 +45,13 @@ export class MemberTally {
   slowCommands = 0;
   /** Number of commands in each entry that this member proposed. */
   readonly batchCommands = new Histogram(batchBounds);
-  readonly apply = new ApplyTally();
+  readonly apply = new ApplyCounters();
   /**
    * Duration by command kind, for applied and refused commands. The time for a group of entries is
    * measured once and divided equally among its commands.
    */
   readonly applySec = new Map<number, { readonly done: Histogram; readonly refused: Histogram }>();
-  readonly requests = new RequestTally();
+  readonly requests = new RequestCounters();
   readonly hashSec = new Histogram(hashBoundsSec);
   /** Duration of each defragmentation. */
   readonly defragSec = new Histogram(defragBoundsSec);
@@ -64,7 +64,7 @@ export class MemberTally {
   readonly compactionMs = new Histogram(compactionBoundsMs);
   /** Time of the member's clock; negative if there was no compaction. */
   lastCompactionMs = -1;
-  readonly snapshots = new SnapshotTally();
+  readonly snapshots = new SnapshotCounters();
   /** Learners promoted while this member led, and refused promotions by error message. */
   promotions = 0;
   readonly promoteFailures = new Map<string, number>();
@@ -90,7 +90,7 @@ export class MemberTally {
   readonly storeFlushSec = new Histogram(diskBoundsSec);
 
   /** Called when the commands of a batch get their outcome. The wait is measured in ticks. */
-  onOutcome(commands: number, waitedMs: number, log: SeldomLog): void {
+  onOutcome(commands: number, waitedMs: number, log: RateLimitedLog): void {
     if (waitedMs < this.#slowRequestMs) return;
     this.slowCommands += commands;
     log.warn("request stats", "request stats", {
@@ -125,7 +125,7 @@ export class MemberTally {
   }
 
   /** @param slowReads number of repeated rounds so far. */
-  onReadsTick(slowReads: number, log: SeldomLog): void {
+  onReadsTick(slowReads: number, log: RateLimitedLog): void {
     if (slowReads === this.#seenSlowReads) return;
     this.#seenSlowReads = slowReads;
     const message = "waiting for ReadIndex response took too long, retrying";
@@ -172,7 +172,7 @@ function newOf(counts: Float64Array, seen: Float64Array, kind: number): number {
 /** Values of a member at one moment. Counts start at zero with the member or with its store. */
 export interface MemberNumbers {
   readonly status: MemberStatus;
-  readonly tally: MemberTally;
+  readonly tally: MemberCounters;
   readonly pendingCommands: number;
   readonly failedCommands: number;
   readonly pendingReads: number;
@@ -213,7 +213,7 @@ export interface MemberNumbers {
 
 export function numbersOf(parts: {
   readonly status: MemberStatus;
-  readonly tally: MemberTally;
+  readonly tally: MemberCounters;
   readonly applier: Applier;
   readonly hub: WatchHub;
   readonly pending: Pending;

@@ -1,15 +1,15 @@
 // Dispatches the frames of peers by their kind.
 import type { MemberId } from "../base/brand.ts";
-import type { SeldomLog } from "../base/rateLimitedLog.ts";
+import type { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import type { RaftNode } from "../raft/node.ts";
 import type { Entry } from "../raft/types.ts";
-import type { MemberTally } from "./counters.ts";
+import type { MemberCounters } from "./counters.ts";
 import type { Leases } from "./leases/leases.ts";
 import type { ClusterDuties } from "./membership/clusterDuties.ts";
 import { decodeFrame, FrameKind, frameKind } from "./peer/frame.ts";
 import type { SnapshotTransfers } from "./snapshots/snapshotTransfers.ts";
 import type { DataChecks } from "./store/dataChecks.ts";
-import type { DiskRoom } from "./store/diskSpace.ts";
+import type { DiskSpace } from "./store/diskSpace.ts";
 import type { Rounds } from "./turn/rounds.ts";
 
 export interface InboxParts {
@@ -20,9 +20,9 @@ export interface InboxParts {
   readonly leases: Leases;
   readonly checks: DataChecks;
   readonly rounds: Rounds;
-  readonly tally: MemberTally;
-  readonly oddities: SeldomLog;
-  readonly room: DiskRoom;
+  readonly tally: MemberCounters;
+  readonly oddities: RateLimitedLog;
+  readonly room: DiskSpace;
 }
 
 export class Inbox {

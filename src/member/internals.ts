@@ -6,7 +6,7 @@ import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 
 /** Valid within one turn, since a snapshot replaces the applier. */
-export interface MemberInsides {
+export interface MemberInternals {
   readonly applier: Applier;
   readonly hub: WatchHub;
   readonly raftLog: RaftLog;

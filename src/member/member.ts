@@ -4,7 +4,7 @@
 
 import { type MemberId, noMember, type Term } from "../base/brand.ts";
 import { errNoLeader, errNoSpace, errStopped, errTooManyRequests } from "../base/errors.ts";
-import { SeldomLog } from "../base/rateLimitedLog.ts";
+import { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import type { RaftNode } from "../raft/node.ts";
 import type { Ready } from "../raft/ready.ts";
 import { type Entry, EntryKind } from "../raft/types.ts";
@@ -17,20 +17,20 @@ import type { AuthState } from "../state/auth/authState.ts";
 import type { HashKind } from "../state/mvcc/hash.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { EngineBatch } from "../storage/engine.ts";
+import { AutoMaintenance } from "./autoMaintenance.ts";
 import { CallerMember } from "./callerMember.ts";
-import { type MemberNumbers, type MemberTally, numbersOf, readRetryMs } from "./counters.ts";
+import { type MemberCounters, type MemberNumbers, numbersOf, readRetryMs } from "./counters.ts";
 import { type MemberEvent, requestTicksMax } from "./events.ts";
 import { guarded } from "./guarded.ts";
 import { Inbox } from "./inbox.ts";
-import type { MemberInsides, MemberObserver } from "./internals.ts";
+import type { MemberInternals, MemberObserver } from "./internals.ts";
 import { Leases } from "./leases/leases.ts";
 import { LeaseView } from "./leases/leaseView.ts";
-import { Upkeep } from "./maintenance.ts";
 import type { MemberConfig, MemberCore, MemberPorts } from "./memberParts.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import { ClusterDuties } from "./membership/clusterDuties.ts";
+import type { MemberDirectory } from "./membership/memberDirectory.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
-import type { Roster } from "./membership/memberList.ts";
 import { refusing } from "./refusing.ts";
 import type {
   ChangeCompletion,
@@ -47,17 +47,17 @@ import { Backups } from "./snapshots/backups.ts";
 import { SnapshotTransfers } from "./snapshots/snapshotTransfers.ts";
 import { statusOf } from "./status.ts";
 import { Defragment } from "./store/defragment.ts";
-import { DiskRoom } from "./store/diskSpace.ts";
+import { DiskSpace } from "./store/diskSpace.ts";
 import { defaultCompactionBounds, LogCompaction } from "./store/logCompaction.ts";
 import { noQuota } from "./store/quota.ts";
 import { StoreWriter } from "./store/storeWriter.ts";
-import { Pulse } from "./turn/busyHeartbeat.ts";
+import { BusyHeartbeat } from "./turn/busyHeartbeat.ts";
 import { Jobs } from "./turn/jobs.ts";
 import { LeaderLoss } from "./turn/leaderLoss.ts";
 import { Outbox } from "./turn/outbox.ts";
 import { answerAll, Pending } from "./turn/pending.ts";
 import { Pump } from "./turn/pump.ts";
-import { CutOff } from "./turn/quorumLoss.ts";
+import { QuorumLoss } from "./turn/quorumLoss.ts";
 import { Reads } from "./turn/reads.ts";
 import type { RequestTimes } from "./turn/requestTimes.ts";
 import { Rounds } from "./turn/rounds.ts";
@@ -86,15 +86,15 @@ export class Member implements MemberService {
   readonly #pending: Pending;
   readonly #reads: Reads;
   readonly #outbox: Outbox;
-  readonly #pulse: Pulse;
+  readonly #pulse: BusyHeartbeat;
   readonly #inbox: Inbox;
   readonly #pump: Pump;
   readonly #snapshots: SnapshotTransfers;
   readonly #defragment: Defragment;
   readonly backups: Backups;
   readonly #compaction: LogCompaction;
-  readonly #upkeep: Upkeep;
-  readonly #diskRoom: DiskRoom;
+  readonly #upkeep: AutoMaintenance;
+  readonly #diskRoom: DiskSpace;
   #storeWriter: StoreWriter;
   readonly #jobs: Jobs;
   readonly #hub: WatchHub;
@@ -105,9 +105,9 @@ export class Member implements MemberService {
   readonly #propose = (datas: readonly Uint8Array[]): boolean =>
     this.#raft.propose(datas) === "accepted";
   readonly #askReadIndex = (requestId: number): void => this.#raft.readIndex(requestId);
-  readonly #tally: MemberTally;
+  readonly #tally: MemberCounters;
   readonly times: RequestTimes;
-  readonly #oddities: SeldomLog;
+  readonly #oddities: RateLimitedLog;
   readonly access: Access;
   readonly #guarded: StateReader;
   #judgedAuth: AuthState;
@@ -115,13 +115,13 @@ export class Member implements MemberService {
   #leader: MemberId = noMember;
   #leaderTerm = -1;
   readonly #rounds: Rounds;
-  readonly #cutOff: CutOff;
+  readonly #cutOff: QuorumLoss;
   #stopped = false;
 
   constructor(config: MemberConfig, ports: MemberPorts, core: MemberCore) {
     this.#config = config;
     this.#ports = ports;
-    this.#oddities = new SeldomLog(ports.log, ports.clock);
+    this.#oddities = new RateLimitedLog(ports.log, ports.clock);
     this.#raft = core.raft;
     this.#applier = core.applier;
     this.#tally = core.tally;
@@ -168,14 +168,14 @@ export class Member implements MemberService {
       bounds: { ...defaultCompactionBounds, ...config.compaction },
       heardTicksMax: config.timing.electionTicks,
     });
-    this.#upkeep = new Upkeep(config, ports, {
+    this.#upkeep = new AutoMaintenance(config, ports, {
       raft,
       applier: () => this.#applier,
       members: () => this.members(),
       propose: (kind, body, completion) => this.as(memberItself).propose(kind, body, completion),
       hash: (revision, completion) => this.hashKv(revision, completion, "peer"),
     });
-    this.#diskRoom = new DiskRoom({
+    this.#diskRoom = new DiskSpace({
       raftLog: ports.raftLog,
       isStoreFull: () => this.#storeWriter.isOutOfSpace,
       isBacklogFull: () => this.#applier.unflushedBytes > unflushedBytesMax,
@@ -187,7 +187,7 @@ export class Member implements MemberService {
     this.#outbox = new Outbox(ports.link, (peer) => this.#snapshots.want(peer));
     const heartbeatMs = config.timing.heartbeatTicks * config.timing.tickMs;
     const onBeat = (): void => this.#leases.onBusy();
-    this.#pulse = new Pulse({ raft, outbox: this.#outbox, clock, heartbeatMs, onBeat });
+    this.#pulse = new BusyHeartbeat({ raft, outbox: this.#outbox, clock, heartbeatMs, onBeat });
     core.applier.store.whileWorking(this.#pulse.beat);
     this.#pump = new Pump({
       raft,
@@ -209,7 +209,7 @@ export class Member implements MemberService {
     const guard = this.access.guard();
     this.#watches = { open: (sink, given = guard) => core.hub.open(sink, given) };
     this.#leaderLoss = new LeaderLoss(config.timing);
-    this.#cutOff = new CutOff({
+    this.#cutOff = new QuorumLoss({
       raft,
       link: ports.link,
       log: ports.log,
@@ -281,7 +281,7 @@ export class Member implements MemberService {
   }
 
   /** The members of the cluster, and whether to accept a connecting peer. */
-  get roster(): Roster {
+  get roster(): MemberDirectory {
     return this.#cluster.roster;
   }
 
@@ -480,7 +480,7 @@ export class Member implements MemberService {
     });
   }
 
-  get insides(): MemberInsides {
+  get insides(): MemberInternals {
     return { applier: this.#applier, hub: this.#hub, raftLog: this.#ports.raftLog };
   }
 

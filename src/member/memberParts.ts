@@ -10,14 +10,14 @@ import type { ReadBounds } from "../state/apply/readBounds.ts";
 import type { HashSeed } from "../state/mvcc/keyHash.ts";
 import type { LongDeleteBounds } from "../state/mvcc/state.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
-import type { StoreHome } from "../storage/storeBackend.ts";
+import type { StoreBackend } from "../storage/storeBackend.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
-import type { MemberTally } from "./counters.ts";
+import type { MemberCounters } from "./counters.ts";
 import type { MemberTiming, SlowMs } from "./events.ts";
 import type { ChangePolicy } from "./membership/changeRequest.ts";
 import type { MemberTold } from "./membership/clusterDuties.ts";
+import type { Births, LinkInfo } from "./membership/memberDirectory.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
-import type { Births, LinkInfo } from "./membership/memberList.ts";
 import type { PeerLink } from "./peer/link.ts";
 import type { MemberStatus } from "./service.ts";
 import type { AutoCompaction } from "./store/autoCompactor.ts";
@@ -85,7 +85,7 @@ export interface MemberPorts {
   readonly log: Log;
   readonly link: PeerLink;
   readonly raftLog: RaftLog;
-  readonly home: StoreHome;
+  readonly home: StoreBackend;
   /** The first log that each peer reported. Without it, they are kept in memory. */
   readonly births?: Births;
   /** Asks the owner to call `turn()` soon. Several requests lead to one turn. */
@@ -114,7 +114,7 @@ export interface MemberCore {
   readonly raft: RaftNode;
   readonly applier: Applier;
   readonly hub: WatchHub;
-  readonly tally: MemberTally;
+  readonly tally: MemberCounters;
   readonly times: RequestTimes;
   readonly hashSeed: HashSeed;
   /** Opens the state in `home.engine`, which a snapshot replaces. */

@@ -19,7 +19,7 @@ import type {
   RangePart,
   TxnOutcome,
 } from "../state/apply/outcome.ts";
-import type { RequestTally } from "../state/apply/requestCounters.ts";
+import type { RequestCounters } from "../state/apply/requestCounters.ts";
 import type { StreamedRange } from "../state/apply/streamedRange.ts";
 import type { Access, Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
@@ -161,7 +161,7 @@ export interface ReadTimes {
   nowMs(): number;
   /** A request that takes longer is slow. */
   readonly slowMsMin: number;
-  readonly requests: RequestTally;
+  readonly requests: RequestCounters;
   /** Logs a slow request. Some are left out if there are very many. */
   tell(tookMs: number, facts: () => RequestFacts): void;
 }

@@ -10,7 +10,7 @@ import type { Message } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { ForwardedReads, ReadRounds } from "./reads.ts";
 import type { ReadState } from "./ready.ts";
-import type { LogReader, Membership, RaftRole, RefillFloor } from "./types.ts";
+import type { LogReader, Membership, RaftRole, RepairFloor } from "./types.ts";
 
 /** What the next Ready hands out. */
 export class RaftOutbox {
@@ -74,7 +74,7 @@ export class Core {
   leader: MemberId = noMember;
   leadership: LeaderState | undefined;
   /** While set, this member grants no vote and does not campaign. */
-  refill: RefillFloor | undefined;
+  refill: RepairFloor | undefined;
   /** Follower: highest index acknowledged to the present leader. */
   acceptedIndex = LogIndex(0);
   /**

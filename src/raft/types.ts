@@ -52,7 +52,7 @@ export interface SnapshotMeta {
  * The last entry that a member may have acknowledged before its disk lost a part of the log. It
  * does not vote until it again holds everything committed up to there (see refill.ts).
  */
-export interface RefillFloor {
+export interface RepairFloor {
   readonly index: LogIndex;
   readonly term: Term;
 }
@@ -63,7 +63,7 @@ export interface InitialState {
   readonly hardState: HardState;
   readonly membership: Membership;
   /** Present while entries are missing that this member acknowledged. */
-  readonly refill?: RefillFloor | undefined;
+  readonly refill?: RepairFloor | undefined;
 }
 
 /**

@@ -12,7 +12,7 @@ import { defaultTiming, requestTicksMax } from "../member/events.ts";
 import type { MemberService, ProposalCompletion } from "../member/service.ts";
 import { CheckedTxn } from "../server/api/checkedTxn.ts";
 import type { Outcome, RangeOutcome } from "../state/apply/outcome.ts";
-import type { Judges } from "./checkerSet.ts";
+import type { CheckerSet } from "./checkerSet.ts";
 import {
   describeOperation,
   isOldList,
@@ -20,7 +20,7 @@ import {
   type Operation,
   type OperationState,
 } from "./operation.ts";
-import { judgeRangeGuard, rangeGuardOp } from "./rangeGuard.ts";
+import { checkRangeGuard, rangeGuardOp } from "./rangeGuard.ts";
 import { listRequest, type Requests, rangeRequestOf } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
 import { StepwiseRead } from "./stepwiseRead.ts";
@@ -31,7 +31,7 @@ const name = "call";
 const answerTicksMax = requestTicksMax(defaultTiming) + 2;
 
 export interface CallParts {
-  readonly judges: Judges;
+  readonly judges: CheckerSet;
   readonly requests: Requests;
   /** Highest revision that anybody asked to compact. */
   readonly compacted: () => number;
@@ -191,7 +191,7 @@ export class Call {
     } else if (action.kind === "pair" && outcome.kind === "txn") {
       for (const key of action.keys) answers.put(op, key, action.value, revision);
     } else if (action.kind === "swap" && outcome.kind === "txn") {
-      if (this.#hasRangeGuard) judgeRangeGuard(op, outcome);
+      if (this.#hasRangeGuard) checkRangeGuard(op, outcome);
       op.swapped = outcome.succeeded;
       op.seen = answers.swap(op, action, outcome);
     } else if (action.kind !== "compact" || outcome.kind !== "compact") {

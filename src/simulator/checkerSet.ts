@@ -10,35 +10,35 @@ import { changesAt } from "./changes.ts";
 import { Committed, type MembershipParts } from "./checkers/committed.ts";
 import { EqualState } from "./checkers/equalState.ts";
 import { History } from "./checkers/history.ts";
-import { LeaseJudge } from "./checkers/leases.ts";
-import { LockJudge } from "./checkers/locks.ts";
+import { LeaseChecker } from "./checkers/leases.ts";
+import { LockChecker } from "./checkers/locks.ts";
 import { LogMatching } from "./checkers/logMatching.ts";
 import { OneLeader } from "./checkers/oneLeader.ts";
-import { RightsJudge } from "./checkers/permissions.ts";
+import { PermissionChecker } from "./checkers/permissions.ts";
 import { Promises } from "./checkers/promises.ts";
 import { Answers } from "./checkers/responses.ts";
 import { Serializable } from "./checkers/serializable.ts";
-import { WatchJudge } from "./checkers/watches.ts";
+import { WatchChecker } from "./checkers/watches.ts";
 import { Writes } from "./checkers/writes.ts";
 import type { DurableRecord } from "./durableRecord.ts";
 import type { EventQueue } from "./eventQueue.ts";
 import { check } from "./violation.ts";
 
-export interface JudgesParts extends MembershipParts {
+export interface CheckerSetParts extends MembershipParts {
   readonly driftMax: number;
   /** Somebody leads in a new term. */
   readonly onLeader: (id: MemberId) => void;
 }
 
-export class Judges {
+export class CheckerSet {
   readonly history: History;
   readonly writes = new Writes();
   readonly answers: Answers;
   readonly serializable: Serializable;
-  readonly watches: WatchJudge;
-  readonly leases: LeaseJudge;
-  readonly locks = new LockJudge();
-  readonly rights = new RightsJudge();
+  readonly watches: WatchChecker;
+  readonly leases: LeaseChecker;
+  readonly locks = new LockChecker();
+  readonly rights = new PermissionChecker();
   readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
   readonly #oneLeader = new OneLeader();
   readonly #logMatching = new LogMatching();
@@ -50,10 +50,10 @@ export class Judges {
   constructor(
     queue: EventQueue,
     disks: ReadonlyMap<MemberId, DurableRecord>,
-    { driftMax, onLeader, ...membership }: JudgesParts,
+    { driftMax, onLeader, ...membership }: CheckerSetParts,
   ) {
     this.#onLeader = onLeader;
-    this.leases = new LeaseJudge(() => queue.nowUs, driftMax);
+    this.leases = new LeaseChecker(() => queue.nowUs, driftMax);
     this.history = new History((revision, changes) => {
       if (this.leases.owns(changes)) this.leases.onRevision(revision, changes);
       else if (this.rights.owns(changes)) this.rights.onRevision(changes);
@@ -62,7 +62,7 @@ export class Judges {
     });
     this.answers = new Answers(this.history, this.writes);
     this.serializable = new Serializable(this.answers);
-    this.watches = new WatchJudge(this.history);
+    this.watches = new WatchChecker(this.history);
     this.#disks = disks;
     this.#committed = new Committed(disks, membership);
     this.#promises = new Promises(disks);

@@ -4,7 +4,7 @@ import type { Prng } from "../base/prng.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import { everyMember } from "../raft/membership.ts";
 import type { Membership } from "../raft/types.ts";
-import { Judges } from "./checkerSet.ts";
+import { CheckerSet } from "./checkerSet.ts";
 import { SimDisk } from "./disk.ts";
 import type { Doubles } from "./doubles.ts";
 import { DurableRecord } from "./durableRecord.ts";
@@ -38,7 +38,7 @@ export class SimCluster {
   readonly sites = new Sites();
   /** Those that are members now, as committed, also where they are not started yet. */
   readonly members: SimMember[];
-  readonly judges: Judges;
+  readonly judges: CheckerSet;
   readonly workload: Workload;
   readonly watchClients: readonly WatchClient[];
   readonly leaseClients: readonly LeaseClient[];
@@ -69,7 +69,7 @@ export class SimCluster {
     const membership = { voters, outgoing: [], learners: [] };
     this.#known = new Set(voters);
     const durables = new Map(ids.map((id) => [id, new DurableRecord()]));
-    this.judges = new Judges(queue, durables, {
+    this.judges = new CheckerSet(queue, durables, {
       driftMax: odds.driftMax,
       membership,
       onMembership: (changed) => this.#onMembership(changed),

@@ -4,11 +4,11 @@
 import type { LogIndex, MemberId } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Prng } from "../base/prng.ts";
-import type { Entry, InitialState, Membership, RefillFloor, SnapshotMeta } from "../raft/types.ts";
+import type { Entry, InitialState, Membership, RepairFloor, SnapshotMeta } from "../raft/types.ts";
 import { type Engine, Table } from "../storage/engine.ts";
 import { EngineFault } from "../storage/engineFault.ts";
-import { MemoryStoreHome } from "../storage/memory/memoryBackend.ts";
-import type { StoreHome } from "../storage/storeBackend.ts";
+import { MemoryBackend } from "../storage/memory/memoryBackend.ts";
+import type { StoreBackend } from "../storage/storeBackend.ts";
 import { LogFault, type LogWrite, type RaftLog } from "../storage/wal/log.ts";
 import { damageKinds } from "./damage.ts";
 import type { DurableRecord } from "./durableRecord.ts";
@@ -44,7 +44,7 @@ export class SimDisk {
   readonly #parts: DiskParts;
   readonly #store: LogStore;
   #odds: DiskOdds;
-  #home: MemoryStoreHome;
+  #home: MemoryBackend;
   #isStoreLost = false;
   /** When the last save so far will be durable. */
   #syncedUs = 0;
@@ -77,7 +77,7 @@ export class SimDisk {
   }
 
   /** Log and store as the next life of the member finds them. */
-  open(): { readonly log: RaftLog; readonly home: StoreHome } {
+  open(): { readonly log: RaftLog; readonly home: StoreBackend } {
     this.#isStoreLost = false;
     return {
       log: new WatchedLog(this.#store, this.#parts, () => this.#odds.fail),
@@ -135,9 +135,9 @@ export class SimDisk {
     return harm;
   }
 
-  #newHome(): MemoryStoreHome {
+  #newHome(): MemoryBackend {
     const { later, queue } = this.#parts;
-    return new MemoryStoreHome({
+    return new MemoryBackend({
       defer: (run) => {
         const us = this.#delayUs(this.#odds.storeUsMax);
         this.#storedUs = Math.max(this.#storedUs, queue.nowUs + us);
@@ -294,7 +294,7 @@ class WatchedLog implements RaftLog {
     sites.pass(id, "log.compacted");
   }
 
-  restart(base: SnapshotMeta, floor: RefillFloor): void {
+  restart(base: SnapshotMeta, floor: RepairFloor): void {
     this.#inner.restart(base, floor);
     this.#allSynced();
     this.#parts.sites.count("log.restart");

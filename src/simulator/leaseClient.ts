@@ -8,7 +8,7 @@ import { encodePutRequest } from "../protocol/proto/encodeRequests.ts";
 import { encodeLeaseIdRequest } from "../protocol/proto/leaseCodec.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import type { Outcome } from "../state/apply/outcome.ts";
-import type { HeldLease, LeaseJudge } from "./checkers/leases.ts";
+import type { HeldLease, LeaseChecker } from "./checkers/leases.ts";
 import { Leaseholder } from "./leaseholder.ts";
 import type { SimMember, World } from "./simMember.ts";
 import { Violation } from "./violation.ts";
@@ -29,12 +29,12 @@ type Then = (answer: "done" | undefined) => void;
 
 export class LeaseClient {
   readonly #world: World;
-  readonly #judge: LeaseJudge;
+  readonly #judge: LeaseChecker;
   readonly #self: Leaseholder;
 
   constructor(
     world: World,
-    parts: { id: number; members: readonly SimMember[]; judge: LeaseJudge },
+    parts: { id: number; members: readonly SimMember[]; judge: LeaseChecker },
   ) {
     this.#world = world;
     const { id, members, judge } = parts;

@@ -7,7 +7,7 @@ import type { MemberService } from "../member/service.ts";
 import { QueueCommands } from "../server/api/queueCommands.ts";
 import { WaitQueue } from "../server/api/waitQueue.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { type LockJudge, lockLine } from "./checkers/locks.ts";
+import { type LockChecker, lockLine } from "./checkers/locks.ts";
 import { serviceWith } from "./doubles.ts";
 import { Leaseholder } from "./leaseholder.ts";
 import type { SimMember, World } from "./simMember.ts";
@@ -25,7 +25,7 @@ const firstLease = 3n << 60n;
 export interface LockClientParts {
   readonly id: number;
   readonly members: readonly SimMember[];
-  readonly judge: LockJudge;
+  readonly judge: LockChecker;
   /** Highest revision that any member has applied. */
   readonly latest: () => number;
 }

@@ -29,7 +29,7 @@ export function rangeGuardOp(op: Operation, list: RangeRequest): RequestOp {
   return { kind: "txn", request: { compare, success: read, failure: read } };
 }
 
-export function judgeRangeGuard(op: Operation, { results }: TxnOutcome): void {
+export function checkRangeGuard(op: Operation, { results }: TxnOutcome): void {
   const nested = results.find((result) => result.kind === "txn");
   const list = nested?.results[0];
   if (list?.kind !== "range") throw new Violation(name, `${describeOperation(op)} reads no list`);

@@ -1,13 +1,13 @@
 // The store home of a member in the simulator: whatever engine is in use is watched, also after a snapshot.
 import type { Engine } from "../storage/engine.ts";
-import type { IncomingStore, StoreHome } from "../storage/storeBackend.ts";
+import type { IncomingStore, StoreBackend } from "../storage/storeBackend.ts";
 import type { CrashSite } from "./sites.ts";
 
 export function homeWith(
-  home: StoreHome,
+  home: StoreBackend,
   wrap: (engine: Engine) => Engine,
   pass: (site: CrashSite) => void = () => {},
-): StoreHome {
+): StoreBackend {
   let inner = home.engine;
   let outer = wrap(inner);
   return {

@@ -13,7 +13,7 @@ import type { MemberService } from "../member/service.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import { memberItself } from "../state/auth/access.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
-import type { Judges } from "./checkerSet.ts";
+import type { CheckerSet } from "./checkerSet.ts";
 import { checkBuiltIndex } from "./checkers/builtIndex.ts";
 import type { SimDisk } from "./disk.ts";
 import type { Doubles } from "./doubles.ts";
@@ -46,7 +46,7 @@ export interface SimMemberParts {
   readonly id: MemberId;
   readonly disk: SimDisk;
   readonly network: Network;
-  readonly judges: Judges;
+  readonly judges: CheckerSet;
   /** What it is told of the members at each start; nothing where they never change. */
   readonly given: () => readonly MemberInfo[];
   /** Whoever waits for an answer of this life will not get one. */

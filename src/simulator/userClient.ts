@@ -10,7 +10,7 @@ import { CommandKind } from "../state/apply/command.ts";
 import { memberItself } from "../state/auth/access.ts";
 import { AuthAction, encodeAuthChange } from "../state/auth/changes.ts";
 import type { WatchSink } from "../state/watch/stream.ts";
-import { guardedFrom, type RightsJudge, refusalOf } from "./checkers/permissions.ts";
+import { guardedFrom, type PermissionChecker, refusalOf } from "./checkers/permissions.ts";
 import { rangeRequestOf } from "./requests.ts";
 import type { SimMember, World } from "./simMember.ts";
 
@@ -25,7 +25,7 @@ const watchUsMax = 3_000_000;
 export interface UserClientParts {
   readonly id: number;
   readonly members: readonly SimMember[];
-  readonly judge: RightsJudge;
+  readonly judge: PermissionChecker;
 }
 
 export class UserClient {

@@ -9,7 +9,7 @@ import type { WatchEventMessage, WatchId } from "../protocol/proto/watch.ts";
 import { decodeWatchResponse } from "../protocol/proto/watchCodec.ts";
 import type { EventMessage } from "../state/watch/message.ts";
 import type { WatchSink } from "../state/watch/stream.ts";
-import { type Watched, type WatchJudge, WatchView } from "./checkers/watches.ts";
+import { type WatchChecker, type Watched, WatchView } from "./checkers/watches.ts";
 import { keysFrom, keysTo } from "./operation.ts";
 import type { SimMember, World } from "./simMember.ts";
 import { check, Violation } from "./violation.ts";
@@ -46,7 +46,7 @@ interface Connection {
 
 export interface WatchClientParts {
   readonly id: number;
-  readonly judge: WatchJudge;
+  readonly judge: WatchChecker;
   readonly members: readonly SimMember[];
   readonly keys: readonly string[];
   readonly readUsMax: number;

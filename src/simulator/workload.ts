@@ -2,7 +2,7 @@
 import type { MemberId } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { Call, type CallParts } from "./call.ts";
-import type { Judges } from "./checkerSet.ts";
+import type { CheckerSet } from "./checkerSet.ts";
 import { Intents } from "./intents.ts";
 import { type Action, describeAction, type Operation, type OperationState } from "./operation.ts";
 import { Requests } from "./requests.ts";
@@ -26,7 +26,7 @@ interface Client {
 export class Workload {
   readonly operations: Operation[] = [];
   readonly #world: World;
-  readonly #judges: Judges;
+  readonly #judges: CheckerSet;
   readonly #members: readonly SimMember[];
   readonly #intents: Intents;
   readonly #callParts: CallParts;
@@ -34,7 +34,7 @@ export class Workload {
   readonly #open = new Map<Call, (state: OperationState) => void>();
   #running = true;
 
-  constructor(world: World, judges: Judges, members: readonly SimMember[]) {
+  constructor(world: World, judges: CheckerSet, members: readonly SimMember[]) {
     this.#world = world;
     this.#judges = judges;
     this.#members = members;

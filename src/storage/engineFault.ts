@@ -9,7 +9,7 @@ interface LostStore {
 }
 
 /** Disk space for a copy of the store, which is written beside it. */
-export interface MissingRoom {
+export interface MissingSpace {
   readonly folder: string;
   readonly needBytes: number;
   readonly freeBytes: number;
@@ -31,7 +31,7 @@ export type EngineTrouble =
   | { readonly kind: "foreignMember"; readonly found: bigint; readonly want: bigint }
   /** No LMDB package can be loaded; `why` has the reason for each one. */
   | { readonly kind: "noEngine"; readonly why: string }
-  | { readonly kind: "noSpace"; readonly room?: MissingRoom }
+  | { readonly kind: "noSpace"; readonly room?: MissingSpace }
   | { readonly kind: "io"; readonly why: string };
 
 export class EngineFault extends Error {
@@ -69,7 +69,7 @@ function describeTrouble(trouble: EngineTrouble): string {
   }
 }
 
-function describeNoSpace(room: MissingRoom | undefined): string {
+function describeNoSpace(room: MissingSpace | undefined): string {
   const what = "no space left on the disk for the store";
   if (room === undefined) return what;
   const { folder, needBytes, freeBytes } = room;

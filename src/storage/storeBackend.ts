@@ -1,4 +1,4 @@
-// The StoreHome port: the store in use, and beside it a new one, built from another member's
+// The StoreBackend port: the store in use, and beside it a new one, built from another member's
 // snapshot or from its own rows, which then replaces it. LMDB and memory implement it.
 import type { LogIndex, Term } from "../base/brand.ts";
 import type { Engine, EngineBatch, TableRow } from "./engine.ts";
@@ -10,7 +10,7 @@ export interface StoreMoment {
 }
 
 /** Holds the rows of a state machine, and builds a new store beside the one in use. */
-export interface StoreHome {
+export interface StoreBackend {
   /** The engine in use; another object after a commit. */
   readonly engine: Engine;
   /**

@@ -12,7 +12,7 @@ import type {
   UnaryCall,
   UnaryMethod,
 } from "../../src/server/api/call.ts";
-import { EmbeddedDoor } from "../../src/server/listener/batchServer.ts";
+import { BatchServer } from "../../src/server/listener/batchServer.ts";
 import { overMessagePort as doorPort } from "../../src/server/listener/sessionPort.ts";
 
 export const watchPath = "/etcdserverpb.Watch/Watch";
@@ -34,13 +34,13 @@ export class FakeMember {
   readonly asked: string[] = [];
   readonly open: UnaryCall[] = [];
   readonly mistakes: unknown[] = [];
-  readonly door: EmbeddedDoor;
+  readonly door: BatchServer;
   flushes = 0;
   /** The member's end of the last channel. */
   port: MessagePort | undefined;
 
   constructor(answer: UnaryMethod, callsMax = 65_536) {
-    this.door = new EmbeddedDoor({
+    this.door = new BatchServer({
       requestFlush: () => {
         this.flushes++;
         setImmediate(() => this.door.flush());

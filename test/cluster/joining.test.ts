@@ -7,9 +7,9 @@ import { createServer, type Server, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { StartError } from "../../src/base/startError.ts";
 import { type MemberSeed, seedCluster, seedMembers } from "../../src/cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../src/cluster/joining.ts";
-import { StartError } from "../../src/cluster/startError.ts";
 import { claimDataDir, type DataMarker } from "../../src/storage/directory/dataDir.ts";
 
 const newcomer = "http://127.0.0.1:9";

@@ -2,9 +2,9 @@
 import { workerData } from "node:worker_threads";
 import type { MemberThreadData } from "../../src/server/host/control.ts";
 import { MemberHost } from "../../src/server/host/memberHost.ts";
-import { PeerDoor } from "../../src/server/host/peerNetwork.ts";
+import { PeerNetwork } from "../../src/server/host/peerNetwork.ts";
 
-PeerDoor.prototype.close = () => {
+PeerNetwork.prototype.close = () => {
   throw new Error("this door does not close");
 };
 new MemberHost(workerData as MemberThreadData, {

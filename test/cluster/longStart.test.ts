@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import { type LogFields, silentLog } from "../../src/base/ports.ts";
-import { openHome, planCluster } from "../../src/cluster/dataLocation.ts";
+import { openDataLocation, planCluster } from "../../src/cluster/dataLocation.ts";
 import { Supervisor, type SupervisorHooks } from "../../src/cluster/supervisor.ts";
 import { standstillSec, Waiters, waitingLineSec } from "../../src/cluster/waiters.ts";
 import { defaultTiming } from "../../src/member/events.ts";
@@ -136,7 +136,7 @@ test("a member that comes back tells how far it is", async () => {
   await cluster.client().put("a", "b");
   await cluster.close();
   const { seed } = await planCluster(1, dataDir);
-  const home = await openHome(seed, dataDir);
+  const home = await openDataLocation(seed, dataDir);
   const id = MemberId(seed.members[0]?.id ?? 0n);
   const data = {
     name: "m1",

@@ -4,8 +4,8 @@ import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { test } from "node:test";
+import { StartError } from "../../src/base/startError.ts";
 import { discoverMembers } from "../../src/cluster/srvDiscovery.ts";
-import { StartError } from "../../src/cluster/startError.ts";
 
 interface Srv {
   readonly host: string;

@@ -10,7 +10,7 @@ import type { Member } from "../../src/member/member.ts";
 import { type Entry, EntryKind } from "../../src/raft/types.ts";
 import { encodeSavedState, freshState, savedStateKey } from "../../src/state/mvcc/savedState.ts";
 import { Table } from "../../src/storage/engine.ts";
-import { MemoryStoreHome } from "../../src/storage/memory/memoryBackend.ts";
+import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
@@ -56,7 +56,7 @@ function boot(raftLog: MemoryLog, engine: MemoryEngine): Member {
       close: () => {},
     },
     raftLog,
-    home: new MemoryStoreHome({ defer: (run) => run() }, engine),
+    home: new MemoryBackend({ defer: (run) => run() }, engine),
     requestTurn: () => {},
     fail: (error) => assert.fail(error),
   });

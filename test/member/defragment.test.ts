@@ -17,7 +17,7 @@ import { copyRowsMax, heldMsMax } from "../../src/member/store/storeCopy.ts";
 import { writeDefrag } from "../../src/server/metrics/memberFamilies.ts";
 import { MetricsText } from "../../src/server/metrics/text.ts";
 import { Table } from "../../src/storage/engine.ts";
-import { MemoryStoreHome } from "../../src/storage/memory/memoryBackend.ts";
+import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { command } from "../state/apply/support.ts";
 import { numbered } from "../storage/storeFixture.ts";
@@ -298,7 +298,7 @@ test("rows of a compaction go before the copying or behind it", () => {
 
 test("a copy waits for one compaction; flooded with changes it begins anew, in the end with the store at rest", () => {
   const deferred: (() => void)[] = [];
-  const home = new MemoryStoreHome({ defer: (run) => void deferred.push(run) });
+  const home = new MemoryBackend({ defer: (run) => void deferred.push(run) });
   const runDeferred = (): void => {
     for (const run of deferred.splice(0)) run();
   };

@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLog } from "../../src/base/ports.ts";
-import { DiskRoom } from "../../src/member/store/diskSpace.ts";
+import { DiskSpace } from "../../src/member/store/diskSpace.ts";
 
 test("a member on a full disk refuses writes, and takes what still has a place", () => {
   const full = { log: false, store: false, backlog: false };
   const lines: string[] = [];
   let looks = 0;
   let handedOver = 0;
-  const room = new DiskRoom({
+  const room = new DiskSpace({
     raftLog: {
       get isOutOfSpace() {
         return full.log;

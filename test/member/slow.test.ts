@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import { pacedLinesMax, pacedMs } from "../../src/base/pacedLog.ts";
 import type { Log, LogFields } from "../../src/base/ports.ts";
-import { SeldomLog } from "../../src/base/rateLimitedLog.ts";
-import { MemberTally } from "../../src/member/counters.ts";
+import { RateLimitedLog } from "../../src/base/rateLimitedLog.ts";
+import { MemberCounters } from "../../src/member/counters.ts";
 import { Pending } from "../../src/member/turn/pending.ts";
 import { RequestTimes, slowApplyMs } from "../../src/member/turn/requestTimes.ts";
 import { requestTextMax } from "../../src/protocol/proto/requestText.ts";
@@ -152,7 +152,7 @@ test("slow requests by the hundred make few lines, and large ones short lines", 
 
 test("a slow round of small entries, a silent quorum round, commands that wait", () => {
   const { log, lines } = memoryLog();
-  const tally = new MemberTally();
+  const tally = new MemberCounters();
   const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, tally);
   times.onRound(3, slowApplyMs);
   times.onRound(3, slowApplyMs + 1);
@@ -160,7 +160,7 @@ test("a slow round of small entries, a silent quorum round, commands that wait",
   times.onSlow({ kind: CommandKind.put, body: Buffer.alloc(0), outcome: undefined, tookMs: 150 });
   times.onRound(3, 200);
   assert.equal(tally.slowApplies, 2);
-  const seldom = new SeldomLog(log, { nowMs: () => 0 });
+  const seldom = new RateLimitedLog(log, { nowMs: () => 0 });
   for (const slowReads of [0, 1, 1, 2]) tally.onReadsTick(slowReads, seldom);
   tally.onOutcome(5, 299, seldom);
   tally.onOutcome(5, 300, seldom);
@@ -197,10 +197,10 @@ test("whoever takes a batch's outcome says how long its first command waited", (
 
 test("who waits longer by choice is told of later", () => {
   const { log, lines } = memoryLog();
-  const tally = new MemberTally(1_000);
+  const tally = new MemberCounters(1_000);
   const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, tally, 500);
   times.onRound(3, 500);
-  tally.onOutcome(5, 999, new SeldomLog(log, { nowMs: () => 0 }));
+  tally.onOutcome(5, 999, new RateLimitedLog(log, { nowMs: () => 0 }));
   assert.deepEqual(lines, []);
   times.onRound(3, 501);
   assert.equal(lines[0]?.[1]["expected-duration"], "500ms");

@@ -26,9 +26,9 @@ import {
 } from "../../src/member/snapshots/snapshotSender.ts";
 import { ArrivingState } from "../../src/state/apply/arrivingState.ts";
 import { type PinnedRows, Table, type TableRow } from "../../src/storage/engine.ts";
-import { MemoryStoreHome } from "../../src/storage/memory/memoryBackend.ts";
+import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
-import type { StoreHome } from "../../src/storage/storeBackend.ts";
+import type { StoreBackend } from "../../src/storage/storeBackend.ts";
 
 const membership = { voters: [MemberId(1n), MemberId(2n)], outgoing: [], learners: [] };
 const meta = { index: LogIndex(9), term: Term(2), membership };
@@ -41,7 +41,7 @@ interface World {
   /** Frames that left and were not delivered. */
   readonly toPeer: Uint8Array[];
   readonly toLeader: Uint8Array[];
-  readonly home: StoreHome;
+  readonly home: StoreBackend;
   laneFull: boolean;
   /** Of a link that loses nothing; undefined: one that may. */
   connection: number | undefined;
@@ -59,7 +59,7 @@ function decoded(bytes: Uint8Array): SnapshotFrame {
 }
 
 interface Parts {
-  readonly home?: (deferred: (() => void)[]) => StoreHome;
+  readonly home?: (deferred: (() => void)[]) => StoreBackend;
   /** The leader's disk. */
   readonly slow?: (rows: PinnedRows) => PinnedRows;
 }
@@ -93,7 +93,7 @@ function worldWith(
     receiver: undefined,
     toPeer,
     toLeader,
-    home: home?.(deferred) ?? new MemoryStoreHome({ defer }),
+    home: home?.(deferred) ?? new MemoryBackend({ defer }),
     laneFull: false,
     get connection() {
       return connection;
@@ -398,8 +398,8 @@ for (const { name, change } of damages) {
 
 for (const failing of ["add", "finish"] as const) {
   test(`a disk that fails ${failing} ends the transfer, not the member`, () => {
-    const failingHome = (deferred: (() => void)[]): StoreHome => {
-      const home = new MemoryStoreHome({ defer: (run) => void deferred.push(run) });
+    const failingHome = (deferred: (() => void)[]): StoreBackend => {
+      const home = new MemoryBackend({ defer: (run) => void deferred.push(run) });
       return {
         get engine() {
           return home.engine;

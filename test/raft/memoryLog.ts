@@ -8,7 +8,7 @@ import type {
   InitialState,
   LogReader,
   Membership,
-  RefillFloor,
+  RepairFloor,
   SnapshotMeta,
 } from "../../src/raft/types.ts";
 
@@ -21,7 +21,7 @@ interface Image {
   hardState: HardState;
   snapshot: SnapshotMeta;
   entries: Entry[];
-  refill?: RefillFloor | undefined;
+  refill?: RepairFloor | undefined;
 }
 
 export class MemoryLog implements LogReader {
@@ -105,7 +105,7 @@ export class MemoryLog implements LogReader {
     return { hardState, membership: snapshot.membership, refill };
   }
 
-  get durableRefill(): RefillFloor | undefined {
+  get durableRefill(): RepairFloor | undefined {
     return this.#durable.refill;
   }
 

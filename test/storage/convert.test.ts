@@ -9,7 +9,7 @@ import { type Log, silentLog } from "../../src/base/ports.ts";
 import { type Engine, Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
+import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { ConvertStep } from "../../src/storage/lmdb/lmdbConvert.ts";
 import { dataVersionOf } from "../../src/storage/lmdb/lmdbPages.ts";
 import { Child } from "../support/child.ts";
@@ -33,7 +33,7 @@ async function makeStore(
   engine: EngineName,
   many = numbered(0, 21_000, 20),
 ): Promise<readonly string[]> {
-  const home = openLmdbHome(homeOptions(directory, { engine }));
+  const home = openLmdbBackend(homeOptions(directory, { engine }));
   for (const table of Object.values(Table)) {
     if (table !== Table.auth) await submit(home.engine, { puts: numbered(0, 40, 100, table) });
   }
@@ -66,10 +66,10 @@ for (const [from, to] of ways) {
       engine: to,
       owner: { clusterId: 1n, memberId: 2n },
     });
-    assert.throws(() => openLmdbHome(foreign), EngineFault);
+    assert.throws(() => openLmdbBackend(foreign), EngineFault);
     assert.equal(dataVersionOf(file), versions[from], "another's store stays as it is");
 
-    const home = openLmdbHome(homeOptions(directory, { engine: to, mayRebuild: false }));
+    const home = openLmdbBackend(homeOptions(directory, { engine: to, mayRebuild: false }));
     assert.equal(dataVersionOf(file), versions[to]);
     assert.deepEqual(rowsOf(home.engine), rows);
     await submit(home.engine, { puts: numbered(90_000, 90_001, 5) });
@@ -77,11 +77,15 @@ for (const [from, to] of ways) {
     assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
 
     // The store names its package where none is asked for.
-    const again = openLmdbHome(homeOptions(directory, { mayRebuild: false }));
+    const again = openLmdbBackend(homeOptions(directory, { mayRebuild: false }));
     assert.equal(dataVersionOf(file), versions[to]);
     assert.equal(rowsOf(again.engine).length, rows.length + 1);
     await again.close();
-    assert.throws(() => openLmdbHome({ ...foreign, engine: "auto" }), EngineFault, "it is signed");
+    assert.throws(
+      () => openLmdbBackend({ ...foreign, engine: "auto" }),
+      EngineFault,
+      "it is signed",
+    );
   });
 }
 
@@ -103,7 +107,7 @@ for (const [from, to] of ways) {
       assert.equal(dataVersionOf(dataOf(directory)), versions[isReplaced ? to : from], step);
       // By the package of the file, then by the other one.
       for (const engine of ["auto", from, to] as const) {
-        const home = openLmdbHome(homeOptions(directory, { engine, mayRebuild: false }));
+        const home = openLmdbBackend(homeOptions(directory, { engine, mayRebuild: false }));
         assert.deepEqual(rowsOf(home.engine), rows, `${step}, then ${engine}`);
         await home.close();
         assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
@@ -121,7 +125,7 @@ test("who waits for a large store sees how far it is", both, async () => {
   const done: number[] = [];
   const onConvert = (mebibytes: number): unknown => done.push(mebibytes);
   const options = { engine: "lmdb", log, onConvert } as const;
-  await openLmdbHome(homeOptions(directory, options)).close();
+  await openLmdbBackend(homeOptions(directory, options)).close();
   assert.deepEqual(told, [{ engine: "lmdb", MiB: 17 }]);
   assert.ok(done.length >= 7, `${done}`);
   assert.equal(done.at(-1), 17);
@@ -160,7 +164,7 @@ for (const [from, to] of ways) {
           ...(isFullLater && { onConvertStep: fill }),
         });
         assert.throws(
-          () => openLmdbHome(options),
+          () => openLmdbBackend(options),
           (error) => {
             assert.ok(error instanceof EngineFault);
             assert.equal(error.trouble.kind, "noSpace");
@@ -172,7 +176,7 @@ for (const [from, to] of ways) {
         );
         fs.rmSync(filler, { force: true });
         assert.deepEqual(fs.readdirSync(mount), ["store"]);
-        const again = openLmdbHome(homeOptions(directory, { mayRebuild: false }));
+        const again = openLmdbBackend(homeOptions(directory, { mayRebuild: false }));
         assert.deepEqual(rowsOf(again.engine), rows);
         await again.close();
       }),

@@ -2,12 +2,12 @@
 // it is told.
 //   convertChild.ts DIRECTORY PACKAGE STEP
 import { storeEngineOf } from "../../src/storage/engineNames.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
+import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { homeOptions } from "./storeFixture.ts";
 
 const [, , directory = "", wanted, step] = process.argv;
 const engine = storeEngineOf(wanted ?? "") ?? "auto";
-const home = openLmdbHome(
+const home = openLmdbBackend(
   homeOptions(directory, {
     engine,
     onConvertStep: (reached) => {

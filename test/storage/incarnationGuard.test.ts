@@ -6,7 +6,7 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import { claimDataDir } from "../../src/storage/directory/dataDir.ts";
-import { LifeGuard } from "../../src/storage/directory/incarnationGuard.ts";
+import { IncarnationGuard } from "../../src/storage/directory/incarnationGuard.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-guard-"));
@@ -20,7 +20,7 @@ test("a log takes and promises nothing more once another life has begun", async 
   await first.release();
   const second = await claimDataDir(folder, marker);
   const { logDirectory, incarnation, markStarted } = await first.boot(id);
-  const guard = new LifeGuard(path.dirname(logDirectory), incarnation);
+  const guard = new IncarnationGuard(path.dirname(logDirectory), incarnation);
   const disk = new FsLogDisk(logDirectory, () => guard.check());
   const bytes = new Uint8Array([7]);
   const file = disk.create("segment", bytes, 8);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import { DataDirError } from "../../src/storage/directory/dataDirError.ts";
-import { BirthsFile, birthsName } from "../../src/storage/directory/logIdsFile.ts";
+import { birthsName, LogIdsFile } from "../../src/storage/directory/logIdsFile.ts";
 
 const [one, two] = [MemberId(0xffff_ffff_ffff_fff1n), MemberId(2n)];
 
@@ -21,11 +21,11 @@ function within(act: (directory: string) => void): void {
 
 test("what a peer told is known in every later life", () => {
   within((directory) => {
-    const births = new BirthsFile(directory);
+    const births = new LogIdsFile(directory);
     assert.equal(births.get(one), undefined);
     births.set(one, 1_700_000_000_000);
     births.set(two, 5);
-    const later = new BirthsFile(directory);
+    const later = new LogIdsFile(directory);
     assert.deepEqual([later.get(one), later.get(two)], [1_700_000_000_000, 5]);
   });
 });
@@ -34,14 +34,14 @@ test("a damaged file is told of, not taken for an empty one", () => {
   for (const text of ["", "{", "[1", "null", '{"1":"x"}', '{"g":1}']) {
     within((directory) => {
       writeFileSync(join(directory, birthsName), text);
-      assert.throws(() => new BirthsFile(directory), DataDirError, text);
+      assert.throws(() => new LogIdsFile(directory), DataDirError, text);
     });
   }
 });
 
 test("what cannot be written is not remembered either", () => {
   within((directory) => {
-    const births = new BirthsFile(directory);
+    const births = new LogIdsFile(directory);
     births.set(one, 1);
     mkdirSync(join(directory, `${birthsName}.tmp`));
     assert.throws(() => births.set(two, 2), DataDirError);

@@ -7,7 +7,7 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { Table } from "../../src/storage/engine.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
+import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { checkLmdbFile } from "../../src/storage/lmdb/lmdbCheck.ts";
 import {
   integerKeys,
@@ -51,7 +51,7 @@ for (const { engine, pageBytes } of cases) {
     const file = path.join(directory, "data.mdb");
     fs.mkdirSync(directory, { recursive: true });
     fs.writeFileSync(file, emptyStore(pageBytes, formOf(engine)));
-    const home = openLmdbHome(homeOptions(directory, { engine }));
+    const home = openLmdbBackend(homeOptions(directory, { engine }));
     for (let from = 0; from < 6_000; from += 1_500) {
       // Within a page, and in pages of their own.
       await submit(home.engine, { puts: numbered(from, from + 1_499, 300) });
@@ -71,7 +71,7 @@ for (const { engine, pageBytes } of cases) {
       "LMDB kept the pages",
     );
     assert.equal(checkLmdbFile(file), undefined);
-    const again = openLmdbHome(homeOptions(directory, { engine }));
+    const again = openLmdbBackend(homeOptions(directory, { engine }));
     assert.equal(again.engine.rowCount(Table.key), 6_000);
     assert.equal(again.engine.size().allocatedBytes, allocatedBytes);
     await again.close();

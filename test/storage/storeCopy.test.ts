@@ -7,7 +7,7 @@ import { after } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { copyRowsMax, StoreCopy } from "../../src/member/store/storeCopy.ts";
 import { type Engine, type EngineBatch, Table } from "../../src/storage/engine.ts";
-import { type LmdbStoreHome, openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
+import { type LmdbBackend, openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { IncomingStore } from "../../src/storage/storeBackend.ts";
 import { homeOptions, numbered, onEachEngine, submit } from "./storeFixture.ts";
 
@@ -56,7 +56,7 @@ function watched(incoming: IncomingStore): { incoming: IncomingStore; settled():
 
 /** Turns as a member makes them: a batch that `next` gives, unless the store rests, and beside it the copy's. */
 async function copied(
-  home: LmdbStoreHome,
+  home: LmdbBackend,
   next: () => EngineBatch | undefined,
   onRefused: (error: Error) => void = (error) => assert.fail(error),
 ): Promise<void> {
@@ -96,7 +96,7 @@ onEachEngine(
   async (engine) => {
     const directory = path.join(folder, engine, "1", "store");
     const file = path.join(directory, "data.mdb");
-    const home = openLmdbHome(homeOptions(directory, { engine }));
+    const home = openLmdbBackend(homeOptions(directory, { engine }));
     const rows = numbered(0, 20_000, 200);
     for (let i = 0; i < rows.length; i += 4_000)
       await submit(home.engine, { puts: rows.slice(i, i + 4_000) });
@@ -114,7 +114,7 @@ onEachEngine(
     assert.deepEqual(rowsOf(home.engine), before.rows);
     await submit(home.engine, { puts: numbered(30_000, 30_001, 10) });
     await home.close();
-    const again = openLmdbHome(homeOptions(directory, { engine }));
+    const again = openLmdbBackend(homeOptions(directory, { engine }));
     assert.equal(rowsOf(again.engine).length, 5_004);
     assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
     await again.close();
@@ -124,7 +124,7 @@ onEachEngine(
 for (const seed of [1, 2, 3]) {
   onEachEngine(`what is written meanwhile is in the new store, seed ${seed}`, async (engine) => {
     const random = new Prng(seed);
-    const home = openLmdbHome(
+    const home = openLmdbBackend(
       homeOptions(path.join(folder, engine, `random${seed}`, "store"), { engine }),
     );
     const model = new Map<string, string>();
@@ -170,7 +170,7 @@ onEachEngine(
   async (engine, t) => {
     const directory = path.join(folder, engine, "faults", "store");
     const file = path.join(directory, "data.mdb");
-    const home = openLmdbHome(homeOptions(directory, { engine }));
+    const home = openLmdbBackend(homeOptions(directory, { engine }));
     await submit(home.engine, { puts: numbered(0, 100, 10) });
     const before = rowsOf(home.engine);
     const [openSync, open] = [fs.openSync, fs.promises.open];
@@ -205,7 +205,7 @@ onEachEngine(
     removed.mock.restore();
     assert.deepEqual(rowsOf(home.engine), before);
     await home.close();
-    const again = openLmdbHome(homeOptions(directory, { engine }));
+    const again = openLmdbBackend(homeOptions(directory, { engine }));
     assert.deepEqual(rowsOf(again.engine), before);
     assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
     await again.close();
@@ -213,7 +213,9 @@ onEachEngine(
 );
 
 onEachEngine("an empty store", async (engine) => {
-  const home = openLmdbHome(homeOptions(path.join(folder, engine, "empty", "store"), { engine }));
+  const home = openLmdbBackend(
+    homeOptions(path.join(folder, engine, "empty", "store"), { engine }),
+  );
   await copied(home, () => undefined);
   assert.deepEqual(rowsOf(home.engine), []);
   await home.close();

@@ -7,7 +7,7 @@ import path from "node:path";
 import { after } from "node:test";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { type Engine, Table } from "../../src/storage/engine.ts";
-import { type HomeStep, openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
+import { type BackendStep, openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { StoreMoment } from "../../src/storage/storeBackend.ts";
 import { Child } from "../support/child.ts";
 import { nodeArgs } from "../support/paths.ts";
@@ -22,7 +22,7 @@ const snapshot: StoreMoment = { index: LogIndex(9), term: Term(1) };
 
 /** Where the process dies, where the log begins by then, and what is found. */
 const deaths: readonly {
-  at: HomeStep;
+  at: BackendStep;
   logBase: StoreMoment;
   want: "old" | "new";
   anew?: true;
@@ -53,7 +53,7 @@ for (const [i, { at, logBase, want, anew }] of deaths.entries()) {
       assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with SIGKILL", child.output);
       // Twice: the first start may not leave anything for the second to stumble over.
       for (let start = 0; start < 2; start++) {
-        const home = openLmdbHome(homeOptions(directory, { engine, logBase }));
+        const home = openLmdbBackend(homeOptions(directory, { engine, logBase }));
         assert.deepEqual(valuesOf(home.engine), { [`${want}.`]: 3000 });
         assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
         await home.close();

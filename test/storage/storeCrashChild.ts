@@ -4,11 +4,11 @@
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { Table, type TableRow } from "../../src/storage/engine.ts";
 import { storeEngineOf } from "../../src/storage/engineNames.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
+import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { finished, homeOptions } from "./storeFixture.ts";
 
 const [, , directory = "", name = "", step = "", what = "snapshot"] = process.argv;
-const home = openLmdbHome(
+const home = openLmdbBackend(
   homeOptions(directory, {
     engine: storeEngineOf(name) ?? "auto",
     onStep: (reached) => {

@@ -11,7 +11,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { type Engine, Table } from "../../src/storage/engine.ts";
 import { EngineFault, type EngineTrouble } from "../../src/storage/engineFault.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
+import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { asideStoresMax } from "../../src/storage/lmdb/lmdbBoot.ts";
 import { checkLmdbFile } from "../../src/storage/lmdb/lmdbCheck.ts";
 import { recordingLog } from "./logFixture.ts";
@@ -43,7 +43,7 @@ async function makeStore(
   directory: string,
   { engine, random, batches = 12 }: { engine: EngineName; random: Prng; batches?: number },
 ): Promise<string> {
-  const home = openLmdbHome(homeOptions(directory, { engine }));
+  const home = openLmdbBackend(homeOptions(directory, { engine }));
   for (let batch = 0; batch < batches; batch++) {
     const from = random.integer(900);
     const puts = [
@@ -69,7 +69,7 @@ onEachEngine("a whole store passes, whatever its past", async (engine) => {
     assert.equal(checkLmdbFile(dataOf(directory)), undefined, `seed ${seed}, round ${round}`);
   }
   const empty = freshDirectory();
-  await openLmdbHome(homeOptions(empty, { engine })).close();
+  await openLmdbBackend(homeOptions(empty, { engine })).close();
   assert.equal(checkLmdbFile(dataOf(empty)), undefined, "without rows");
 });
 
@@ -125,7 +125,7 @@ for (const [name, harm] of Object.entries(harms)) {
         found++;
         continue;
       }
-      const home = openLmdbHome(homeOptions(directory, { engine, mayRebuild: false }));
+      const home = openLmdbBackend(homeOptions(directory, { engine, mayRebuild: false }));
       assert.equal(rowsOf(home.engine), origin.rows, why);
       await submit(home.engine, { puts: numbered(5000, 5400, 300) });
       await home.close();
@@ -159,7 +159,7 @@ const image = { index: LogIndex(9), term: Term(2) };
 
 async function lostStore(engine: EngineName, lose: (directory: string) => void): Promise<string> {
   const directory = freshDirectory();
-  const home = openLmdbHome(homeOptions(directory, { engine }));
+  const home = openLmdbBackend(homeOptions(directory, { engine }));
   await submit(home.engine, { puts: numbered(0, 40, 100) });
   await home.close();
   lose(directory);
@@ -191,7 +191,7 @@ describe("a lost store", () => {
     onEachEngine(`begins anew where the state can be had again: ${name}`, async (engine) => {
       const directory = await lostStore(engine, lose);
       const { log, lines } = recordingLog();
-      const home = openLmdbHome(homeOptions(directory, { engine, logBase: image, log }));
+      const home = openLmdbBackend(homeOptions(directory, { engine, logBase: image, log }));
       assert.equal(rowsOf(home.engine), "none");
       await submit(home.engine, { puts: numbered(0, 3, 10) });
       await home.close();
@@ -200,7 +200,7 @@ describe("a lost store", () => {
       assert.deepEqual(asides, isThere ? ["store.damaged-1"] : []);
       assert.equal(lines.length, 1);
       // And is then a store as any other.
-      const again = openLmdbHome(
+      const again = openLmdbBackend(
         homeOptions(directory, { engine, logBase: image, mayRebuild: false }),
       );
       assert.notEqual(rowsOf(again.engine), "none");
@@ -213,7 +213,7 @@ describe("a lost store", () => {
         const directory = await lostStore(engine, lose);
         const before = treeOf(directory);
         const options = homeOptions(directory, { engine, logBase: image, mayRebuild: false });
-        const { kind, message } = troubleOf(() => openLmdbHome(options));
+        const { kind, message } = troubleOf(() => openLmdbBackend(options));
         assert.equal(kind, /missing|empty/.test(name) ? "missing" : "damagedFile");
         assert.ok(message.includes(dataOf(directory)), message);
         assert.match(message, /the log is complete from entry 10 to 20$/);
@@ -226,14 +226,14 @@ describe("a lost store", () => {
   onEachEngine("is no loss before anything was compacted: the log has it all", async (engine) => {
     const directory = await lostStore(engine, losses["a missing file"] ?? assert.fail());
     const { log, lines } = recordingLog();
-    await openLmdbHome(homeOptions(directory, { engine, mayRebuild: false, log })).close();
+    await openLmdbBackend(homeOptions(directory, { engine, mayRebuild: false, log })).close();
     assert.deepEqual(lines, [], "a first start looks the same");
   });
 
   onEachEngine("does not fill the disk with what was set aside", async (engine) => {
     const directory = await lostStore(engine, losses.garbage ?? assert.fail());
     for (let round = 1; round <= 3; round++) {
-      await openLmdbHome(homeOptions(directory, { engine })).close();
+      await openLmdbBackend(homeOptions(directory, { engine })).close();
       const asides = fs.readdirSync(path.dirname(directory)).filter((each) => each !== "store");
       assert.deepEqual(asides, [`store.damaged-${round}`]);
       assert.equal(asides.length, asideStoresMax);
@@ -243,13 +243,13 @@ describe("a lost store", () => {
 
   onEachEngine("is replaced by an image that was complete", async (engine) => {
     const directory = await lostStore(engine, () => {});
-    const home = openLmdbHome(homeOptions(directory, { engine }));
+    const home = openLmdbBackend(homeOptions(directory, { engine }));
     const incoming = home.begin();
     await new Promise((done) => incoming.add(numbered(0, 9, 9), done));
     await new Promise((done) => incoming.finish(image, done));
     await home.close();
     losses.garbage?.(directory);
-    const next = openLmdbHome(
+    const next = openLmdbBackend(
       homeOptions(directory, { engine, logBase: image, mayRebuild: false }),
     );
     assert.match(rowsOf(next.engine), /^9:/);
@@ -266,7 +266,7 @@ describe("a store is refused that is another's", () => {
     onEachEngine(`another ${says}'s, by its id`, async (engine) => {
       const directory = await lostStore(engine, () => {});
       const before = fs.readFileSync(dataOf(directory));
-      const trouble = troubleOf(() => openLmdbHome(homeOptions(directory, { engine, owner })));
+      const trouble = troubleOf(() => openLmdbBackend(homeOptions(directory, { engine, owner })));
       assert.equal(trouble.kind, kind);
       const found = says === "cluster" ? "00000000000000c1" : "00000000000000a1";
       assert.equal(
@@ -274,13 +274,13 @@ describe("a store is refused that is another's", () => {
         `the store belongs to ${says} ${found}, not to 0000000000000001`,
       );
       assert.ok(fs.readFileSync(dataOf(directory)).equals(before), "nothing was changed");
-      await openLmdbHome(homeOptions(directory, { engine })).close();
+      await openLmdbBackend(homeOptions(directory, { engine })).close();
     });
   }
 
   onEachEngine("an image is signed by who receives it", async (engine) => {
     const directory = freshDirectory();
-    const home = openLmdbHome(homeOptions(directory, { engine }));
+    const home = openLmdbBackend(homeOptions(directory, { engine }));
     const incoming = home.begin();
     await new Promise((done) => incoming.add(numbered(0, 9, 9), done));
     await new Promise((done) => incoming.finish(image, done));
@@ -288,7 +288,7 @@ describe("a store is refused that is another's", () => {
     await home.close();
     const owner = { ...storeOwner, memberId: 1n };
     assert.equal(
-      troubleOf(() => openLmdbHome(homeOptions(directory, { engine, owner }))).kind,
+      troubleOf(() => openLmdbBackend(homeOptions(directory, { engine, owner }))).kind,
       "foreignMember",
     );
   });

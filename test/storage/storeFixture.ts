@@ -5,7 +5,7 @@ import { silentLog } from "../../src/base/ports.ts";
 import { type Engine, type EngineBatch, Table } from "../../src/storage/engine.ts";
 import { type EngineName, engineNames } from "../../src/storage/engineNames.ts";
 import { loadAddon } from "../../src/storage/lmdb/engineChoice.ts";
-import type { LmdbHomeOptions } from "../../src/storage/lmdb/lmdbBackend.ts";
+import type { LmdbBackendOptions } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { StoreMoment } from "../../src/storage/storeBackend.ts";
 
 /** The packages that bind LMDB and load here. Neither is there for every Node and system. */
@@ -36,8 +36,8 @@ export const beginning: StoreMoment = { index: LogIndex(0), term: Term(0) };
 
 export function homeOptions(
   directory: string,
-  changed: Partial<LmdbHomeOptions> = {},
-): LmdbHomeOptions {
+  changed: Partial<LmdbBackendOptions> = {},
+): LmdbBackendOptions {
   return {
     directory,
     // Small, so that every test passes through its growth.

@@ -9,7 +9,7 @@ import { Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
 import { loadAddon } from "../../src/storage/lmdb/engineChoice.ts";
-import { openLmdbHome } from "../../src/storage/lmdb/lmdbBackend.ts";
+import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { checkLmdbFile } from "../../src/storage/lmdb/lmdbCheck.ts";
 import { readMeta } from "../../src/storage/lmdb/lmdbPages.ts";
 import { framedBytes, RowFramer } from "../../src/storage/lmdb/lmdbRows.ts";
@@ -27,7 +27,7 @@ for (const engine of engines) await testBits(engine);
 async function testBits(engine: EngineName): Promise<void> {
   const directory = path.join(folder, engine, "store");
   const file = path.join(directory, "data.mdb");
-  const home = openLmdbHome(homeOptions(directory, { engine }));
+  const home = openLmdbBackend(homeOptions(directory, { engine }));
   const lease = numbered(0, 2, 9, Table.lease);
   await submit(home.engine, {
     puts: [...numbered(0, 30, 200), ...numbered(50, 51, 9_000), ...lease],
@@ -171,7 +171,7 @@ async function testBits(engine: EngineName): Promise<void> {
   test(`${engine}: a store that a crash left with some of its tables opens`, async () => {
     for (let count = 0; count <= all.length; count++) {
       const store = makeTables(all.slice(0, count));
-      const opened = openLmdbHome(homeOptions(store, { engine, mayRebuild: false }));
+      const opened = openLmdbBackend(homeOptions(store, { engine, mayRebuild: false }));
       await submit(opened.engine, { puts: numbered(0, 3, 10) });
       await opened.close();
     }

@@ -15,7 +15,7 @@ import type { DataCheckSettings } from "../../src/member/store/dataChecks.ts";
 import type { CompactionBounds } from "../../src/member/store/logCompaction.ts";
 import type { QuotaSettings } from "../../src/member/store/quota.ts";
 import type { Membership } from "../../src/raft/types.ts";
-import { MemoryStoreHome } from "../../src/storage/memory/memoryBackend.ts";
+import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine, type MemoryEngineOptions } from "../../src/storage/memory/memoryEngine.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 
@@ -39,7 +39,7 @@ export interface Frame {
 
 interface Disk {
   log: MemoryLog;
-  home: MemoryStoreHome;
+  home: MemoryBackend;
   incarnation: number;
 }
 
@@ -97,7 +97,7 @@ export class LocalCluster {
     const engine = this.#options.engineOf?.({ defer }) ?? new MemoryEngine({ defer });
     return {
       log: new MemoryLog({ membership }),
-      home: new MemoryStoreHome({ defer }, engine),
+      home: new MemoryBackend({ defer }, engine),
       incarnation: 0,
     };
   }

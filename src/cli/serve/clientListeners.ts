@@ -2,15 +2,15 @@
 import { canReusePort } from "../../base/system.ts";
 import { type UiMode, uiModes } from "../../base/uiMode.ts";
 import type { Address } from "../../server/host/address.ts";
-import type { ClientDoor } from "../../server/host/control.ts";
+import type { ClientListeners } from "../../server/host/control.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
 import { parseServerUrl, type ServerUrl } from "./urls.ts";
 
-export interface ClientListeners {
+export interface ClientSettings {
   readonly listen: Address;
-  readonly door: ClientDoor;
+  readonly door: ClientListeners;
   /** As the user wrote them. */
   readonly urls: readonly string[];
 }
@@ -23,10 +23,10 @@ const clientRules = [
   "client-cert-allowed-hostname",
 ];
 
-type Listening = NonNullable<ClientDoor["more"]>[number] & { readonly text: string };
+type Listening = NonNullable<ClientListeners["more"]>[number] & { readonly text: string };
 
 /** @throws {ConfigError} if flags contradict each other. */
-export function clientListeners(settings: Settings): ClientListeners {
+export function clientListeners(settings: Settings): ClientSettings {
   const httpUrls = settings.list("listen-client-http-urls");
   const grpcUrls = settings.list("listen-client-urls");
   const serves = httpUrls.length > 0 ? "grpc" : "all";
@@ -75,14 +75,14 @@ function judgeReuse(settings: Settings): boolean {
   return canReusePort;
 }
 
-function streamsOf(settings: Settings): Pick<ClientDoor, "streamsMax"> {
+function streamsOf(settings: Settings): Pick<ClientListeners, "streamsMax"> {
   const flag = "max-concurrent-streams";
   if (!settings.isChanged(flag)) return {};
   return { streamsMax: settings.integer(flag, { min: 1, max: 2 ** 32 - 1 }) };
 }
 
 /** As in etcd, a value of 0 for either flag disables both. */
-function keepAliveOf(settings: Settings): Pick<ClientDoor, "keepAlive"> {
+function keepAliveOf(settings: Settings): Pick<ClientListeners, "keepAlive"> {
   const flags = ["grpc-keepalive-interval", "grpc-keepalive-timeout"] as const;
   if (!flags.some((flag) => settings.isChanged(flag))) return {};
   const [afterMs, answerMsMax] = flags.map((flag) => settings.durationMs(flag));
@@ -103,7 +103,7 @@ function listeningAt(flag: string, text: string, serves: Listening["serves"]): L
  * The settings for certificates apply to addresses with TLS. For other addresses they cause a
  * warning, as in etcd.
  */
-function tlsOf(settings: Settings, listening: readonly Listening[]): ClientDoor["tls"] {
+function tlsOf(settings: Settings, listening: readonly Listening[]): ClientListeners["tls"] {
   const limits = tlsLimits(settings);
   warnOfPlain(settings, listening);
   const secure = listening.find((one) => one.secure);

@@ -1,5 +1,5 @@
 // etcd's --peer-… flags for TLS between members.
-import type { MeshDoor } from "../../server/host/control.ts";
+import type { MeshEndpoint } from "../../server/host/control.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
@@ -9,7 +9,7 @@ import type { ServerUrl } from "./urls.ts";
  * @returns undefined if no flag is set.
  * @throws {ConfigError} with etcd's messages.
  */
-export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): MeshDoor["tls"] {
+export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): MeshEndpoint["tls"] {
   const limits = tlsLimits(settings);
   const text = (flag: string): string | undefined => settings.text(flag) || undefined;
   const pair = bothOrNone(text("peer-cert-file"), text("peer-key-file"));

@@ -6,12 +6,12 @@ import type { AutoCompaction } from "../../member/store/autoCompactor.ts";
 import type { DataCheckSettings } from "../../member/store/dataChecks.ts";
 import type { QuotaSettings } from "../../member/store/quota.ts";
 import type { AuthSettings } from "../../server/host/authSettings.ts";
-import type { AccessLogSettings, MeshDoor } from "../../server/host/control.ts";
+import type { AccessLogSettings, MeshEndpoint } from "../../server/host/control.ts";
 import type { LogOutputs } from "../../server/logging/outputs.ts";
 import { type StoreEngine, storeEngineOf, storeEngines } from "../../storage/engineNames.ts";
 import { authSettings } from "./auth.ts";
 import { autoCompactionOf, retentionWanted } from "./autoCompaction.ts";
-import { type ClientListeners, clientListeners } from "./clientListeners.ts";
+import { type ClientSettings, clientListeners } from "./clientListeners.ts";
 import { ConfigError } from "./configError.ts";
 import { type Discovery, discoveryOf } from "./discovery.ts";
 import { featureGates } from "./featureGates.ts";
@@ -27,9 +27,9 @@ export interface ServeConfig {
   /** undefined: keep the log in the data directory. */
   readonly walDir: string | undefined;
   readonly listenPeers: readonly ServerUrl[];
-  readonly clients: ClientListeners;
+  readonly clients: ClientSettings;
   /** "auto": created certificates. */
-  readonly peerTls: MeshDoor["tls"];
+  readonly peerTls: MeshEndpoint["tls"];
   readonly advertisePeerUrls: readonly ServerUrl[];
   readonly advertiseClientUrls: readonly string[];
   /**

@@ -7,6 +7,7 @@ import { createRequire } from "node:module";
 import { EtcdError } from "../../base/errors.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { silentLog } from "../../base/ports.ts";
+import { StartError } from "../../base/startError.ts";
 import { tuneThreads } from "../../base/system.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import type { MemberNotice } from "../../cluster/clusterOptions.ts";
@@ -18,7 +19,6 @@ import { findServiceManager, type ServiceManager } from "../../cluster/serviceMa
 import { Departure } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
-import { StartError } from "../../cluster/startError.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogThread } from "../../server/logging/logThread.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";

@@ -3,10 +3,10 @@ import { MemberId } from "../../base/brand.ts";
 import { emptyBytes, joinBytes } from "../../base/bytes.ts";
 import { EtcdError, errLeaderChanged, errNoLeader } from "../../base/errors.ts";
 import {
-  type AnswerVisitor,
   BatchWriter,
   type Failure,
-  type LeaderNews,
+  type LeaderChange,
+  type ResponseVisitor,
   readAnswers,
 } from "../../protocol/batch/callBatch.ts";
 import type { BatchPort } from "./batchPort.ts";
@@ -61,7 +61,7 @@ export interface ConnectionHooks {
  */
 export type Readiness = 0 | 1 | 2;
 
-export class MemberConnection implements AnswerVisitor {
+export class MemberConnection implements ResponseVisitor {
   /** Identifies the connection for its owner; the member's id if that is known in advance. */
   readonly key: string;
   readonly #port: BatchPort;
@@ -269,7 +269,7 @@ export class MemberConnection implements AnswerVisitor {
     else this.#takeStream(id)?.onEnd(new EtcdError(code, message));
   }
 
-  onLeader({ leader, term, self }: LeaderNews): void {
+  onLeader({ leader, term, self }: LeaderChange): void {
     this.#readiness = 2;
     if (self !== 0n) this.#member = MemberId(self);
     if (leader !== 0n) this.#hooks.onLeader(MemberId(leader), term);

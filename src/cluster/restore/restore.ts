@@ -26,7 +26,7 @@ import { syncDirectoryAside } from "../../storage/syncDirectory.ts";
 import { FsLogDisk } from "../../storage/wal/diskFs.ts";
 import { firstSegmentBytes } from "../../storage/wal/logFile.ts";
 import { openRaftLog } from "../../storage/wal/raftLog.ts";
-import { openHome } from "../dataLocation.ts";
+import { openDataLocation } from "../dataLocation.ts";
 import type { ClusterSeed, MemberSeed } from "../identity.ts";
 import { SnapshotFile } from "./snapshotFile.ts";
 import { writeRows } from "./writeRows.ts";
@@ -97,7 +97,7 @@ async function fill(restoration: Restoration, bolt: BoltFile): Promise<number> {
   }
   const { clusterId, members } = seed;
   const marker = { clusterId, members: [self], peers: members, ...(begunWith && { begunWith }) };
-  const home = await openHome(marker, staging, {
+  const home = await openDataLocation(marker, staging, {
     ...(storeEngine && { storeEngine }),
     ...(walDir && { logDirectoryOf: () => walDir }),
   });

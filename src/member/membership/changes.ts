@@ -26,7 +26,7 @@ import {
   changeRefusalOf,
   shapeRefusal,
 } from "./changeRequest.ts";
-import type { Roster } from "./memberList.ts";
+import type { MemberDirectory } from "./memberDirectory.ts";
 
 /** Most waiting requests of this member's callers; further ones are refused. */
 export const changesWaitingMax = 64;
@@ -53,7 +53,7 @@ export interface ChangesParts {
   readonly waitTicksMax: number;
   readonly policy: ChangePolicy;
   readonly raft: RaftNode;
-  readonly roster: Roster;
+  readonly roster: MemberDirectory;
   readonly send: (to: MemberId, frame: Uint8Array) => void;
   /** The leader counts its refusals to promote a learner, by reason. */
   readonly tally: { readonly promoteFailures: Map<string, number> };

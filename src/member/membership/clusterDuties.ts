@@ -12,8 +12,8 @@ import { type ChangePolicy, defaultChangePolicy } from "./changeRequest.ts";
 import { Changes, type ChangesParts } from "./changes.ts";
 import { Introduction, type IntroductionParts } from "./introduction.ts";
 import { Transfers } from "./leaderTransfers.ts";
+import { type Births, MemberDirectory } from "./memberDirectory.ts";
 import type { MemberInfo } from "./memberInfo.ts";
-import { type Births, Roster } from "./memberList.ts";
 
 /** Attributes that a member publishes about itself. */
 export type MemberTold = Omit<MemberAttributes, "id" | "peerUrls">;
@@ -28,7 +28,7 @@ interface DutiesConfig {
 }
 
 export class ClusterDuties {
-  readonly roster: Roster;
+  readonly roster: MemberDirectory;
   readonly changes: Changes;
   readonly transfers: Transfers;
   readonly #introduction: Introduction;
@@ -51,7 +51,7 @@ export class ClusterDuties {
     const { id: self, members: given, incarnation, timing } = config;
     const policy = { ...defaultChangePolicy, ...config.changePolicy };
     const births = parts.births ?? new Map<MemberId, number>();
-    const roster = new Roster({ self, raft, applier: parts.applier, given, births });
+    const roster = new MemberDirectory({ self, raft, applier: parts.applier, given, births });
     this.roster = roster;
     this.#isLeader = () => raft.role === "leader";
     this.#tally = tally;

@@ -10,13 +10,13 @@ import {
   type MemberAttributes,
 } from "../../state/apply/memberRecord.ts";
 import type { ProposalCompletion } from "../service.ts";
+import type { MemberDirectory } from "./memberDirectory.ts";
 import type { MemberInfo } from "./memberInfo.ts";
-import type { Roster } from "./memberList.ts";
 
 export interface IntroductionParts {
   readonly self: MemberId;
   readonly raft: RaftNode;
-  readonly roster: Roster;
+  readonly roster: MemberDirectory;
   /** The initial members, from the configuration. */
   readonly given: readonly MemberInfo[];
   /** Undefined if this member has nothing to publish. */

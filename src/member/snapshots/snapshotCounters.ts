@@ -6,7 +6,7 @@ const transferBoundsSec: readonly number[] = exponentialBounds(0.1, 2, 10);
 const pinBoundsSec: readonly number[] = exponentialBounds(0.01, 2, 17);
 const syncBoundsSec: readonly number[] = exponentialBounds(0.001, 2, 14);
 
-export class SnapshotTally {
+export class SnapshotCounters {
   readonly sent = new Map<MemberId, number>();
   readonly sendFailures = new Map<MemberId, number>();
   readonly received = new Map<MemberId, number>();

@@ -5,14 +5,14 @@
 import { Mistake } from "../../base/assert.ts";
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import type { SeldomLog } from "../../base/rateLimitedLog.ts";
+import type { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import { ArrivingState } from "../../state/apply/arrivingState.ts";
 import type { HashSeed } from "../../state/mvcc/keyHash.ts";
-import type { IncomingStore, StoreHome } from "../../storage/storeBackend.ts";
+import type { IncomingStore, StoreBackend } from "../../storage/storeBackend.ts";
 import type { MemberConfig, MemberPorts } from "../memberParts.ts";
 import type { PeerLink } from "../peer/link.ts";
-import { SnapshotTally } from "./snapshotCounters.ts";
+import { SnapshotCounters } from "./snapshotCounters.ts";
 import {
   decodeSnapshotFrame,
   encodeSnapshotFrame,
@@ -44,7 +44,7 @@ const framesBesideCalls = 4;
 export interface SnapshotTransfersParts {
   readonly raft: RaftNode;
   readonly hashSeed: HashSeed;
-  readonly tally: SnapshotTally;
+  readonly tally: SnapshotCounters;
   /** Called when an invalid frame was dropped. */
   readonly onBadFrame: (from: MemberId) => void;
   /**
@@ -53,12 +53,12 @@ export interface SnapshotTransfersParts {
    */
   readonly makeRoom: () => boolean;
   /** For warnings that a peer could cause repeatedly. */
-  readonly oddities: SeldomLog;
+  readonly oddities: RateLimitedLog;
 }
 
 interface AllParts extends SnapshotTransfersParts {
   readonly self: MemberId;
-  readonly home: StoreHome;
+  readonly home: StoreBackend;
   readonly link: PeerLink;
   readonly log: Log;
   readonly clock: Clock;
@@ -247,9 +247,9 @@ export class SnapshotTransfers {
     const seconds = this.#close(sender);
     this.#parts.raft.reportSnapshot(peer, end.kind === "done");
     const { tally } = this.#parts;
-    SnapshotTally.add(end.kind === "done" ? tally.sent : tally.sendFailures, peer);
+    SnapshotCounters.add(end.kind === "done" ? tally.sent : tally.sendFailures, peer);
     if (end.kind === "done") {
-      SnapshotTally.observe(tally.sendSec, peer, seconds);
+      SnapshotCounters.observe(tally.sendSec, peer, seconds);
       this.#parts.log.info("sent a snapshot", { peer, index: meta.index, bytes: sender.sentBytes });
       return true;
     }
@@ -298,7 +298,7 @@ export class SnapshotTransfers {
   }
 
   /** Starts a new store. The member can continue with the old one if the disk fails here. */
-  #beginIncoming(home: StoreHome): IncomingStore | undefined {
+  #beginIncoming(home: StoreBackend): IncomingStore | undefined {
     try {
       return home.begin();
     } catch (error) {
@@ -334,7 +334,7 @@ export class SnapshotTransfers {
     if (isFinished) this.#tellRaft(receiver);
     if (receiver.step === "over") {
       const { from, why } = receiver;
-      SnapshotTally.add(this.#parts.tally.receiveFailures, from);
+      SnapshotCounters.add(this.#parts.tally.receiveFailures, from);
       if (why !== "") {
         this.#parts.oddities.warn(`${from} ${why}`, "gave up a snapshot", { from, why });
       }
@@ -355,8 +355,8 @@ export class SnapshotTransfers {
     const { from, transfer } = receiver;
     receiver.close();
     const { tally } = this.#parts;
-    SnapshotTally.add(tally.received, from);
-    SnapshotTally.observe(tally.receiveSec, from, receiver.savedSec);
+    SnapshotCounters.add(tally.received, from);
+    SnapshotCounters.observe(tally.receiveSec, from, receiver.savedSec);
     tally.saveSec.observe(receiver.savedSec);
     tally.syncSec.observe(receiver.finishedSec);
     this.#lastDone = { from, transfer };

@@ -5,7 +5,7 @@ import { errDefragmentFailed, errStopped, errTooManyRequests } from "../../base/
 import type { Histogram } from "../../base/histogram.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import type { EngineBatch } from "../../storage/engine.ts";
-import type { IncomingStore, StoreHome } from "../../storage/storeBackend.ts";
+import type { IncomingStore, StoreBackend } from "../../storage/storeBackend.ts";
 import type { DefragmentCompletion } from "../service.ts";
 import { StoreCopy } from "./storeCopy.ts";
 
@@ -24,7 +24,7 @@ export interface CompactionState {
 }
 
 export interface DefragmentParts {
-  readonly home: StoreHome;
+  readonly home: StoreBackend;
   readonly clock: Clock;
   readonly log: Log;
   readonly wake: () => void;

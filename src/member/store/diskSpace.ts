@@ -3,7 +3,7 @@
 import type { Log } from "../../base/ports.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 
-export interface DiskRoomParts {
+export interface DiskSpaceParts {
   readonly raftLog: Pick<RaftLog, "isOutOfSpace" | "hasRoom" | "lookForRoom">;
   /** The last batch of the store found no room. */
   readonly isStoreFull: () => boolean;
@@ -14,11 +14,11 @@ export interface DiskRoomParts {
   readonly onFull: () => void;
 }
 
-export class DiskRoom {
-  readonly #parts: DiskRoomParts;
+export class DiskSpace {
+  readonly #parts: DiskSpaceParts;
   #wasFull = false;
 
-  constructor(parts: DiskRoomParts) {
+  constructor(parts: DiskSpaceParts) {
     this.#parts = parts;
   }
 

@@ -5,7 +5,7 @@
 import type { MemberId } from "../../base/brand.ts";
 import { type EtcdError, errNoSpace } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { Growth, lookMs } from "./growth.ts";
 
 export interface QuotaSettings {
@@ -64,7 +64,7 @@ export interface QuotaNumbers {
 export class Quota {
   readonly #settings: QuotaSettings;
   readonly #parts: QuotaParts;
-  readonly #oddities: SeldomLog;
+  readonly #oddities: RateLimitedLog;
   readonly #growth = new Growth();
   #storeBytes: number;
   #lookedMs: number;
@@ -78,7 +78,7 @@ export class Quota {
   constructor(settings: QuotaSettings, parts: QuotaParts) {
     this.#settings = settings;
     this.#parts = parts;
-    this.#oddities = new SeldomLog(parts.log, parts.clock);
+    this.#oddities = new RateLimitedLog(parts.log, parts.clock);
     this.#storeBytes = parts.storeBytes();
     this.#lookedMs = parts.clock.nowMs();
     this.#growth.note(this.#lookedMs, this.#storeBytes);

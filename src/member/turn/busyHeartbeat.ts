@@ -14,7 +14,7 @@ interface PulseParts {
   readonly onBeat: () => void;
 }
 
-export class Pulse {
+export class BusyHeartbeat {
   readonly #parts: PulseParts;
   #dueMs = 0;
 

@@ -24,7 +24,7 @@ export interface Chores {
 }
 
 /** Durations of the work, and the end of the last compaction by the member's clock. */
-export interface JobsTally {
+export interface JobsCounters {
   readonly hashSec: Histogram;
   readonly compactionPauseMs: Histogram;
   readonly compactionIndexPauseMs: Histogram;
@@ -43,14 +43,14 @@ interface HashJob {
 
 export class Jobs {
   readonly #clock: Clock;
-  readonly #tally: JobsTally;
+  readonly #tally: JobsCounters;
   /** Start of the current compaction; negative if there is none. */
   #sweepingSinceMs = -1;
   #chores: Chores;
   #hashes: HashJob[] = [];
   #settleWaiters: (() => void)[] = [];
 
-  constructor(chores: Chores, { clock, tally }: { clock: Clock; tally: JobsTally }) {
+  constructor(chores: Chores, { clock, tally }: { clock: Clock; tally: JobsCounters }) {
     this.#clock = clock;
     this.#tally = tally;
     this.#chores = chores;

@@ -5,18 +5,18 @@ import type { RaftNode } from "../../raft/node.ts";
 import { jointVote } from "../../raft/quorum.ts";
 import type { PeerLink } from "../peer/link.ts";
 
-export interface CutOffParts {
+export interface QuorumLossParts {
   readonly raft: RaftNode;
   readonly link: PeerLink;
   readonly log: Log;
   readonly onBegin: () => void;
 }
 
-export class CutOff {
-  readonly #parts: CutOffParts;
+export class QuorumLoss {
+  readonly #parts: QuorumLossParts;
   #isOn = false;
 
-  constructor(parts: CutOffParts) {
+  constructor(parts: QuorumLossParts) {
     this.#parts = parts;
   }
 

@@ -3,7 +3,7 @@
 
 import { PacedLog } from "../../base/pacedLog.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import type { RequestTally } from "../../state/apply/requestCounters.ts";
+import type { RequestCounters } from "../../state/apply/requestCounters.ts";
 import { requestTextOf, responseTextOf, type SlowCommand } from "../../state/apply/slowCommand.ts";
 import type { ReadTimes, RequestFacts } from "../service.ts";
 
@@ -14,7 +14,7 @@ const message = "apply request took too long";
 export class RequestTimes implements ReadTimes {
   readonly clock: Clock;
   readonly slowMsMin: number;
-  readonly requests: RequestTally;
+  readonly requests: RequestCounters;
   readonly #log: PacedLog;
   readonly #tally: { slowApplies: number };
   /** Duration of the commands in this group of entries that are already logged. */
@@ -22,7 +22,7 @@ export class RequestTimes implements ReadTimes {
 
   constructor(
     { clock, log }: { clock: Clock; log: Log },
-    tally: { slowApplies: number; readonly requests: RequestTally },
+    tally: { slowApplies: number; readonly requests: RequestCounters },
     slowMsMin = slowApplyMs,
   ) {
     this.slowMsMin = slowMsMin;

@@ -62,7 +62,7 @@ export interface OpenHead {
   readonly flags: number;
 }
 
-export interface LeaderNews {
+export interface LeaderChange {
   /** 0: unknown. */
   readonly leader: bigint;
   /** The news with the higher term is right. */
@@ -136,7 +136,7 @@ export class BatchWriter {
     this.#text(text);
   }
 
-  leader({ leader, term, self }: LeaderNews): void {
+  leader({ leader, term, self }: LeaderChange): void {
     this.#begin(4, Kind.leader, 0);
     this.#number64(leader);
     this.#number64(BigInt(term));
@@ -256,13 +256,13 @@ export interface CallVisitor {
 }
 
 /** Receives a member's records. Messages are views into the batch. */
-export interface AnswerVisitor {
+export interface ResponseVisitor {
   /** A part; more parts, `onAnswer` or `onMessage` follow. */
   onPart(id: number, bytes: Uint8Array): void;
   /** The answer, or its rest after the parts. */
   onAnswer(id: number, message: Uint8Array): void;
   onFailure(id: number, error: Failure): void;
-  onLeader(news: LeaderNews): void;
+  onLeader(news: LeaderChange): void;
   onMessage(id: number, message: Uint8Array): void;
   onEnd(id: number): void;
 }
@@ -342,7 +342,7 @@ function readRareCall(reader: BatchReader, shape: number, visitor: CallVisitor):
  * @returns false if the bytes are not a batch of answers; the records before the fault were
  * visited.
  */
-export function readAnswers(batch: Uint8Array, visitor: AnswerVisitor): boolean {
+export function readAnswers(batch: Uint8Array, visitor: ResponseVisitor): boolean {
   const reader = new BatchReader(batch);
   for (let shape = reader.record(); shape !== 0; shape = reader.record()) {
     readAnswer(reader, shape, visitor);
@@ -350,7 +350,7 @@ export function readAnswers(batch: Uint8Array, visitor: AnswerVisitor): boolean 
   return !reader.failed;
 }
 
-function readAnswer(reader: BatchReader, shape: number, visitor: AnswerVisitor): void {
+function readAnswer(reader: BatchReader, shape: number, visitor: ResponseVisitor): void {
   switch (shape) {
     case shapeOf(3, Kind.answer): {
       const id = reader.u32();

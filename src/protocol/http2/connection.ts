@@ -21,7 +21,7 @@ import { Allowance, ByteBudget, type Http2Limits, smallAnswerBytes } from "./lim
 import { type ChunkPool, Output } from "./output.ts";
 import { Requests } from "./requests.ts";
 import { ResponseBlocks, type UsualFields } from "./responseBlocks.ts";
-import { AnswerRoom } from "./responseCapacity.ts";
+import { ResponseCapacity } from "./responseCapacity.ts";
 import { Sender } from "./sender.ts";
 import type { RequestHandler } from "./stream.ts";
 import type { Timers } from "./timers.ts";
@@ -33,7 +33,7 @@ export interface ConnectionHost {
   readonly usual: UsualFields;
   readonly pool: ChunkPool;
   readonly timers: Timers;
-  readonly answers: AnswerRoom;
+  readonly answers: ResponseCapacity;
   readonly held: ByteBudget;
   readonly heldPings: HeldPings;
   /** Requests a `flush` at the end of this turn; called once until then. */
@@ -53,7 +53,7 @@ export class Connection {
   readonly #limits: Http2Limits;
   readonly #reader = new Http2FrameReader();
   readonly #out: Output;
-  readonly #answers: AnswerRoom;
+  readonly #answers: ResponseCapacity;
   readonly #sender: Sender;
   readonly #requests: Requests;
   readonly #idleFrames: Allowance;
@@ -87,7 +87,7 @@ export class Connection {
       burstMax: limits.idleFramesBurstMax,
       perSecMax: limits.idleFramesPerSecMax,
     });
-    this.#answers = new AnswerRoom(limits.queuedBytesPerConnectionMax, host.answers);
+    this.#answers = new ResponseCapacity(limits.queuedBytesPerConnectionMax, host.answers);
     this.#sender = new Sender({
       out: this.#out,
       blocks: new ResponseBlocks(host.usual),

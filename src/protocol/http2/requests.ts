@@ -16,7 +16,7 @@ import { HpackDecoder } from "./hpack.ts";
 import { Allowance, type ByteBudget, type Http2Limits } from "./limits.ts";
 import type { Output } from "./output.ts";
 import { RequestHead, trailersFault } from "./requestHead.ts";
-import type { AnswerRoom } from "./responseCapacity.ts";
+import type { ResponseCapacity } from "./responseCapacity.ts";
 import type { InLine } from "./responseQueue.ts";
 import type { Sender } from "./sender.ts";
 import {
@@ -38,7 +38,7 @@ export interface RequestsParts {
   readonly caller: ConnectionCaller;
   readonly limits: Http2Limits;
   readonly held: ByteBudget;
-  readonly answers: AnswerRoom;
+  readonly answers: ResponseCapacity;
   readonly idleFrames: Allowance;
   readonly onOutput: () => void;
 }

@@ -1,20 +1,20 @@
 // Room for answers that wait for their clients: on one connection, and on all together.
 
 import { ByteBudget } from "./limits.ts";
-import { AnswerLine, type InLine, takenTimes } from "./responseQueue.ts";
+import { type InLine, ResponseQueue, takenTimes } from "./responseQueue.ts";
 import type { Http2Stream } from "./stream.ts";
 
-export class AnswerRoom {
+export class ResponseCapacity {
   readonly #budget: ByteBudget;
-  readonly #parent: AnswerRoom | undefined;
-  readonly #line: AnswerLine<Http2Stream>;
+  readonly #parent: ResponseCapacity | undefined;
+  readonly #line: ResponseQueue<Http2Stream>;
 
   /** @param bytesMax waiting bytes above which no read is started. */
-  constructor(bytesMax: number, parent?: AnswerRoom) {
+  constructor(bytesMax: number, parent?: ResponseCapacity) {
     const ofAll = parent === undefined ? undefined : parent.#budget;
     this.#budget = new ByteBudget(takenTimes * bytesMax, ofAll);
     this.#parent = parent;
-    this.#line = new AnswerLine(() => this.#budget.bytes, bytesMax);
+    this.#line = new ResponseQueue(() => this.#budget.bytes, bytesMax);
   }
 
   get bytes(): number {

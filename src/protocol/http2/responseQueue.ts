@@ -19,7 +19,7 @@ interface Waiting<Key> {
   readonly reads: Map<Key, InLine>;
 }
 
-export class AnswerLine<Key> {
+export class ResponseQueue<Key> {
   readonly #bytes: () => number;
   readonly #short: Waiting<Key>;
   readonly #long: Waiting<Key>;

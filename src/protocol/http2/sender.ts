@@ -16,7 +16,7 @@ import {
 import { type Allowance, type Http2Limits, smallAnswerBytes } from "./limits.ts";
 import { type Output, writeFrameHeader } from "./output.ts";
 import type { ResponseBlocks } from "./responseBlocks.ts";
-import type { AnswerRoom } from "./responseCapacity.ts";
+import type { ResponseCapacity } from "./responseCapacity.ts";
 import { type Ending, type Http2Stream, Schedule } from "./stream.ts";
 
 /**
@@ -43,7 +43,7 @@ export class Sender {
   readonly #blocks: ResponseBlocks;
   readonly #host: SenderHost;
   readonly #limits: Http2Limits;
-  readonly #answers: AnswerRoom;
+  readonly #answers: ResponseCapacity;
   readonly #idleFrames: Allowance;
   readonly #ready = new Fifo<Http2Stream>();
   readonly #parked = new Set<Http2Stream>();
@@ -60,7 +60,7 @@ export class Sender {
     readonly blocks: ResponseBlocks;
     readonly host: SenderHost;
     readonly limits: Http2Limits;
-    readonly answers: AnswerRoom;
+    readonly answers: ResponseCapacity;
     readonly idleFrames: Allowance;
   }) {
     this.#out = parts.out;

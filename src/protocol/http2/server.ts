@@ -5,7 +5,7 @@ import { HeldPings } from "./heldPings.ts";
 import { ByteBudget, type Http2Limits } from "./limits.ts";
 import { ChunkPool } from "./output.ts";
 import type { UsualFields } from "./responseBlocks.ts";
-import { AnswerRoom } from "./responseCapacity.ts";
+import { ResponseCapacity } from "./responseCapacity.ts";
 import type { RequestHandler } from "./stream.ts";
 import type { Timers } from "./timers.ts";
 
@@ -38,7 +38,7 @@ export class Http2Server {
       usual: options.usual,
       pool: new ChunkPool(),
       timers: options.timers,
-      answers: new AnswerRoom(limits.queuedBytesServerMax),
+      answers: new ResponseCapacity(limits.queuedBytesServerMax),
       held: new ByteBudget(limits.heldBytesServerMax),
       heldPings: new HeldPings(options.timers, limits.pingHoldMs),
       onDirty: (connection) => this.#onDirty(connection),

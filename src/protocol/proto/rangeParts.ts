@@ -6,7 +6,7 @@
 //
 //   header, succeeded | lengths, header | rows | … | more, count | lengths, header | rows | …
 import { allocateBytes, copyBytes, totalBytes } from "../../base/bytes.ts";
-import { errAnswerTooLarge } from "../../base/errors.ts";
+import { errResponseTooLarge } from "../../base/errors.ts";
 import { writeHeader, writeNestedHeader, writeOp } from "./encodeResponses.ts";
 import type {
   AnswerHeader,
@@ -164,6 +164,6 @@ function within(
 /** @throws {EtcdError} if the message is too large. */
 export function withinSendLimit(parts: readonly Uint8Array[]): readonly Uint8Array[] {
   const length = totalBytes(parts);
-  if (length > sendBytesMax) throw errAnswerTooLarge(length, sendBytesMax);
+  if (length > sendBytesMax) throw errResponseTooLarge(length, sendBytesMax);
   return parts;
 }

@@ -7,7 +7,7 @@
 // Callers write the fields of a message from the last to the first. As in proto3, zero values are
 // left out; the `…Present` methods keep them.
 import { allocateBytes, utf8Bytes } from "../../base/bytes.ts";
-import { errAnswerTooLarge } from "../../base/errors.ts";
+import { errResponseTooLarge } from "../../base/errors.ts";
 import { viewOf } from "./reader.ts";
 
 const two32 = 0x1_0000_0000;
@@ -26,7 +26,7 @@ export class Writer {
   #buffer: Uint8Array = allocateBytes(capacityMin);
   #offset = capacityMin;
 
-  /** A write that would exceed the limit throws `errAnswerTooLarge`. */
+  /** A write that would exceed the limit throws `errResponseTooLarge`. */
   constructor(messageBytesMax: number = sendBytesMax) {
     this.#messageBytesMax = messageBytesMax;
   }
@@ -177,7 +177,7 @@ export class Writer {
     const needed = used + count;
     if (needed > this.#messageBytesMax) {
       this.#reset();
-      throw errAnswerTooLarge(needed, this.#messageBytesMax);
+      throw errResponseTooLarge(needed, this.#messageBytesMax);
     }
     const capacity = Math.min(this.#buffer.length * 2, this.#messageBytesMax);
     // Tags and a header follow a large value; without room for them it would be copied again.

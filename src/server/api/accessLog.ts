@@ -6,7 +6,7 @@ import { findMethod, type MessageDescriptor } from "../../protocol/proto/descrip
 import { Reader } from "../../protocol/proto/reader.ts";
 import { type Fact, type Facts, factsOf, keyBytesMax } from "./accessFields.ts";
 import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "./call.ts";
-import { type Asked, plainTelling, ToldCall, ToldStream, watchTelling } from "./loggedCalls.ts";
+import { type Asked, LoggedCall, LoggedStream, plainTelling, watchTelling } from "./loggedCalls.ts";
 
 export interface AccessLog {
   readonly hasReads: boolean;
@@ -76,12 +76,12 @@ export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: Name
 const toldUnary =
   (teller: Teller, method: UnaryMethod): UnaryMethod =>
   (call, message) =>
-    method(new ToldCall(call, teller.begin(call, message)), message);
+    method(new LoggedCall(call, teller.begin(call, message)), message);
 
 function toldStream(teller: Teller, path: string, method: StreamMethod): StreamMethod {
   const tellingOf = path.endsWith("/Watch") ? watchTelling : plainTelling;
   return (call) =>
-    new ToldStream(
+    new LoggedStream(
       call,
       tellingOf((message) => teller.begin(call, message)),
     ).start(method);

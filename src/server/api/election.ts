@@ -26,7 +26,7 @@ import type { Writer } from "../../protocol/proto/writer.ts";
 import type { StreamHandler, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
 import { firstOf, ObserveCall } from "./observe.ts";
-import { type KeyLife, letOut } from "./queueCommands.ts";
+import { type KeyGeneration, letOut } from "./queueCommands.ts";
 import type { WaitQueue } from "./waitQueue.ts";
 
 export class ElectionService {
@@ -147,4 +147,4 @@ export class ElectionService {
 
 const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
 
-const lifeOf = ({ key, revision }: LeaderKey): KeyLife => ({ key, createRevision: revision });
+const lifeOf = ({ key, revision }: LeaderKey): KeyGeneration => ({ key, createRevision: revision });

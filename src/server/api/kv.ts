@@ -6,10 +6,10 @@ import { unreachable } from "../../base/assert.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
-  errAnswerTooLarge,
   errCompacted,
   errLearnerRefuses,
   errMalformed,
+  errResponseTooLarge,
   errTooManyOps,
 } from "../../base/errors.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
@@ -213,7 +213,7 @@ class Answers {
         rows,
       );
       const bytes = totalBytes(parts);
-      if (bytes > call.answerBytesMax) throw errAnswerTooLarge(bytes, call.answerBytesMax);
+      if (bytes > call.answerBytesMax) throw errResponseTooLarge(bytes, call.answerBytesMax);
       call.respondInParts(parts);
     };
     this.#member.readOn(new UnreadOutcome(call, outcome, tell));
@@ -228,7 +228,7 @@ class Answers {
       // The command is already executed, since the log does not know the door's limit.
       const rowBytes = outcome.kind === "txn" ? rowBytesOf(outcome) : 0;
       const { answerBytesMax } = call;
-      if (rowBytes > answerBytesMax) call.fail(errAnswerTooLarge(rowBytes, answerBytesMax));
+      if (rowBytes > answerBytesMax) call.fail(errResponseTooLarge(rowBytes, answerBytesMax));
       else call.respond(this.#encode(outcome));
     } catch (error) {
       call.fail(refusalOf(error));

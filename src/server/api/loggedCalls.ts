@@ -41,7 +41,7 @@ class Told<Call extends CallMetadata> implements CallMetadata {
   }
 }
 
-export class ToldCall extends Told<UnaryCall> implements UnaryCall {
+export class LoggedCall extends Told<UnaryCall> implements UnaryCall {
   readonly #asked: Asked;
 
   constructor(call: UnaryCall, asked: Asked) {
@@ -94,7 +94,7 @@ export interface StreamTelling {
   verdictOf(answer: Uint8Array): Verdict;
 }
 
-export class ToldStream extends Told<StreamCall> implements StreamCall {
+export class LoggedStream extends Told<StreamCall> implements StreamCall {
   readonly #telling: StreamTelling;
   readonly #asked: Asked[] = [];
 

@@ -33,7 +33,7 @@ export interface CommandCompletion<Kind extends Outcome["kind"]> {
 }
 
 /** A key in the incarnation that this revision created. Commands have no effect on a later one. */
-export interface KeyLife {
+export interface KeyGeneration {
   readonly key: Uint8Array;
   readonly createRevision: number;
 }
@@ -71,11 +71,11 @@ export class QueueCommands {
     this.#txn(life, [putOf({ key, value, lease })], [get], completion);
   }
 
-  say(life: KeyLife, said: Omit<Saying, "key">, completion: CommandCompletion<"txn">): void {
+  say(life: KeyGeneration, said: Omit<Saying, "key">, completion: CommandCompletion<"txn">): void {
     this.#txn(life, [putOf({ ...said, key: life.key })], [], completion);
   }
 
-  stepOut(life: KeyLife, completion: CommandCompletion<"txn">): void {
+  stepOut(life: KeyGeneration, completion: CommandCompletion<"txn">): void {
     const request = { key: life.key, rangeEnd: emptyBytes, prevKv: false };
     this.#txn(life, [{ kind: "deleteRange", request }], [], completion);
   }
@@ -93,7 +93,7 @@ export class QueueCommands {
   }
 
   #txn(
-    life: KeyLife,
+    life: KeyGeneration,
     success: readonly RequestOp[],
     failure: readonly RequestOp[],
     completion: CommandCompletion<"txn">,
@@ -150,7 +150,7 @@ const putOf = ({ key, value, lease }: Saying): RequestOp => ({
   request: { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false },
 });
 
-const isCreated = ({ key, createRevision }: KeyLife): Compare => ({
+const isCreated = ({ key, createRevision }: KeyGeneration): Compare => ({
   result: CompareResult.equal,
   target: CompareTarget.create,
   key,

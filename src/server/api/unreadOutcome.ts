@@ -1,7 +1,7 @@
 // The answer to a write with very many or large rows, from `prev_kv` or the ranges of a txn. The rows
 // are read and encoded in steps after the write.
 
-import { type EtcdError, errAnswerTooLarge, errCanceled } from "../../base/errors.ts";
+import { type EtcdError, errCanceled, errResponseTooLarge } from "../../base/errors.ts";
 import type { ReadCompletion } from "../../member/service.ts";
 import { encodeDeletedRows, encodeRows, type RowParts } from "../../protocol/proto/rangeParts.ts";
 import { closeUnread, type OpOutcome, type Outcome, unreadOf } from "../../state/apply/outcome.ts";
@@ -53,7 +53,7 @@ export class UnreadOutcome implements ReadCompletion {
     const { unread } = op;
     const { answerBytesMax } = this.#call;
     this.#bytes += unread.read(rowsPerStep, bytesPerStep);
-    if (this.#bytes > answerBytesMax) throw errAnswerTooLarge(this.#bytes, answerBytesMax);
+    if (this.#bytes > answerBytesMax) throw errResponseTooLarge(this.#bytes, answerBytesMax);
     const rows = unread.rows.splice(0);
     const parts = this.#parts.get(op) ?? [];
     if (rows.length > 0)

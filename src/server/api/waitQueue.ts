@@ -39,7 +39,7 @@ import type { TxnOutcome } from "../../state/apply/outcome.ts";
 import type { EventMessage } from "../../state/watch/message.ts";
 import type { WatchSink } from "../../state/watch/stream.ts";
 import type { UnaryCall } from "./call.ts";
-import { type KeyLife, letOut, plainRange, type QueueCommands } from "./queueCommands.ts";
+import { type KeyGeneration, letOut, plainRange, type QueueCommands } from "./queueCommands.ts";
 import { type QueueStanding, QueueView } from "./queueView.ts";
 
 /** Most waiting calls on one member; further ones are refused. */
@@ -69,7 +69,7 @@ export interface QueueSpec {
   readonly errExpired: EtcdError;
 }
 
-export interface QueuePlace extends KeyLife {
+export interface QueuePlace extends KeyGeneration {
   readonly lease: LeaseId;
   /** Revision of the command that created or found the key. */
   readonly enteredRevision: number;

@@ -4,7 +4,7 @@ import type { Deadline, DeadlineWheel, Expiring } from "../grpc/deadlines.ts";
 import { answerFields, type HttpReply } from "./exchange.ts";
 import type { JsonParts } from "./jsonWriter.ts";
 
-export interface PartsAnswerParts {
+export interface ChunkedResponseParts {
   readonly reply: HttpReply;
   readonly json: JsonParts;
   readonly message: readonly Uint8Array[];
@@ -13,8 +13,8 @@ export interface PartsAnswerParts {
   readonly stallMsMax: number;
 }
 
-export class PartsAnswer implements Expiring {
-  readonly #parts: PartsAnswerParts;
+export class ChunkedResponse implements Expiring {
+  readonly #parts: ChunkedResponseParts;
   /** In reverse order. */
   readonly #left: Uint8Array[];
   /** Set while sending waits for the client to read. */
@@ -22,7 +22,7 @@ export class PartsAnswer implements Expiring {
   /** Backlog when the deadline was set. */
   #backlogBytes = 0;
 
-  constructor(parts: PartsAnswerParts) {
+  constructor(parts: ChunkedResponseParts) {
     this.#parts = parts;
     this.#left = parts.message.toReversed();
   }

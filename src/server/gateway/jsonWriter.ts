@@ -3,7 +3,7 @@
 import { isUtf8 } from "node:buffer";
 import { assert, unreachable } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
-import { type EtcdError, errAnswerTooLarge } from "../../base/errors.ts";
+import { type EtcdError, errResponseTooLarge } from "../../base/errors.ts";
 import {
   type FieldDescriptor,
   FieldKind,
@@ -28,12 +28,12 @@ export function writeWholeJson(
   type: MessageDescriptor,
   { bytesMax, ...options }: JsonWriteOptions & { readonly bytesMax: number },
 ): string | EtcdError {
-  if (bytes.length > bytesMax) return errAnswerTooLarge(bytes.length, bytesMax);
+  if (bytes.length > bytesMax) return errResponseTooLarge(bytes.length, bytesMax);
   try {
     return writeJson(bytes, type, options);
   } catch (error) {
     // Many short fields: their text exceeds the longest string.
-    if (error instanceof RangeError) return errAnswerTooLarge(bytes.length, bytesMax);
+    if (error instanceof RangeError) return errResponseTooLarge(bytes.length, bytesMax);
     throw error;
   }
 }

@@ -18,7 +18,7 @@ import {
   quickHeadBytesMax,
   readQuickHead,
 } from "./quickHead.ts";
-import type { AnswerHeads } from "./responseHead.ts";
+import type { ResponseHeads } from "./responseHead.ts";
 import type { Gateway } from "./server.ts";
 
 /** Longest body of a plain request. */
@@ -36,7 +36,7 @@ export const quickBehindBytesMax = 1_048_576;
 /** Shared by all connections. */
 export interface QuickHost {
   readonly gateway: Gateway;
-  readonly heads: AnswerHeads;
+  readonly heads: ResponseHeads;
   /** Bytes of incomplete requests. */
   readonly held: ByteBudget;
   /** Counts the checks of time limits. */

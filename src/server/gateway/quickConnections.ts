@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { ByteBudget } from "../../protocol/http2/limits.ts";
 import { badRequest } from "./errors.ts";
 import { QuickConnection, type QuickHost, type QuickWait } from "./quickConnection.ts";
-import { AnswerHeads } from "./responseHead.ts";
+import { ResponseHeads } from "./responseHead.ts";
 import type { Gateway } from "./server.ts";
 
 export interface QuickOptions {
@@ -18,7 +18,7 @@ export interface QuickOptions {
 export class QuickConnections implements QuickHost {
   readonly gateway: Gateway;
   readonly held: ByteBudget;
-  readonly heads: AnswerHeads;
+  readonly heads: ResponseHeads;
   beat = 0;
   isClosing = false;
   readonly #options: QuickOptions;
@@ -33,7 +33,7 @@ export class QuickConnections implements QuickHost {
     this.#options = options;
     this.gateway = options.gateway;
     this.held = options.held;
-    this.heads = new AnswerHeads(limits.idleMsMax);
+    this.heads = new ResponseHeads(limits.idleMsMax);
     this.#checkEveryMs = limits.checkEveryMs;
     this.#waitMsMax = {
       request: limits.idleMsMax,

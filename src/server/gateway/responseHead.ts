@@ -2,7 +2,7 @@
 import { STATUS_CODES } from "node:http";
 import { answerFields, type Fields } from "./exchange.ts";
 
-export class AnswerHeads {
+export class ResponseHeads {
   readonly #stay: string;
   #second = -1;
   #date = "";

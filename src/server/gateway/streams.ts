@@ -4,9 +4,9 @@
 import { copyBytes, totalBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
-  errAnswerTooLarge,
   errDeadlineExceeded,
   errMessageTooLarge,
+  errResponseTooLarge,
   StatusCode,
 } from "../../base/errors.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
@@ -106,7 +106,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     });
     this.#lines.add(parts);
     const { bytes } = this.#lines;
-    if (bytes > answerBytesMax) this.#breakOff(errAnswerTooLarge(bytes, answerBytesMax));
+    if (bytes > answerBytesMax) this.#breakOff(errResponseTooLarge(bytes, answerBytesMax));
     else this.#countSent(totalBytes(parts));
     return false;
   }

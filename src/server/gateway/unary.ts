@@ -12,7 +12,7 @@ import type { MessageDescriptor, MethodDescriptor } from "../../protocol/proto/d
 import { type UnaryCall, type UnaryMethod, wholeBytesMax } from "../api/call.ts";
 import type { Deadline, Expiring } from "../grpc/deadlines.ts";
 import type { MethodStats } from "../grpc/stats.ts";
-import { PartsAnswer } from "./chunkedResponse.ts";
+import { ChunkedResponse } from "./chunkedResponse.ts";
 import type { CallEnvironment } from "./environment.ts";
 import { errContextCanceled, refuseRequest } from "./errors.ts";
 import { answerFields, GatewayMetadata, type HttpReply, type HttpRequest } from "./exchange.ts";
@@ -135,7 +135,13 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     const { deadlines, limits } = this.#environment;
     const json = new JsonParts(this.#response, { utf8: this.#utf8 });
     const stallMsMax = limits.answerStallMsMax;
-    new PartsAnswer({ reply: this.#reply, json, message: parts, deadlines, stallMsMax }).start();
+    new ChunkedResponse({
+      reply: this.#reply,
+      json,
+      message: parts,
+      deadlines,
+      stallMsMax,
+    }).start();
   }
 
   fail(error: EtcdError): void {

@@ -18,7 +18,7 @@ export const errCompressedFlag = new EtcdError(
   "grpc: compressed flag set with identity or empty encoding",
 );
 /** Not in grpc-go: too many bytes wait for a client that does not read them. */
-export const errAnswerBacklog = new EtcdError(
+export const errResponseBacklog = new EtcdError(
   resourceExhausted,
   "grpc: too many response bytes wait to be sent",
 );

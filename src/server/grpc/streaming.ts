@@ -6,7 +6,7 @@ import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
-import { errAnswerBacklog, errTruncatedMessage } from "./errors.ts";
+import { errResponseBacklog, errTruncatedMessage } from "./errors.ts";
 import { type CallHead, messagePrefix, metadataOf, refusalIn } from "./exchange.ts";
 import { MessageReader, type MessageSink } from "./messageReader.ts";
 
@@ -74,7 +74,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
 
   #written(isQueued: boolean, length: number): boolean {
     if (!isQueued) {
-      this.#breakOff(errAnswerBacklog);
+      this.#breakOff(errResponseBacklog);
       return false;
     }
     const { context, stats } = this.#call;

@@ -9,10 +9,10 @@ import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts
 import type { UnaryCall, UnaryMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
 import {
-  errAnswerBacklog,
   errManyRequestMessages,
   errNoRequestMessage,
   errRequestBacklog,
+  errResponseBacklog,
   errTruncatedMessage,
 } from "./errors.ts";
 import { type CallHead, messagePrefix, metadataOf, refusalIn } from "./exchange.ts";
@@ -199,7 +199,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   #countAnswer(isTaken: boolean, length: number): void {
     const { context, stats } = this.#call;
     if (!isTaken) {
-      this.#endWith(errAnswerBacklog);
+      this.#endWith(errResponseBacklog);
       return;
     }
     stats.sent++;

@@ -5,7 +5,7 @@ import { pino } from "pino";
 import type { LeaseId } from "../../base/brand.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { factsMax, keyText } from "../api/accessFields.ts";
 import type { AccessLog } from "../api/accessLog.ts";
 import { RotatedFile } from "../logging/logFile.ts";
@@ -55,7 +55,7 @@ export class AccessFile implements AccessLog {
       maxLength: charsMax,
       mode: fileMode,
     });
-    const faults = new SeldomLog(log, clock);
+    const faults = new RateLimitedLog(log, clock);
     this.#destination.on("drop", () => {
       this.#dropped++;
     });

@@ -22,14 +22,14 @@ export interface CheckOrder {
   readonly unread: Int32Array;
 }
 
-export type CheckNews =
+export type CheckEvent =
   | { readonly kind: "plan"; readonly revision: number; readonly rows: number }
   | { readonly kind: "heads"; readonly heads: RowHeads }
   | { readonly kind: "progress"; readonly progress: StartProgress }
   | { readonly kind: "end"; readonly isIntact: boolean };
 
 /** @param post copies the message. */
-export function runCheck({ file, unread }: CheckOrder, post: (news: CheckNews) => void): void {
+export function runCheck({ file, unread }: CheckOrder, post: (news: CheckEvent) => void): void {
   useNativeCrc();
   post(planOf(file));
   const writer = new RowHeadsWriter(messageRows, (heads) => {
@@ -44,7 +44,7 @@ export function runCheck({ file, unread }: CheckOrder, post: (news: CheckNews) =
 }
 
 /** Reads pages that are not checked yet, without LMDB. The check then confirms them. */
-function planOf(file: string): CheckNews {
+function planOf(file: string): CheckEvent {
   const fd = fs.openSync(file, "r");
   try {
     const trees = new LmdbTrees(fd);

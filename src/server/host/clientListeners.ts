@@ -7,7 +7,7 @@ import type { DoorRules, Listener } from "../listener/listener.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
 import type { Address } from "./address.ts";
 import { type Bound, bindEvery } from "./bindEvery.ts";
-import type { ClientDoor, DoorManner } from "./control.ts";
+import type { ClientListeners, DoorManner } from "./control.ts";
 
 /**
  * @returns the port of the main address.
@@ -16,7 +16,7 @@ import type { ClientDoor, DoorManner } from "./control.ts";
 export async function bindClientDoor(
   listener: Listener,
   listen: Address,
-  door: ClientDoor = {},
+  door: ClientListeners = {},
 ): Promise<number> {
   const { more = [] } = door;
   const addresses = more.flatMap(({ at }) => ("path" in at ? [] : [at.host]));
@@ -46,7 +46,10 @@ export async function bindClientDoor(
 }
 
 /** Converts the settings of the door to limits of the HTTP/2 server. */
-export function http2LimitsOf({ streamsMax, keepAlive }: ClientDoor = {}): Partial<Http2Limits> {
+export function http2LimitsOf({
+  streamsMax,
+  keepAlive,
+}: ClientListeners = {}): Partial<Http2Limits> {
   const { streamsPerConnectionMax } = defaultHttp2Limits;
   return {
     ...(streamsMax !== undefined && {
@@ -67,11 +70,14 @@ function isWithin(address: Address & DoorManner, other: Address & DoorManner): b
   return isAny || address.host === other.host;
 }
 
-export function accessOf({ cors = ["*"], hostWhitelist = ["*"] }: ClientDoor = {}): AccessRules {
+export function accessOf({
+  cors = ["*"],
+  hostWhitelist = ["*"],
+}: ClientListeners = {}): AccessRules {
   return { cors, hostWhitelist };
 }
 
-function tlsOf(hosts: readonly string[], { tls }: ClientDoor): DoorRules["tls"] {
+function tlsOf(hosts: readonly string[], { tls }: ClientListeners): DoorRules["tls"] {
   if (tls === undefined || !("auto" in tls) || tls.own !== undefined) return tls;
   const names = new Set([...hosts, "localhost", "127.0.0.1", "::1"]);
   return { ...tls, own: makeCertificate([...names], Date.now(), tls.validYears) };

@@ -28,7 +28,7 @@ export interface MeshAddress extends Address {
 }
 
 /** How a member connects with those in other processes. */
-export interface MeshDoor {
+export interface MeshEndpoint {
   /** At least one. */
   readonly listen: readonly MeshAddress[];
   /** URLs at which the others reach this member: ws, wss, http or https. */
@@ -39,7 +39,7 @@ export interface MeshDoor {
 }
 
 /** How clients connect. Defaults are as permissive as etcd's. */
-export interface ClientDoor {
+export interface ClientListeners {
   /** Applies to every address. */
   readonly tls?: ServerTlsSettings | AutoTls;
   /** What `listen` serves. Default: everything, with TLS if there is a certificate. */
@@ -94,9 +94,9 @@ export interface MemberThreadData {
   readonly clusterId: bigint;
   /** Main address for clients. */
   readonly listen: Address;
-  readonly door?: ClientDoor;
+  readonly door?: ClientListeners;
   /** Missing if all members are in this process. */
-  readonly mesh?: MeshDoor;
+  readonly mesh?: MeshEndpoint;
   readonly timing: MemberTiming;
   /** Answer reads under the leader's lease, without a quorum round. */
   readonly leaseReads: boolean;

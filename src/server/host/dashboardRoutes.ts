@@ -6,30 +6,30 @@ import type { Page } from "../gateway/server.ts";
 import { refuse } from "../gateway/webSockets.ts";
 import type { Harm, Order } from "../inspect/protocol.ts";
 import type { Site, SiteParts } from "../inspect/site.ts";
-import type { WsDoor } from "../listener/webSocketServer.ts";
+import type { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import type { FromMember, OrderOutcome } from "./control.ts";
 
 const files = ["page.js", "page.css", "simulator.js", "icon.svg"];
 /** Orders that wait for the main thread. */
 const openOrdersMax = 256;
 
-export interface UiDoorParts extends Omit<SiteParts, "askOwner"> {
+export interface DashboardRoutesParts extends Omit<SiteParts, "askOwner"> {
   readonly log: Log;
   /** Opens a door for WebSockets of all origins that serves these methods. */
-  readonly openSockets: (methods: Site["methods"]) => WsDoor;
+  readonly openSockets: (methods: Site["methods"]) => ClientSocketServer;
   /** Sends to the main thread; undefined unless that runs all members. */
   readonly post: ((message: FromMember) => void) | undefined;
 }
 
-export class UiDoor {
-  readonly #parts: UiDoorParts;
+export class DashboardRoutes {
+  readonly #parts: DashboardRoutesParts;
   readonly #orders = new Map<number, (outcome: OrderOutcome) => void>();
   #site: Promise<Site> | undefined;
-  #sockets: WsDoor | undefined;
+  #sockets: ClientSocketServer | undefined;
   #isClosed = false;
   #lastTicket = 0;
 
-  constructor(parts: UiDoorParts) {
+  constructor(parts: DashboardRoutesParts) {
     this.#parts = parts;
   }
 

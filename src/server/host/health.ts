@@ -10,23 +10,23 @@ import { memberItself } from "../../state/auth/access.ts";
 import { type Fields, type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";
 import type { Page } from "../gateway/server.ts";
 
-export interface CheckTally {
+export interface CheckCounters {
   last: boolean;
   successes: number;
   errors: number;
 }
 
 /** Results of the checks, for metrics. */
-export class HealthTally {
+export class HealthCounters {
   successes = 0;
   failures = 0;
   /** By "livez name" or "readyz name". */
-  readonly checks = new Map<string, CheckTally>();
+  readonly checks = new Map<string, CheckCounters>();
 }
 
 export interface HealthSource {
   readonly member: Pick<MemberService, "status" | "readIndex" | "as" | "alarms">;
-  readonly tally: HealthTally;
+  readonly tally: HealthCounters;
 }
 
 /**
@@ -169,7 +169,7 @@ function answerChecks(
   else reply.whole(200, textFields, "ok\n");
 }
 
-function count({ checks: counted }: HealthTally, key: string, isWell: boolean): void {
+function count({ checks: counted }: HealthCounters, key: string, isWell: boolean): void {
   const check = counted.get(key) ?? { last: isWell, successes: 0, errors: 0 };
   counted.set(key, check);
   check.last = isWell;

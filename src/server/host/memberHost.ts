@@ -17,14 +17,14 @@ import { ThreadGate } from "../../base/threadGate.ts";
 import { bootMember } from "../../member/boot.ts";
 import type { Member } from "../../member/member.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
-import type { LinkInfo } from "../../member/membership/memberList.ts";
+import type { LinkInfo } from "../../member/membership/memberDirectory.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
 import type { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
-import { LifeGuard } from "../../storage/directory/incarnationGuard.ts";
-import { BirthsFile } from "../../storage/directory/logIdsFile.ts";
+import { IncarnationGuard } from "../../storage/directory/incarnationGuard.ts";
+import { LogIdsFile } from "../../storage/directory/logIdsFile.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
-import type { StoreHome } from "../../storage/storeBackend.ts";
+import type { StoreBackend } from "../../storage/storeBackend.ts";
 import { FsLogDisk } from "../../storage/wal/diskFs.ts";
 import { LogFault, type RaftLog } from "../../storage/wal/log.ts";
 import type { LogDisk } from "../../storage/wal/logDisk.ts";
@@ -32,12 +32,12 @@ import { openRaftLog } from "../../storage/wal/raftLog.ts";
 import { SharedDisk } from "../../storage/wal/sharedDisk.ts";
 import { type BoundMethods, bindMethods } from "../api/methods.ts";
 import { withReflection } from "../grpc/reflection.ts";
-import { EmbeddedDoor } from "../listener/batchServer.ts";
-import { openHttpDoor } from "../listener/httpServer.ts";
-import { type DoorLimits, doorLimitsFor } from "../listener/limits.ts";
+import { BatchServer } from "../listener/batchServer.ts";
+import { ClientSocketServer } from "../listener/clientSocketServer.ts";
+import { openHttpFrontend } from "../listener/httpFrontend.ts";
+import { type ServerLimits, serverLimitsFor } from "../listener/limits.ts";
 import { Listener } from "../listener/listener.ts";
 import { overMessagePort } from "../listener/sessionPort.ts";
-import { WsDoor } from "../listener/webSocketServer.ts";
 import { feedWriter } from "../logging/outputs.ts";
 import type { TurnedAway } from "../transport/handshake.ts";
 import { AccessFile, AccessFileError } from "./accessFile.ts";
@@ -45,13 +45,13 @@ import { AuthKeyError, authOptionsOf } from "./authOptions.ts";
 import { BindError } from "./bindError.ts";
 import { accessOf, bindClientDoor, http2LimitsOf } from "./clientListeners.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
-import { UiDoor } from "./dashboardRoutes.ts";
+import { DashboardRoutes } from "./dashboardRoutes.ts";
 import { IdleMemory } from "./idleMemory.ts";
 import { MemberPages } from "./memberPages.ts";
-import { MemberNews } from "./membershipLog.ts";
+import { MembershipLog } from "./membershipLog.ts";
 import { clientConnectionsMax } from "./openFiles.ts";
 import { largeStoreFile, openStore } from "./openStore.ts";
-import { PeerDoor } from "./peerNetwork.ts";
+import { PeerNetwork } from "./peerNetwork.ts";
 import { isPermanent } from "./permanent.ts";
 import { StartReports } from "./startReports.ts";
 import { surveyStore } from "./storeSurvey.ts";
@@ -79,25 +79,25 @@ export interface HostThread {
 export class MemberHost {
   readonly #data: MemberThreadData;
   readonly #requests: RequestLimits;
-  readonly #limits: DoorLimits;
+  readonly #limits: ServerLimits;
   readonly #gate: ThreadGate;
   readonly #post: (message: FromMember) => void;
   readonly #exit: (code: number) => void;
   readonly #log: Log;
   readonly #listener: Listener;
-  readonly #embedded: EmbeddedDoor;
-  readonly #sockets: WsDoor;
-  readonly #peers: PeerDoor;
+  readonly #embedded: BatchServer;
+  readonly #sockets: ClientSocketServer;
+  readonly #peers: PeerNetwork;
   readonly #pages: MemberPages;
-  readonly #news: MemberNews;
+  readonly #news: MembershipLog;
   readonly #reports: StartReports;
   /** Clock for leases, compactions and the member's own measurements. */
   readonly #clock = new MovableClock(systemClock);
   #member: Member | undefined;
-  #ui: UiDoor | undefined;
+  #ui: DashboardRoutes | undefined;
   #accessLog: AccessFile | undefined;
   #raftLog: RaftLog | undefined;
-  #home: StoreHome | undefined;
+  #home: StoreBackend | undefined;
   /** Messages that wait for the member while its store is surveyed. */
   #held: ToMember[] | undefined;
   #ticker: NodeJS.Timeout | undefined;
@@ -114,7 +114,7 @@ export class MemberHost {
     this.#gate = new ThreadGate(data.gate);
     this.#data = data;
     this.#requests = data.requests ?? defaultRequestLimits;
-    this.#limits = doorLimitsFor(this.#requests);
+    this.#limits = serverLimitsFor(this.#requests);
     this.#post = post;
     this.#exit = exit;
     this.#log = systemLog({
@@ -123,11 +123,11 @@ export class MemberHost {
       format: data.logFormat,
       write: data.logFeed && feedWriter(data.logFeed),
     });
-    this.#news = new MemberNews(this.#log, data.id);
+    this.#news = new MembershipLog(this.#log, data.id);
     this.#reports = new StartReports(systemClock, (progress) =>
       this.#post({ kind: "progress", ...progress }),
     );
-    this.#peers = new PeerDoor(this.#log);
+    this.#peers = new PeerNetwork(this.#log);
     const requestFlush = (): void => this.#requestTurn();
     const onMistake = (error: unknown): void => this.crash(error);
     this.#pages = new MemberPages(this.#log, { isTimed: data.metrics === "extensive" });
@@ -142,13 +142,13 @@ export class MemberHost {
       grpc,
       connectionsMax: clientConnectionsMax(),
     });
-    this.#embedded = new EmbeddedDoor({
+    this.#embedded = new BatchServer({
       requestFlush,
       onMistake,
       self: data.id,
       limits: embedded,
     });
-    this.#sockets = new WsDoor({
+    this.#sockets = new ClientSocketServer({
       attach: (port, limits) => this.#embedded.attach(port, limits),
       origins: data.door?.cors ?? [],
       limits: sockets,
@@ -249,7 +249,7 @@ export class MemberHost {
     try {
       const { accessLog: wanted } = this.#data;
       this.#accessLog = wanted && new AccessFile(wanted, { log: this.#log, clock: systemClock });
-      const guard = folders && new LifeGuard(path.dirname(folders.store), incarnation);
+      const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
       const raftLog = this.#openLog(message, guard);
       this.#raftLog = raftLog;
       const file = folders && largeStoreFile(folders.store, raftLog);
@@ -268,7 +268,7 @@ export class MemberHost {
   #open(
     message: StartMessage,
     raftLog: RaftLog,
-    guard: LifeGuard | undefined,
+    guard: IncarnationGuard | undefined,
     builder: IndexBuilder | undefined,
   ): void {
     const { id, clusterId, timing, watchProgressMs, compaction, autoCompaction, changePolicy } =
@@ -318,7 +318,7 @@ export class MemberHost {
         link,
         raftLog,
         home: this.#home,
-        ...(message.folders && { births: new BirthsFile(path.dirname(message.folders.store)) }),
+        ...(message.folders && { births: new LogIdsFile(path.dirname(message.folders.store)) }),
         requestTurn: () => this.#requestTurn(),
         requestTurnIn: (ms) => this.#requestTurnIn(ms),
         onRowsRead: this.#reports.of("rows"),
@@ -348,7 +348,7 @@ export class MemberHost {
     const { upgrades } = this.#sockets;
     const access = accessOf(this.#data.door);
     const requestFlush = (): void => this.#requestTurn();
-    const http = openHttpDoor({
+    const http = openHttpFrontend({
       methods,
       json: this.#data.door?.json !== false,
       pages: new Map([...pages, ...(this.#ui?.pages ?? [])]),
@@ -373,10 +373,10 @@ export class MemberHost {
     this.#requestTurn();
   }
 
-  #openUi(member: Member, methods: BoundMethods): UiDoor | undefined {
+  #openUi(member: Member, methods: BoundMethods): DashboardRoutes | undefined {
     const { ui = "off", hostWhitelist = [] } = this.#data.door ?? {};
     if (ui === "off") return undefined;
-    return new UiDoor({
+    return new DashboardRoutes({
       member,
       methods,
       hostWhitelist,
@@ -387,7 +387,7 @@ export class MemberHost {
       post: this.#data.mesh === undefined ? this.#post : undefined,
       onMistake: (error) => this.crash(error),
       openSockets: (offered) =>
-        new WsDoor({
+        new ClientSocketServer({
           attach: (port, limits) => this.#embedded.attach(port, limits, offered),
           origins: ["*"],
           limits: this.#limits.sockets,
@@ -435,7 +435,7 @@ export class MemberHost {
 
   #openLog(
     { folders, members, begunWith, mayCreate }: StartMessage,
-    guard: LifeGuard | undefined,
+    guard: IncarnationGuard | undefined,
   ): RaftLog {
     const { id, clusterId } = this.#data;
     return openRaftLog({

@@ -15,14 +15,14 @@ import { CountedLink } from "../metrics/countedLink.ts";
 import type { GatedChecks } from "../metrics/features.ts";
 import { MetricsPage } from "../metrics/page.ts";
 import { metricsContentType } from "../metrics/text.ts";
-import { DiskTally, slowSyncMs, timedDisk } from "../metrics/timedDisk.ts";
-import { HealthTally, healthPages } from "./health.ts";
+import { DiskCounters, slowSyncMs, timedDisk } from "../metrics/timedDisk.ts";
+import { HealthCounters, healthPages } from "./health.ts";
 
 export class MemberPages {
   readonly stats: GrpcStats;
   readonly #log: Log;
-  readonly #disk = new DiskTally();
-  readonly #health = new HealthTally();
+  readonly #disk = new DiskCounters();
+  readonly #health = new HealthCounters();
   #link: CountedLink | undefined;
   #metrics: MetricsPage | undefined;
   #isLeader = false;

@@ -1,9 +1,9 @@
 // Logs each change of membership once, with etcd's texts.
 import type { MemberId } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
-import type { LinkInfo } from "../../member/membership/memberList.ts";
+import type { LinkInfo } from "../../member/membership/memberDirectory.ts";
 
-export class MemberNews {
+export class MembershipLog {
   readonly #log: Log;
   readonly #self: bigint;
   #known: ReadonlyMap<MemberId, LinkInfo> | undefined;

@@ -1,8 +1,9 @@
 // Keeps open files within the limit of the process, `ulimit -n`. Members have priority over
 // clients: a member that cannot open the next file of its log stops, while a refused client tries
 // again.
+
+import { StartError } from "../../base/startError.ts";
 import { openFilesMax } from "../../base/system.ts";
-import { StartError } from "../../cluster/startError.ts";
 
 /** Reserved for log, store and peers; the same number as in etcd. */
 const filesOfMember = 150;

@@ -2,13 +2,13 @@
 import type { Log } from "../../base/ports.ts";
 import type { ThreadGate } from "../../base/threadGate.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
-import { openLmdbHome } from "../../storage/lmdb/lmdbBackend.ts";
+import { openLmdbBackend } from "../../storage/lmdb/lmdbBackend.ts";
 import { settleStore } from "../../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes } from "../../storage/lmdb/lmdbEngine.ts";
 import { faultOf } from "../../storage/lmdb/lmdbFault.ts";
 import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
-import { MemoryStoreHome } from "../../storage/memory/memoryBackend.ts";
-import type { StoreHome } from "../../storage/storeBackend.ts";
+import { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
+import type { StoreBackend } from "../../storage/storeBackend.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 import type { StartReports } from "./startReports.ts";
 import { surveyedBytesMin } from "./storeSurvey.ts";
@@ -43,17 +43,17 @@ export function openStore(parts: {
   readonly reports?: StartReports;
   /** A survey found no damage. */
   readonly isIntact?: boolean;
-}): StoreHome {
+}): StoreBackend {
   const { directory, engine = "auto", raftLog, owner, log, gate, reports } = parts;
   if (directory === undefined) {
-    return new MemoryStoreHome({ defer: (run) => void setImmediate(run) });
+    return new MemoryBackend({ defer: (run) => void setImmediate(run) });
   }
   const logBase = raftLog.base();
   const { voters } = raftLog.initialState().membership;
   // Either the log reaches back to the first entry, or another voter can send the state.
   const mayRebuild = logBase.index === 0 || voters.some((voter) => voter !== owner.memberId);
   const lastIndex = raftLog.lastIndex();
-  return openLmdbHome({
+  return openLmdbBackend({
     directory,
     engine,
     mapBytes: defaultMapBytes,

@@ -3,9 +3,9 @@
 import type { MessagePort } from "node:worker_threads";
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
-import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock, systemRandom } from "../../base/system.ts";
-import type { LinkInfo } from "../../member/membership/memberList.ts";
+import type { LinkInfo } from "../../member/membership/memberDirectory.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { PeerTls } from "../tls/peerTls.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
@@ -16,7 +16,7 @@ import { PortLink } from "../transport/port.ts";
 import { refuse, SocketLink } from "../transport/socket.ts";
 import { linkUrl } from "./address.ts";
 import { bindEvery } from "./bindEvery.ts";
-import type { MeshAddress, MeshDoor } from "./control.ts";
+import type { MeshAddress, MeshEndpoint } from "./control.ts";
 
 /**
  * Longest pause before a member that comes back is dialled; below the shortest election timeout.
@@ -39,10 +39,10 @@ export interface MeshOptions {
   readonly members: () => string;
 }
 
-export class PeerDoor {
+export class PeerNetwork {
   readonly #log: Log;
   /** Rate-limited, so that a caller with changing ids cannot fill the log. */
-  readonly #strangers: SeldomLog;
+  readonly #strangers: RateLimitedLog;
   readonly #ports = new PortLink();
   #listeners: readonly PeerListener[] = [];
   #tls: PeerTls | undefined;
@@ -58,7 +58,7 @@ export class PeerDoor {
 
   constructor(log: Log) {
     this.#log = log;
-    this.#strangers = new SeldomLog(log, systemClock);
+    this.#strangers = new RateLimitedLog(log, systemClock);
   }
 
   /** The link to all peers that `attach` and `follow` have set. */
@@ -67,7 +67,7 @@ export class PeerDoor {
   }
 
   /** @throws {BindError} for an address that is in use or not on this machine. */
-  async listen({ listen, tls, reusePort = false }: MeshDoor): Promise<void> {
+  async listen({ listen, tls, reusePort = false }: MeshEndpoint): Promise<void> {
     const acceptor: PeerAcceptor = {
       accept: (request, stream, head) => {
         if (this.#sockets !== undefined) this.#sockets.accept(request, stream, head);
@@ -163,9 +163,9 @@ export class PeerDoor {
 }
 
 function withOwn(
-  tls: NonNullable<MeshDoor["tls"]>,
+  tls: NonNullable<MeshEndpoint["tls"]>,
   listen: readonly MeshAddress[],
-): NonNullable<MeshDoor["tls"]> {
+): NonNullable<MeshEndpoint["tls"]> {
   if (!("auto" in tls)) return tls;
   const hosts = new Set([...listen.map(({ host }) => host), "localhost", "127.0.0.1", "::1"]);
   return { ...tls, own: makeCertificate([...hosts], Date.now(), tls.validYears) };

@@ -7,7 +7,7 @@ import type { Log, OnProgress } from "../../base/ports.ts";
 import { systemRandom } from "../../base/system.ts";
 import { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
 import { drawHashSeed } from "../../state/mvcc/keyHash.ts";
-import type { CheckNews, CheckOrder } from "./checkThread.ts";
+import type { CheckEvent, CheckOrder } from "./checkThread.ts";
 
 /** For a smaller file, starting a thread takes longer than it saves. */
 export const surveyedBytesMin = 32 << 20;
@@ -41,7 +41,7 @@ async function follow(
   let builder: IndexBuilder | undefined;
   try {
     for await (const [message] of on(worker, "message")) {
-      const news: CheckNews = message;
+      const news: CheckEvent = message;
       switch (news.kind) {
         case "plan":
           builder = new IndexBuilder({ ...news, hashSeed: drawHashSeed(systemRandom) });

@@ -48,7 +48,7 @@ export interface Hello {
 export interface Pulse {
   readonly raft: RaftView;
   readonly revision: number;
-  readonly roster: readonly RosterEntry[];
+  readonly roster: readonly MemberDirectoryEntry[];
   readonly alarms: readonly string[];
   readonly flights: readonly Flight[];
   readonly work: Work;
@@ -58,7 +58,7 @@ export interface Pulse {
   readonly isRoot: boolean;
 }
 
-export interface RosterEntry {
+export interface MemberDirectoryEntry {
   readonly id: Id;
   readonly name: string;
   readonly clientUrls: readonly string[];

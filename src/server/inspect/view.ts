@@ -1,10 +1,10 @@
 // What one call of the page reads from: this member's applied state, as one user may see it.
 
-import type { MemberInsides } from "../../member/internals.ts";
+import type { MemberInternals } from "../../member/internals.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type { Budget } from "./budget.ts";
 
-export interface Look extends MemberInsides {
+export interface Look extends MemberInternals {
   readonly access: Access;
   readonly budget: Budget;
 }

@@ -3,12 +3,12 @@
 
 import type { MemberId, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { LeaderNews } from "../../protocol/batch/callBatch.ts";
+import type { LeaderChange } from "../../protocol/batch/callBatch.ts";
 import type { MethodTable } from "../api/call.ts";
 import { defaultSessionLimits, Session, type SessionHost, type SessionLimits } from "./session.ts";
-import type { DoorPort } from "./sessionPort.ts";
+import type { SessionPort } from "./sessionPort.ts";
 
-export interface EmbeddedDoorOptions {
+export interface BatchServerOptions {
   /** Called when there is output, at least once between two flushes. */
   requestFlush(): void;
   /** Receives an error that is not a refusal, thrown by a method. */
@@ -19,14 +19,14 @@ export interface EmbeddedDoorOptions {
   readonly limits?: Partial<SessionLimits>;
 }
 
-export class EmbeddedDoor {
+export class BatchServer {
   readonly #host: SessionHost;
   readonly #limits: SessionLimits;
   readonly #sessions = new Set<Session>();
   #methods: MethodTable | undefined;
-  #news: LeaderNews;
+  #news: LeaderChange;
 
-  constructor(options: EmbeddedDoorOptions) {
+  constructor(options: BatchServerOptions) {
     this.#limits = { ...defaultSessionLimits, ...options.limits };
     this.#host = {
       requestFlush: () => options.requestFlush(),
@@ -48,7 +48,7 @@ export class EmbeddedDoor {
    * @returns a function that sends the client a sign of life while nothing else is sent.
    */
   attach(
-    port: DoorPort,
+    port: SessionPort,
     limits: SessionLimits = this.#limits,
     methods = this.#methods,
   ): { tellLeader(): void } {

@@ -17,7 +17,7 @@ export interface AnswerPart {
   readonly kind: LastKind | "part";
 }
 
-export class LongAnswers {
+export class LargeResponses {
   /** By call; the next one to send is first. */
   readonly #waiting = new Map<number, LongAnswer[]>();
   #bytes = 0;

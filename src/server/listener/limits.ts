@@ -4,14 +4,14 @@ import { messageBytesMax, type RequestLimits } from "../../base/requestLimits.ts
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
 import { defaultGatewayLimits, type GatewayLimits } from "../gateway/exchange.ts";
 import type { GrpcLimits } from "../grpc/exchange.ts";
+import { type ClientSocketLimits, defaultClientSocketLimits } from "./clientSocketServer.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
-import { defaultWsDoorLimits, type WsDoorLimits } from "./webSocketServer.ts";
 
-export interface DoorLimits {
+export interface ServerLimits {
   readonly http2: Partial<Http2Limits>;
   readonly grpc: Partial<GrpcLimits>;
   readonly gateway: Partial<GatewayLimits>;
-  readonly sockets: Partial<WsDoorLimits>;
+  readonly sockets: Partial<ClientSocketLimits>;
   readonly embedded: Partial<SessionLimits>;
 }
 
@@ -21,11 +21,11 @@ export interface DoorLimits {
  */
 const messagesBeside = 4;
 
-export function doorLimitsFor(requests: RequestLimits): DoorLimits {
+export function serverLimitsFor(requests: RequestLimits): ServerLimits {
   const messageBytes = messageBytesMax(requests);
   const atLeast = (usualBytes: number): number =>
     Math.max(usualBytes, messagesBeside * messageBytes);
-  const { session } = defaultWsDoorLimits;
+  const { session } = defaultClientSocketLimits;
   return {
     http2: {
       queuedBytesPerConnectionMax: atLeast(defaultHttp2Limits.queuedBytesPerConnectionMax),
@@ -38,7 +38,7 @@ export function doorLimitsFor(requests: RequestLimits): DoorLimits {
     sockets: {
       // The frame also contains calls that the client made earlier in the same turn.
       frameBytesMax: messageBytes + callsBesideBytes,
-      backlogBytesMax: atLeast(defaultWsDoorLimits.backlogBytesMax),
+      backlogBytesMax: atLeast(defaultClientSocketLimits.backlogBytesMax),
       session: {
         ...session,
         overdraftBytesMax: atLeast(session.overdraftBytesMax),

@@ -3,7 +3,7 @@
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type Log, silentLog } from "../../base/ports.ts";
-import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { connectionPreface } from "../../protocol/http2/frames.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
@@ -19,9 +19,9 @@ import { defaultGrpcLimits, type GrpcLimits } from "../grpc/exchange.ts";
 import { GrpcServer } from "../grpc/server.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 import { usualFields } from "../grpc/status.ts";
-import { TlsDoor } from "../tls/clientTls.ts";
+import { ClientTlsServer } from "../tls/clientTls.ts";
 import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
-import type { HttpDoor } from "./httpServer.ts";
+import type { HttpFrontend } from "./httpFrontend.ts";
 
 export interface ListenerOptions {
   /** Receives an error that is not a refusal, thrown by a method; by default it is rethrown. */
@@ -83,7 +83,7 @@ export class Listener {
   readonly #timers: Timers;
   readonly #log: Log;
   readonly #connectionsMax: number;
-  readonly #refusals: SeldomLog;
+  readonly #refusals: RateLimitedLog;
   readonly #servers: Server[] = [];
   /** Accepted connections whose protocol is not known yet, with the bytes read so far. */
   readonly #fresh = new Map<Socket, Fresh>();
@@ -97,7 +97,7 @@ export class Listener {
     this.#http2Limits = { ...defaultHttp2Limits, ...options.http2 };
     this.#timers = options.timers ?? systemTimers;
     this.#log = options.log ?? silentLog;
-    this.#refusals = new SeldomLog(this.#log, this.#timers);
+    this.#refusals = new RateLimitedLog(this.#log, this.#timers);
     const { connectionsMax } = this.#http2Limits;
     this.#connectionsMax = Math.min(connectionsMax, options.connectionsMax ?? connectionsMax);
   }
@@ -130,7 +130,7 @@ export class Listener {
     const { serves = "all" } = rules;
     const secure =
       rules.tls &&
-      new TlsDoor({
+      new ClientTlsServer({
         settings: rules.tls,
         handshakeMsMax: this.#http2Limits.handshakeMsMax,
         log: this.#log,
@@ -161,7 +161,7 @@ export class Listener {
    * Starts to answer, beginning with the connections that are waiting. Called once.
    * @param http serves HTTP/1; without it such connections are refused.
    */
-  serve(methods: MethodTable, http?: HttpDoor): void {
+  serve(methods: MethodTable, http?: HttpFrontend): void {
     this.#http1 = http?.http1;
     const timers = this.#timers;
     const grpc = new GrpcServer({
@@ -283,7 +283,7 @@ export class Listener {
 interface Way {
   readonly serves: Serves;
   /** Performs the TLS handshake; undefined for plain text. */
-  readonly secure: TlsDoor | undefined;
+  readonly secure: ClientTlsServer | undefined;
   /** Name in the client's verified certificate. */
   readonly callerName?: string | undefined;
 }

@@ -13,22 +13,22 @@ import {
   type BatchedCallHead,
   BatchWriter,
   type CallVisitor,
-  type LeaderNews,
+  type LeaderChange,
   messageCostBytes,
   type OpenHead,
   readCalls,
 } from "../../protocol/batch/callBatch.ts";
-import { AnswerLine, type InLine, takenTimes } from "../../protocol/http2/responseQueue.ts";
+import { type InLine, ResponseQueue, takenTimes } from "../../protocol/http2/responseQueue.ts";
 import {
   type MethodTable,
   type StreamMethod,
   type UnaryMethod,
   wholeBytesMax,
 } from "../api/call.ts";
-import { errAnswerBacklog, errNotStream, errNotUnary } from "../grpc/errors.ts";
-import { LongAnswers } from "./largeResponses.ts";
+import { errNotStream, errNotUnary, errResponseBacklog } from "../grpc/errors.ts";
+import { LargeResponses } from "./largeResponses.ts";
 import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";
-import { type DoorPort, postedBytesMax } from "./sessionPort.ts";
+import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
 
 export interface SessionLimits {
   /** Open calls of one client; further ones are refused at once. */
@@ -85,15 +85,15 @@ type Route =
   | { readonly kind: "none"; readonly refusal: EtcdError };
 
 export class Session implements CallVisitor, CallOwner {
-  readonly #port: DoorPort;
+  readonly #port: SessionPort;
   readonly #host: SessionHost;
   readonly #limits: SessionLimits;
   readonly #answers = new BatchWriter();
   readonly #calls = new Map<number, SessionCall>();
   readonly #streams = new Map<number, SessionStream>();
-  readonly #long = new LongAnswers();
+  readonly #long = new LargeResponses();
   /** Reads that wait for room, by call. */
-  readonly #line: AnswerLine<number>;
+  readonly #line: ResponseQueue<number>;
   /** Whether the next part of a long answer is planned for the next turn. */
   #isSending = false;
   readonly #headers = new Map<string, string>();
@@ -103,11 +103,11 @@ export class Session implements CallVisitor, CallOwner {
   #nowMs = 0;
   #closed = false;
 
-  constructor(port: DoorPort, host: SessionHost, limits: SessionLimits) {
+  constructor(port: SessionPort, host: SessionHost, limits: SessionLimits) {
     this.#port = port;
     this.#host = host;
     this.#limits = limits;
-    this.#line = new AnswerLine(() => this.#waitingBytes, limits.answerBytesMax);
+    this.#line = new ResponseQueue(() => this.#waitingBytes, limits.answerBytesMax);
     port.onClose(() => this.#onClose());
     port.onRoom(() => {
       this.#line.onTaken();
@@ -115,14 +115,14 @@ export class Session implements CallVisitor, CallOwner {
     });
   }
 
-  open(table: MethodTable, news: LeaderNews): void {
+  open(table: MethodTable, news: LeaderChange): void {
     this.#table = table;
     // Do not listen earlier: until then, the port keeps its messages.
     this.#port.listen((batch) => this.#onBatch(batch));
     this.tellLeader(news);
   }
 
-  tellLeader(news: LeaderNews): void {
+  tellLeader(news: LeaderChange): void {
     this.#requestFlushOnce();
     this.#answers.leader(news);
   }
@@ -200,7 +200,7 @@ export class Session implements CallVisitor, CallOwner {
   onAnswered(id: number, message: Uint8Array): void {
     this.#calls.delete(id);
     if (this.#isFull(message.length)) {
-      this.onFailed(id, errAnswerBacklog);
+      this.onFailed(id, errResponseBacklog);
       return;
     }
     this.#requestFlushOnce();
@@ -210,7 +210,7 @@ export class Session implements CallVisitor, CallOwner {
 
   onAnsweredInParts(id: number, parts: readonly Uint8Array[]): void {
     const bytes = totalBytes(parts);
-    if (this.#isFull(bytes)) this.onFailed(id, errAnswerBacklog);
+    if (this.#isFull(bytes)) this.onFailed(id, errResponseBacklog);
     else if (bytes < wholeBytesMax) this.onAnswered(id, Buffer.concat(parts));
     else {
       this.#calls.delete(id);
@@ -311,7 +311,7 @@ export class Session implements CallVisitor, CallOwner {
     return this.#waitingBytes + bytes > takenTimes * this.#limits.answerBytesMax;
   }
 
-  #sendInParts(...answer: Parameters<LongAnswers["add"]>): void {
+  #sendInParts(...answer: Parameters<LargeResponses["add"]>): void {
     this.#long.add(...answer);
     this.#sendPartLater();
   }

@@ -5,7 +5,7 @@ import type { EtcdError } from "../../base/errors.ts";
 import { messageCostBytes, type OpenHead, StreamFlag } from "../../protocol/batch/callBatch.ts";
 import type { InLine } from "../../protocol/http2/responseQueue.ts";
 import type { StreamCall, StreamHandler, StreamMethod, UnaryCall } from "../api/call.ts";
-import { errAnswerBacklog } from "../grpc/errors.ts";
+import { errResponseBacklog } from "../grpc/errors.ts";
 
 /** The session as its calls and streams see it. */
 export interface CallOwner {
@@ -158,7 +158,7 @@ export class SessionStream implements StreamCall {
     if (this.#ended) return false;
     this.#creditBytes -= messageCostBytes(message);
     if (-this.#creditBytes > this.#overdraftBytesMax + this.#partsBytes) {
-      this.breakOff(errAnswerBacklog);
+      this.breakOff(errResponseBacklog);
       return false;
     }
     this.#owner.onStreamMessage(this.id, message);
@@ -169,7 +169,7 @@ export class SessionStream implements StreamCall {
     if (this.#ended) return false;
     if (!this.#takesParts) return this.write(joinBytes(parts));
     if (!this.#owner.onStreamMessageInParts(this.id, parts)) {
-      this.breakOff(errAnswerBacklog);
+      this.breakOff(errResponseBacklog);
       return false;
     }
     const length = totalBytes(parts);

@@ -6,7 +6,7 @@ import { postBytes } from "../../protocol/batch/postBytes.ts";
 /** No further part of a long answer is sent while more than this is unread. */
 export const postedBytesMax = 1 << 20;
 
-export interface DoorPort {
+export interface SessionPort {
   /** Whether the client is the program that runs the member. */
   readonly isOwner?: boolean;
   /** The client's address as `host:port`. */
@@ -27,7 +27,7 @@ export interface DoorPort {
   close(): void;
 }
 
-export function overMessagePort(port: MessagePort, isOwner = false): DoorPort {
+export function overMessagePort(port: MessagePort, isOwner = false): SessionPort {
   return {
     isOwner,
     listen(onBatch) {

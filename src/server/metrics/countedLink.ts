@@ -7,7 +7,7 @@ import type { PeerLink } from "../../member/peer/link.ts";
 
 const roundTripBoundsSec = exponentialBounds(0.0001, 2, 16);
 
-export class PeerTally {
+export class PeerCounters {
   sentBytes = 0;
   receivedBytes = 0;
   sendFailures = 0;
@@ -27,7 +27,7 @@ export interface CountedLinkOptions {
 export class CountedLink implements PeerLink {
   readonly #link: PeerLink;
   readonly #options: CountedLinkOptions;
-  readonly peers = new Map<MemberId, PeerTally>();
+  readonly peers = new Map<MemberId, PeerCounters>();
   readonly sendLong?: (to: MemberId, frame: Uint8Array) => void;
   readonly bulkConnection?: (peer: MemberId) => number;
 
@@ -90,17 +90,17 @@ export class CountedLink implements PeerLink {
     this.#link.close();
   }
 
-  #onReceived(peer: PeerTally, bytes: number): void {
+  #onReceived(peer: PeerCounters, bytes: number): void {
     peer.receivedBytes += bytes;
     if (peer.probeMs < 0) return;
     peer.roundTripSec.observe((this.#options.clock.nowMs() - peer.probeMs) / 1000);
     peer.probeMs = -1;
   }
 
-  #of(id: MemberId): PeerTally {
+  #of(id: MemberId): PeerCounters {
     let peer = this.peers.get(id);
     if (peer === undefined) {
-      peer = new PeerTally();
+      peer = new PeerCounters();
       this.peers.set(id, peer);
     }
     return peer;

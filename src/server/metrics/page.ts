@@ -19,7 +19,7 @@ import { writeApply, writeRequests } from "./requestFamilies.ts";
 import { Runtime } from "./runtime.ts";
 import { writeStill } from "./still.ts";
 import { type Labels, MetricsText } from "./text.ts";
-import type { DiskTally } from "./timedDisk.ts";
+import type { DiskCounters } from "./timedDisk.ts";
 
 const loopResolutionMs = 20;
 const nsPerSec = 1e9;
@@ -37,7 +37,7 @@ export interface HealthNumbers {
 export interface MetricsSources {
   readonly numbers: () => MemberNumbers;
   readonly grpc: GrpcStats;
-  readonly disk: DiskTally;
+  readonly disk: DiskCounters;
   readonly link: CountedLink;
   readonly health: HealthNumbers;
   readonly alarms: () => readonly { readonly memberId: bigint; readonly kind: number }[];
@@ -227,7 +227,7 @@ function writeChecks(text: MetricsText, { checks }: HealthNumbers): void {
   }
 }
 
-function writeDisk(text: MetricsText, { tally }: MemberNumbers, disk: DiskTally): void {
+function writeDisk(text: MetricsText, { tally }: MemberNumbers, disk: DiskCounters): void {
   const name = "etcd_disk";
   text.histogram(`${name}_wal_fsync_duration_seconds`, "Seconds to sync the log.", disk.syncSec);
   text.histogram(

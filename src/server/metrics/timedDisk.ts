@@ -4,14 +4,14 @@ import type { Clock } from "../../base/ports.ts";
 import { diskBoundsSec } from "../../member/counters.ts";
 import type { LogDisk, SegmentFile } from "../../storage/wal/logDisk.ts";
 
-export class DiskTally {
+export class DiskCounters {
   readonly syncSec = new Histogram(diskBoundsSec);
   readonly writeSec = new Histogram(diskBoundsSec);
   writtenBytes = 0;
 }
 
 export interface TimedDiskOptions {
-  readonly tally: DiskTally;
+  readonly tally: DiskCounters;
   readonly clock: Clock;
   /** A sync took longer than `slowSyncMs`. */
   readonly onSlowSync: (tookMs: number) => void;

@@ -1,9 +1,9 @@
 // TLS for clients, on connections that were accepted elsewhere.
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import { CallerGate, type CallerGateOptions } from "./tlsAcceptor.ts";
+import { type CallerGateOptions, TlsAcceptor } from "./tlsAcceptor.ts";
 
-export interface TlsDoorOptions extends CallerGateOptions {
+export interface ClientTlsServerOptions extends CallerGateOptions {
   /** Time for the handshake, even if the client sends nothing. */
   readonly handshakeMsMax: number;
   /** @param callerName common name in the certificate, if it identifies a user. */
@@ -14,12 +14,12 @@ export interface TlsDoorOptions extends CallerGateOptions {
 const protocols = ["h2", "http/1.1"];
 
 /** Turns accepted sockets into secure ones, or closes them. */
-export class TlsDoor {
+export class ClientTlsServer {
   readonly #server: Server;
 
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
-  constructor({ handshakeMsMax, onSecure, ...options }: TlsDoorOptions) {
-    const gate = new CallerGate(options);
+  constructor({ handshakeMsMax, onSecure, ...options }: ClientTlsServerOptions) {
+    const gate = new TlsAcceptor(options);
     // As in etcd, names count only with clientCertAuth, not if another rule requires the
     // certificate.
     const namesUsers = "clientCertAuth" in options.settings && options.settings.clientCertAuth;

@@ -5,7 +5,7 @@ import { type ConnectionOptions, TLSSocket } from "node:tls";
 import type { Log } from "../../base/ports.ts";
 import { steadyClock } from "../transport/steadyClock.ts";
 import { callerAddressFault } from "./peerAddress.ts";
-import { type AutoTls, CallerGate, type ServerTlsSettings } from "./tlsAcceptor.ts";
+import { type AutoTls, type ServerTlsSettings, TlsAcceptor } from "./tlsAcceptor.ts";
 import { TlsFiles, type TlsSource } from "./tlsFiles.ts";
 
 /** Issuers, versions and cipher suites apply to both directions. */
@@ -21,7 +21,7 @@ const skipFlag = "--experimental-peer-skip-client-san-verification";
 
 export class PeerTls {
   /** For incoming connections. */
-  readonly gate: CallerGate;
+  readonly gate: TlsAcceptor;
   readonly #isAuto: boolean;
   readonly #fromAnywhere: boolean;
   /** For outgoing connections. */
@@ -31,7 +31,7 @@ export class PeerTls {
   constructor(settings: PeerTlsSettings | AutoTls, log: Log) {
     this.#isAuto = "auto" in settings;
     this.#fromAnywhere = "fromAnywhere" in settings && settings.fromAnywhere === true;
-    this.gate = new CallerGate({ settings, log, clock: steadyClock });
+    this.gate = new TlsAcceptor({ settings, log, clock: steadyClock });
     this.#files = new TlsFiles(forCalls(settings), log);
   }
 

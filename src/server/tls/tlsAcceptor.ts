@@ -2,7 +2,7 @@
 // checks those of callers.
 import type { Server, TLSSocket, TlsOptions } from "node:tls";
 import type { Clock, Log } from "../../base/ports.ts";
-import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
 import { asksCallers, type CallerRules, callerFault } from "./certificatePolicy.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
@@ -32,17 +32,17 @@ export interface CallerGateOptions {
   readonly clock: Clock;
 }
 
-export class CallerGate {
+export class TlsAcceptor {
   /** Undefined if callers need no certificate. */
   readonly #rules: CallerRules | undefined;
   readonly #files: TlsFiles;
-  readonly #rejections: SeldomLog;
+  readonly #rejections: RateLimitedLog;
 
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
   constructor({ settings, log, clock }: CallerGateOptions) {
     this.#rules = "auto" in settings || !asksCallers(settings) ? undefined : settings;
     this.#files = new TlsFiles({ ...settings, judges: this.asksCallers }, log);
-    this.#rejections = new SeldomLog(log, clock);
+    this.#rejections = new RateLimitedLog(log, clock);
   }
 
   get asksCallers(): boolean {

@@ -98,7 +98,7 @@ export function handshakeHeaders(
 }
 
 /** The acceptor's side: decides on a request to connect. */
-export function judgeHandshake(
+export function checkHandshake(
   request: { readonly url?: string | undefined; readonly headers: IncomingHttpHeaders },
   self: PeerIdentity,
   standingOf: StandingOf,

@@ -9,7 +9,7 @@ import type { DialTarget } from "./peerDialler.ts";
 /** Between two knocks; longer than the dialler's longest pause. */
 export const knockMs = 5_000;
 
-export class Knocker {
+export class Prober {
   readonly #target: DialTarget;
   readonly #isConnected: () => boolean;
   readonly #timer: NodeJS.Timeout;

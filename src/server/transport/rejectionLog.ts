@@ -1,6 +1,6 @@
 // Logs refused connections: the first of a kind as a warning, its repeats less often.
 import type { Clock, Log } from "../../base/ports.ts";
-import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 
 import { steadyClock } from "./steadyClock.ts";
 
@@ -10,13 +10,13 @@ export interface Refused {
   readonly why: string;
 }
 
-export class RefusalLog {
+export class RejectionLog {
   readonly #log: Log;
-  readonly #seldom: SeldomLog;
+  readonly #seldom: RateLimitedLog;
 
   constructor(log: Log, clock: Clock = steadyClock) {
     this.#log = log;
-    this.#seldom = new SeldomLog(log, clock);
+    this.#seldom = new RateLimitedLog(log, clock);
   }
 
   /** @param expected whether this refusal is part of normal operation. */

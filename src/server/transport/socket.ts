@@ -7,14 +7,14 @@ import { type WebSocket, WebSocketServer } from "ws";
 import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import type { Log, Random } from "../../base/ports.ts";
-import { SeldomLog } from "../../base/rateLimitedLog.ts";
+import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { defaultFrameLimits } from "../../member/peer/frame.ts";
 import type { LinkCounters, PeerLink } from "../../member/peer/link.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
   answerLines,
+  checkHandshake,
   dials,
-  judgeHandshake,
   knockAnswer,
   type PeerIdentity,
   type PeerLane,
@@ -25,8 +25,8 @@ import {
   versionWith,
 } from "./handshake.ts";
 import { PeerDialler } from "./peerDialler.ts";
-import { Knocker } from "./prober.ts";
-import { RefusalLog } from "./rejectionLog.ts";
+import { Prober } from "./prober.ts";
+import { RejectionLog } from "./rejectionLog.ts";
 import { steadyClock } from "./steadyClock.ts";
 
 export interface SocketLinkLimits {
@@ -85,7 +85,7 @@ interface Peer {
   readonly main: Lane;
   readonly bulk: Lane;
   /** Only for peers that dial this member. */
-  readonly knocker: Knocker | undefined;
+  readonly knocker: Prober | undefined;
   /** Protocol version, agreed when the main connection opened; 0 before. */
   version: number;
 }
@@ -121,8 +121,8 @@ export class SocketLink implements PeerLink {
   readonly #heartbeat: NodeJS.Timeout;
   #closed = false;
   readonly #standingOf: StandingOf;
-  readonly #refusals: RefusalLog;
-  readonly #errors: SeldomLog;
+  readonly #refusals: RejectionLog;
+  readonly #errors: RateLimitedLog;
   #openedCount = 0;
   #droppedFrames = 0;
   #badFrames = 0;
@@ -130,8 +130,8 @@ export class SocketLink implements PeerLink {
 
   constructor(options: SocketLinkOptions) {
     this.#options = options;
-    this.#refusals = new RefusalLog(options.log);
-    this.#errors = new SeldomLog(options.log, steadyClock);
+    this.#refusals = new RejectionLog(options.log);
+    this.#errors = new RateLimitedLog(options.log, steadyClock);
     this.#standingOf =
       options.standingOf ?? ((id) => (this.#peers.has(id) ? "member" : "stranger"));
     this.#limits = { ...defaultSocketLinkLimits, ...options.limits };
@@ -197,7 +197,7 @@ export class SocketLink implements PeerLink {
       main: lane("main"),
       bulk: lane("bulk"),
       version: 0,
-      knocker: isDialler ? undefined : new Knocker(target, () => peer.main.socket !== undefined),
+      knocker: isDialler ? undefined : new Prober(target, () => peer.main.socket !== undefined),
     };
     this.#peers.set(id, peer);
     peer.main.dialler?.dial();
@@ -222,7 +222,7 @@ export class SocketLink implements PeerLink {
   /** Handles an HTTP server's `upgrade` event. */
   accept(request: IncomingMessage, stream: Duplex, head: Buffer): void {
     const { self } = this.#options;
-    const verdict = judgeHandshake(request, self, this.#standingOf);
+    const verdict = checkHandshake(request, self, this.#standingOf);
     const peer = verdict.kind === "accepted" ? this.#peers.get(verdict.from) : undefined;
     if (verdict.kind === "refused") {
       this.#refusedHandshakes++;

@@ -10,7 +10,7 @@ const name = "leases";
 export const leaseKeysFrom = "n";
 const leaseKeysTo = "o";
 
-export class LeaseJudge {
+export class LeaseChecker {
   readonly #nowUs: () => number;
   /** A member's clock may be this much faster than time, in parts of 1000. */
   readonly #driftMax: number;

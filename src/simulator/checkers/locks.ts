@@ -25,7 +25,7 @@ export interface GivenTurn {
   readonly floor: number;
 }
 
-export class LockJudge {
+export class LockChecker {
   readonly #lives: PlaceLife[] = [];
 
   /** Places that nobody has taken away. */

@@ -31,7 +31,7 @@ const denied = "etcdserver: permission denied";
 const oldRevision = "etcdserver: revision of auth store is old";
 const nobody = "etcdserver: user name is empty";
 
-export class RightsJudge {
+export class PermissionChecker {
   /** What each value came to, as its writer was told. */
   readonly #told = new Map<string, Verdict>();
   readonly #looks: Look[] = [];

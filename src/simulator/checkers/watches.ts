@@ -19,7 +19,7 @@ export interface Watched {
   readonly noDelete: boolean;
 }
 
-export class WatchJudge {
+export class WatchChecker {
   readonly #history: History;
   /** Highest revision that anybody asked to compact. */
   #compacted = 0;
@@ -47,13 +47,13 @@ export class WatchJudge {
 export class WatchView {
   readonly watched: Watched;
   readonly #title: string;
-  readonly #judge: WatchJudge;
+  readonly #judge: WatchChecker;
   /** Everything wanted below this has been told. */
   #next: number;
   /** Events of an answer that is not complete. */
   #pieces: WatchEventMessage[] = [];
 
-  constructor(title: string, watched: Watched, parts: { judge: WatchJudge; next: number }) {
+  constructor(title: string, watched: Watched, parts: { judge: WatchChecker; next: number }) {
     this.watched = watched;
     this.#title = title;
     this.#judge = parts.judge;

@@ -46,10 +46,10 @@ import { AuthState } from "../auth/authState.ts";
 import { decodeAuthChange } from "../auth/changes.ts";
 import { Lessor } from "../lease/lessor.ts";
 import type { HashKind, HashRun } from "../mvcc/hash.ts";
-import { Allowance } from "../mvcc/readBudget.ts";
+import { ReadBudget } from "../mvcc/readBudget.ts";
 import { Store, type StoreOptions } from "../mvcc/store.ts";
 import { Alarms } from "./alarms.ts";
-import { ApplyTally } from "./applyCounters.ts";
+import { ApplyCounters } from "./applyCounters.ts";
 import { bodyOfCalled } from "./calledCommand.ts";
 import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
 import { Downgrade } from "./downgrade.ts";
@@ -82,7 +82,7 @@ export interface ApplierOptions extends StoreOptions {
   /** It has been given all leases of the engine. */
   readonly lessor?: Lessor;
   readonly gates?: Gates;
-  readonly tally?: ApplyTally;
+  readonly tally?: ApplyCounters;
   /** Measures commands, except plain puts, which cannot be slow by themselves. */
   readonly times?: ApplyTimes;
   readonly readBounds?: ReadBounds;
@@ -109,7 +109,7 @@ export class Applier {
    * whole request.
    */
   #gateOfPlain: "none" | "permission" | "whole" = "none";
-  readonly #tally: ApplyTally;
+  readonly #tally: ApplyCounters;
   readonly #times: ApplyTimes | undefined;
   readonly #readBounds: ReadBounds;
   readonly #plain = new PlainPut();
@@ -128,7 +128,7 @@ export class Applier {
       downgrade: Downgrade;
       origins: Origins;
       gates: Gates;
-      tally: ApplyTally;
+      tally: ApplyCounters;
       times: ApplyTimes | undefined;
       readBounds: ReadBounds;
     },
@@ -161,7 +161,7 @@ export class Applier {
     const alarms = Alarms.load(engine);
     const auth = AuthState.load(engine);
     const downgrade = Downgrade.load(engine);
-    const tally = options.tally ?? new ApplyTally();
+    const tally = options.tally ?? new ApplyCounters();
     const { times, gates = {}, readBounds = defaultReadBounds } = options;
     return new Applier(store, {
       members,
@@ -437,7 +437,7 @@ export class Applier {
     const error = this.#refusal({ kind: "deleteRange", request });
     if (error !== undefined) return refused(error);
     this.store.write.begin();
-    const allowance = wanted ? new Allowance(this.#readBounds) : undefined;
+    const allowance = wanted ? new ReadBudget(this.#readBounds) : undefined;
     const result = deleteRange(this.store, request, allowance);
     this.store.write.end();
     return result;

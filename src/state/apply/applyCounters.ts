@@ -7,7 +7,7 @@ import type { Outcome } from "./outcome.ts";
 const kindsMax = 16;
 const ttlBoundsSec = exponentialBounds(1, 2, 24);
 
-export class ApplyTally {
+export class ApplyCounters {
   /** Number of commands by kind. */
   readonly done = new Float64Array(kindsMax);
   readonly refused = new Float64Array(kindsMax);

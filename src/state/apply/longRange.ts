@@ -6,7 +6,7 @@ import { encodeRows } from "../../protocol/proto/rangeParts.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
 import { isByKey, keyRange, Target } from "../mvcc/rangeQuery.ts";
 import type { RangeSteps, StepBounds } from "../mvcc/rangeSteps.ts";
-import { AnswerBytes } from "../mvcc/responseBytes.ts";
+import { ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { LongRangeOutcome, RangeOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
@@ -59,7 +59,7 @@ export class LongRange {
     this.#letGo = store.hold(at);
     this.#reading = new RangeReading(store.read.steps(this.request, at), {
       revision: store.revision,
-      answer: new AnswerBytes(this.#parts.bytesMax),
+      answer: new ResponseBytes(this.#parts.bytesMax),
     });
     return this.#reading;
   }
@@ -70,14 +70,14 @@ export class RangeReading {
   readonly #steps: RangeSteps;
   /** Revision for the header. */
   readonly #revision: Revision;
-  readonly #answer: AnswerBytes;
+  readonly #answer: ResponseBytes;
   readonly #parts: Uint8Array[] = [];
   #rowCount = 0;
 
   /** @param where.answer the answer that contains the range. */
   constructor(
     steps: RangeSteps,
-    where: { readonly revision: Revision; readonly answer: AnswerBytes },
+    where: { readonly revision: Revision; readonly answer: ResponseBytes },
   ) {
     this.#steps = steps;
     this.#revision = where.revision;
@@ -120,7 +120,8 @@ export function beginRange(
   { bytesMax, bounds = defaultReadBounds }: { bytesMax: number; bounds?: ReadBounds },
 ): RangeOutcome | LongRange {
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
-  if (request.rangeEnd.length === 0) return range(store, request, new AnswerBytes(parts.bytesMax));
+  if (request.rangeEnd.length === 0)
+    return range(store, request, new ResponseBytes(parts.bytesMax));
   if (keysToLookAt(store, request) >= bounds.keysAtOnce) return begun(store, request, parts);
   const answer = bytesOfAttempt(parts.bytesMax, bounds);
   try {

@@ -6,7 +6,7 @@ import type { Compare, RangeRequest, RequestOp, TxnRequest } from "../../protoco
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { StepBounds } from "../mvcc/rangeSteps.ts";
-import { AnswerBytes } from "../mvcc/responseBytes.ts";
+import { ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { GuardRun } from "./compare.ts";
 import { hasLongCompares, mayHaveLongCompares } from "./longCompares.ts";
@@ -54,7 +54,7 @@ export class LongTxn {
 class TxnRun {
   readonly store: Store;
   readonly #request: TxnRequest;
-  readonly #answer: AnswerBytes;
+  readonly #answer: ResponseBytes;
   readonly #revision: Revision;
   readonly #compacted: number;
   readonly #results: LongRangeOutcome[] = [];
@@ -66,7 +66,7 @@ class TxnRun {
   constructor(store: Store, request: TxnRequest, bytesMax: number) {
     this.store = store;
     this.#request = request;
-    this.#answer = new AnswerBytes(bytesMax);
+    this.#answer = new ResponseBytes(bytesMax);
     this.#revision = store.revision;
     this.#compacted = store.compactedRevision;
     this.#guards = new GuardRun(store, request.compare, store.revision);

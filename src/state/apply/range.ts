@@ -1,7 +1,7 @@
 // Executes a range: the store's answer together with the revision for its header.
 
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
-import type { AnswerBytes } from "../mvcc/responseBytes.ts";
+import type { ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { RangeOutcome } from "./outcome.ts";
 
@@ -10,7 +10,7 @@ import type { RangeOutcome } from "./outcome.ts";
  * @param answer the answer that contains the range; undefined: no size limit.
  * @throws {EtcdError} for a compacted or future revision, or if the answer becomes too large.
  */
-export function range(store: Store, request: RangeRequest, answer?: AnswerBytes): RangeOutcome {
+export function range(store: Store, request: RangeRequest, answer?: ResponseBytes): RangeOutcome {
   const { rows, more, count } = store.read.range(request, answer);
   return { kind: "range", revision: store.revision, rows, more, count };
 }

@@ -3,7 +3,7 @@
 
 import { partBytesMin } from "../../protocol/proto/rangeParts.ts";
 import type { StepBounds } from "../mvcc/rangeSteps.ts";
-import { AnswerBytes, ReadBytes } from "../mvcc/responseBytes.ts";
+import { ReadBytes, ResponseBytes } from "../mvcc/responseBytes.ts";
 
 export interface ReadBounds {
   /**
@@ -24,5 +24,5 @@ export const defaultReadBounds: ReadBounds = {
 };
 
 /** Measures a read that is tried at once, for an answer of at most `bytesMax`. */
-export const bytesOfAttempt = (bytesMax: number, { bytesAtOnce }: ReadBounds): AnswerBytes =>
-  bytesMax <= bytesAtOnce ? new AnswerBytes(bytesMax) : new ReadBytes(bytesAtOnce);
+export const bytesOfAttempt = (bytesMax: number, { bytesAtOnce }: ReadBounds): ResponseBytes =>
+  bytesMax <= bytesAtOnce ? new ResponseBytes(bytesMax) : new ReadBytes(bytesAtOnce);

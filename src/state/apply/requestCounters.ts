@@ -21,7 +21,7 @@ export class Durations {
   }
 }
 
-export class RequestTally {
+export class RequestCounters {
   /** From a request to its answer. */
   readonly ranges = new Durations();
   readonly readOnlyTxns = new Durations();

@@ -4,8 +4,8 @@
 import { Revision } from "../../base/brand.ts";
 import { type EtcdError, errCompacted, errFutureRevision } from "../../base/errors.ts";
 import type { RangeRequest, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
-import { Allowance } from "../mvcc/readBudget.ts";
-import { type AnswerBytes, ReadBytes } from "../mvcc/responseBytes.ts";
+import { ReadBudget } from "../mvcc/readBudget.ts";
+import { ReadBytes, type ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { byFindings, type Decide } from "./checkedCompares.ts";
 import { allHold } from "./compare.ts";
@@ -30,11 +30,11 @@ interface Wish {
    * Counts the size of all ranges. Undefined for txns from the log, whose result must not depend on
    * a member's limits.
    */
-  readonly answer?: AnswerBytes;
+  readonly answer?: ResponseBytes;
   /** For txns from the log: longer ranges are read after the txn. */
   readonly bounds?: ReadBounds;
   /** For txns from the log whose results are needed. */
-  readonly allowance?: Allowance | undefined;
+  readonly allowance?: ReadBudget | undefined;
 }
 
 /** As in etcd, headers of nested txns are empty. */
@@ -51,7 +51,7 @@ export function txn(
   const error = putRefusal(store, plan) ?? rangeRefusal(store, plan);
   if (error !== undefined) return wanted ? { kind: "refused", error } : undefined;
   store.write.begin();
-  const allowance = wanted ? new Allowance(bounds) : undefined;
+  const allowance = wanted ? new ReadBudget(bounds) : undefined;
   const results = execute(store, plan, { wanted, bounds, allowance });
   const revision = store.write.end();
   if (!wanted) return undefined;
@@ -62,7 +62,7 @@ export function txn(
  * Executes a txn without writes on the present state.
  * @throws {EtcdError} for a compacted or future revision, or if the answer becomes too large.
  */
-export function readTxn(store: Store, request: TxnRequest, answer: AnswerBytes): TxnOutcome {
+export function readTxn(store: Store, request: TxnRequest, answer: ResponseBytes): TxnOutcome {
   const plan = planOf(store, request);
   const error = rangeRefusal(store, plan);
   if (error !== undefined) throw error;

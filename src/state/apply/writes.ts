@@ -8,7 +8,7 @@ import type { PlainPut } from "../../protocol/proto/plainPut.ts";
 import { pairOf, rowLease, rowValue } from "../../protocol/proto/row.ts";
 import { PreviousRows } from "../mvcc/previousRows.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
-import type { Allowance } from "../mvcc/readBudget.ts";
+import type { ReadBudget } from "../mvcc/readBudget.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { DeleteRangeOutcome, PutOutcome } from "./outcome.ts";
 
@@ -51,7 +51,7 @@ export function put(store: Store, request: PutRequest, wanted: boolean): PutOutc
 export function putWithPrevious(
   store: Store,
   request: PutRequest,
-  allowance: Allowance,
+  allowance: ReadBudget,
 ): PutOutcome {
   const previous = new PreviousRows(allowance);
   store.write.notePrevious(request.key, previous);
@@ -76,7 +76,7 @@ export function putPlain(store: Store, plain: PlainPut, wanted: boolean): PutOut
 export function deleteRange(
   store: Store,
   request: DeleteRangeRequest,
-  allowance: Allowance | undefined,
+  allowance: ReadBudget | undefined,
 ): DeleteRangeOutcome | undefined {
   const prev = request.prevKv && allowance ? new PreviousRows(allowance) : undefined;
   const deleted =

@@ -8,11 +8,11 @@ export interface SlotList {
   at(position: number): number;
 }
 
-export interface EndedChunk {
+export interface DeletedChunk {
   readonly slots: Uint32Array;
   readonly count: number;
   /** The deletion that has yet to mark the keys of this chunk. Until then, only dead keys may leave. */
-  ending: EndedKeys | undefined;
+  ending: DeletedKeys | undefined;
   /** Position of the first of those keys in that deletion. */
   endingFrom: number;
 }
@@ -23,11 +23,11 @@ export interface Marks {
   mark(slots: Uint32Array, position: number): void;
 }
 
-export class EndedKeys implements SlotList {
+export class DeletedKeys implements SlotList {
   /** 0 where a key is not listed yet. */
   readonly #slots: Uint32Array;
   readonly #marks: Marks;
-  readonly #chunks: EndedChunk[] = [];
+  readonly #chunks: DeletedChunk[] = [];
   /** Position of the first key of each chunk. */
   readonly #starts: number[] = [];
   /** The chunks before this one are marked. */
@@ -58,7 +58,7 @@ export class EndedKeys implements SlotList {
   }
 
   /** Adds all living keys of a chunk, from this position on. */
-  add(chunk: EndedChunk, position: number): void {
+  add(chunk: DeletedChunk, position: number): void {
     chunk.ending = this;
     chunk.endingFrom = position;
     this.#chunks.push(chunk);
@@ -72,7 +72,7 @@ export class EndedKeys implements SlotList {
     }
   }
 
-  mark(chunk: EndedChunk): void {
+  mark(chunk: DeletedChunk): void {
     chunk.ending = undefined;
     const { slots, count, endingFrom } = chunk;
     let to = endingFrom;

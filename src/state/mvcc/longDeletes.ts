@@ -2,7 +2,7 @@
 // effect at once, by a note on each chunk of keys (endedKeys.ts). Later each key gets a mark, and
 // then its tombstone: in steps, or when the key is needed.
 import { assert } from "../../base/assert.ts";
-import { EndedKeys } from "./deletedKeys.ts";
+import { DeletedKeys } from "./deletedKeys.ts";
 import type { KeyTable } from "./keyTable.ts";
 import type { SortedKeys } from "./sortedKeys.ts";
 
@@ -16,7 +16,7 @@ interface LongDelete {
   readonly main: number;
   /** Sub-revision of the first slot; the others follow consecutively. */
   readonly sub: number;
-  readonly keys: EndedKeys;
+  readonly keys: DeletedKeys;
   /** Number of places used by earlier deletions. */
   readonly before: number;
   /** Position of the next slot; all before it are settled. */
@@ -32,7 +32,7 @@ export class LongDeletes {
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
   /** Deletions that may have unmarked keys. */
-  readonly #unmarked: EndedKeys[] = [];
+  readonly #unmarked: DeletedKeys[] = [];
   /**
    * For each slot, its place among the slots of all deletions, starting with 1; 0 if no tombstone
    * is missing.
@@ -56,7 +56,7 @@ export class LongDeletes {
   }
 
   /** Begins a deletion of this many existing keys. The caller adds them to the result. */
-  begin(count: number, first: OwedTombstone): EndedKeys {
+  begin(count: number, first: OwedTombstone): DeletedKeys {
     const { slotEnd } = this.#table;
     if (slotEnd > this.#places.length) {
       // Leave room, or each new key would make the next deletion copy all places.
@@ -65,7 +65,7 @@ export class LongDeletes {
       this.#places = places;
     }
     const before = this.#placeCount;
-    const keys = new EndedKeys(count, {
+    const keys = new DeletedKeys(count, {
       seemsAlive: (slot) => this.seemsAlive(slot),
       mark: (slots, position) => numberSlots(slots, this.#places, before + position + 1),
     });
@@ -123,7 +123,7 @@ export class LongDeletes {
   }
 }
 
-const isUnmarked = (keys: EndedKeys): boolean => !keys.isMarked;
+const isUnmarked = (keys: DeletedKeys): boolean => !keys.isMarked;
 
 /**
  * Gives the slots consecutive numbers in `places`. A loop that runs once starts in the interpreter;

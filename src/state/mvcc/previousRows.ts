@@ -4,7 +4,7 @@
 
 import { errTimeoutLeaderFail } from "../../base/errors.ts";
 import type { SlotList } from "./deletedKeys.ts";
-import type { Allowance } from "./readBudget.ts";
+import type { ReadBudget } from "./readBudget.ts";
 import type { StoreState } from "./state.ts";
 
 interface Unread {
@@ -20,12 +20,12 @@ interface Unread {
 
 export class PreviousRows {
   readonly rows: Uint8Array[] = [];
-  readonly #allowance: Allowance | undefined;
+  readonly #allowance: ReadBudget | undefined;
   #unread: Unread | undefined;
   /** The slots of `#unread`, if they are added one by one. */
   #slots: number[] | undefined;
 
-  constructor(allowance?: Allowance) {
+  constructor(allowance?: ReadBudget) {
     this.#allowance = allowance;
   }
 

@@ -8,7 +8,7 @@ import { hasFilter, keyRange, Order, passes, type RangeQuery, Target } from "./r
 import type { KeyBounds } from "./sortedKeys.ts";
 import { type Find, rankOf } from "./sortedRuns.ts";
 import type { StoreState } from "./state.ts";
-import { BestFinds } from "./topResults.ts";
+import { TopResults } from "./topResults.ts";
 
 /** Limits of one step. It ends when it reaches any of them. */
 export interface StepBounds {
@@ -29,7 +29,7 @@ export class RangeSteps {
   readonly #rowsMax: number;
   readonly #hasFilter: boolean;
   /** Undefined if the answer is in the order of keys. */
-  readonly #best: BestFinds | undefined;
+  readonly #best: TopResults | undefined;
   /** Number of matching keys after which only counting is left. */
   readonly #matchedMax: number;
   /** Whether the keys were counted at the start. */
@@ -64,7 +64,7 @@ export class RangeSteps {
     // As in etcd, order NONE with a target other than KEY applies the limit before sorting.
     const isCut = isByKey || (sortOrder === Order.none && !this.#hasFilter);
     this.#matchedMax = isCut ? this.#rowsMax + 1 : Number.POSITIVE_INFINITY;
-    if (!isByKey) this.#best = new BestFinds({ isDown, limit: this.#rowsMax });
+    if (!isByKey) this.#best = new TopResults({ isDown, limit: this.#rowsMax });
   }
 
   /** Living keys in the whole range; correct after the last step. */
@@ -153,7 +153,7 @@ export class RangeSteps {
   }
 
   /** @returns false if all rows were returned. */
-  #tell(best: BestFinds, bounds: StepBounds, rows: Uint8Array[]): boolean {
+  #tell(best: TopResults, bounds: StepBounds, rows: Uint8Array[]): boolean {
     while (this.#told < this.#rowsMax && !this.#isFull(bounds)) {
       const find = best.take();
       if (find === undefined) return false;

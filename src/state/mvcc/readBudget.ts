@@ -1,6 +1,6 @@
 // What a write may still read at once for its answer, over all its operations. The member that
 // answers reads the rest in steps after the write.
-export class Allowance {
+export class ReadBudget {
   #keys: number;
   #bytes: number;
 

@@ -18,7 +18,7 @@ import {
   Target,
 } from "./rangeQuery.ts";
 import { RangeSteps } from "./rangeSteps.ts";
-import type { AnswerBytes } from "./responseBytes.ts";
+import type { ResponseBytes } from "./responseBytes.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
 import type { StoreState } from "./state.ts";
 
@@ -48,7 +48,7 @@ export class ReadView {
    * @param answer the answer that the rows belong to; undefined: no size limit.
    * @throws {EtcdError} for a compacted or future revision, or if the answer becomes too large.
    */
-  range(query: RangeQuery, answer?: AnswerBytes): RangeRows {
+  range(query: RangeQuery, answer?: ResponseBytes): RangeRows {
     const current = this.#state.revision;
     const refusal = this.refusalAt(query.revision);
     if (refusal !== undefined) throw refusal;
@@ -173,7 +173,7 @@ export class ReadView {
     return this.#state.rows.read(version.modified, version.sub);
   }
 
-  #point(query: RangeQuery, revision: number, answer?: AnswerBytes): RangeRows {
+  #point(query: RangeQuery, revision: number, answer?: ResponseBytes): RangeRows {
     const { index, rows } = this.#state;
     const slot = index.find(spanOf(query.key));
     if (slot === noKey) return nothing;
@@ -195,7 +195,7 @@ export class ReadView {
    * A fast path for the usual range. It returns the same as `#list`, without creating a version
    * object per key.
    */
-  #listNow(query: RangeQuery, range: KeyBounds, answer?: AnswerBytes): RangeRows {
+  #listNow(query: RangeQuery, range: KeyBounds, answer?: ResponseBytes): RangeRows {
     const rowsMax = query.limit > 0 ? query.limit : Number.MAX_SAFE_INTEGER;
     const { index, rows: source } = this.#state;
     const rows: Uint8Array[] = [];
@@ -233,7 +233,7 @@ export class ReadView {
     return { versions: found, count };
   }
 
-  #answer(query: RangeQuery, { versions, count }: Found, answer?: AnswerBytes): RangeRows {
+  #answer(query: RangeQuery, { versions, count }: Found, answer?: ResponseBytes): RangeRows {
     const kept = hasFilter(query) ? versions.filter((version) => passes(query, version)) : versions;
     const sorted = this.#sorted(query, kept, answer);
     const more = query.limit > 0 && sorted.length > query.limit;
@@ -255,7 +255,7 @@ export class ReadView {
   #sorted(
     query: RangeQuery,
     found: readonly KeyVersion[],
-    answer: AnswerBytes | undefined,
+    answer: ResponseBytes | undefined,
   ): readonly KeyVersion[] {
     const down = query.sortOrder === Order.descend;
     switch (query.sortTarget) {
@@ -283,7 +283,7 @@ export class ReadView {
   #sortedByValue(
     found: readonly KeyVersion[],
     down: boolean,
-    answer: AnswerBytes | undefined,
+    answer: ResponseBytes | undefined,
   ): readonly KeyVersion[] {
     const pairs = found.map((version) => {
       const row = this.rowOf(version);

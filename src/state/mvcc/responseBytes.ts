@@ -1,7 +1,7 @@
 // Measures an answer while its rows are read, so that one above the limit is not read completely.
-import { errAnswerTooLarge } from "../../base/errors.ts";
+import { errResponseTooLarge } from "../../base/errors.ts";
 
-export class AnswerBytes {
+export class ResponseBytes {
   readonly #max: number;
   #read: number;
 
@@ -32,17 +32,17 @@ export class AnswerBytes {
 
   /** @throws {EtcdError} if the answer would be too large with this many more bytes. */
   expect(bytes: number): void {
-    if (this.#read + bytes > this.#max) throw errAnswerTooLarge(this.#read + bytes, this.#max);
+    if (this.#read + bytes > this.#max) throw errResponseTooLarge(this.#read + bytes, this.#max);
   }
 
   /** A copy, for rows that are read before they become a part of the answer. */
-  fork(): AnswerBytes {
-    return new AnswerBytes(this.#max, this.#read);
+  fork(): ResponseBytes {
+    return new ResponseBytes(this.#max, this.#read);
   }
 }
 
 /** Limits the work of a read: values count even if the answer leaves them out. */
-export class ReadBytes extends AnswerBytes {
+export class ReadBytes extends ResponseBytes {
   override add(row: Uint8Array, read = row): void {
     super.add(read);
   }

@@ -2,10 +2,10 @@
 
 import { assert } from "../../base/assert.ts";
 import { type ByteSpan, spanOf } from "../../base/bytes.ts";
-import type { EndedChunk, EndedKeys } from "./deletedKeys.ts";
+import type { DeletedChunk, DeletedKeys } from "./deletedKeys.ts";
 import { type KeyTable, noKey } from "./keyTable.ts";
 
-interface Chunk extends EndedChunk {
+interface Chunk extends DeletedChunk {
   /** The slots [0, count) in ascending order of keys; never empty. */
   readonly slots: Uint32Array;
   count: number;
@@ -116,7 +116,7 @@ export class SortedKeys {
   }
 
   /** Counts the existing keys of a range as deleted, and adds them to `ended`. */
-  endAll(range: KeyBounds, ended: EndedKeys): void {
+  endAll(range: KeyBounds, ended: DeletedKeys): void {
     let position = 0;
     this.#visitChunks(range, (chunk, from, to) => {
       const before = chunk.dead;

@@ -6,7 +6,7 @@ import { type Find, SortedRuns } from "./sortedRuns.ts";
 const spareFinds = 8_192;
 const spareBytes = 16 << 20;
 
-export class BestFinds {
+export class TopResults {
   readonly #isDown: boolean;
   readonly #limit: number;
   #runs: SortedRuns;

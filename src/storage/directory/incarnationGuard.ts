@@ -7,7 +7,7 @@ import path from "node:path";
 import { identityName } from "./dataDir.ts";
 import { DataDirError } from "./dataDirError.ts";
 
-export class LifeGuard {
+export class IncarnationGuard {
   readonly #directory: string;
   readonly #file: string;
   readonly #incarnation: number;

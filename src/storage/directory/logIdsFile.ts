@@ -10,7 +10,7 @@ export const birthsName = "births.json";
 /** Each member that ever joined has a line; beyond this the oldest are removed. */
 const peersMax = 1_024;
 
-export class BirthsFile {
+export class LogIdsFile {
   readonly #file: string;
   readonly #births: Map<MemberId, number>;
 

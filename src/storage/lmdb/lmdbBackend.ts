@@ -14,7 +14,7 @@ import type { ThreadGate } from "../../base/threadGate.ts";
 import type { EngineName, StoreEngine } from "../engineNames.ts";
 import { IncomingSteps, type SwapKind } from "../incomingSteps.ts";
 import { writeJsonFile } from "../jsonFile.ts";
-import type { IncomingStore, StoreHome, StoreMoment } from "../storeBackend.ts";
+import type { IncomingStore, StoreBackend, StoreMoment } from "../storeBackend.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import {
   dataName,
@@ -30,27 +30,27 @@ import type { StoreOwner } from "./lmdbOwner.ts";
 import { dataVersionOf } from "./lmdbPages.ts";
 
 /** Points at which tests kill the process, in this order. */
-export type HomeStep =
+export type BackendStep =
   | ("begun" | "synced" | "finished")
   | ("closed" | "renamed" | "opened" | "removed");
 
-export interface LmdbHomeOptions extends StoreBootOptions, ConvertOptions {
+export interface LmdbBackendOptions extends StoreBootOptions, ConvertOptions {
   /** Package that binds LMDB. Missing: as with `auto`. */
   readonly engine?: StoreEngine;
   readonly mapBytes: number;
   readonly owner: StoreOwner;
   readonly gate?: ThreadGate;
-  readonly onStep?: (step: HomeStep) => void;
+  readonly onStep?: (step: BackendStep) => void;
 }
 
-type ChosenOptions = LmdbHomeOptions & { readonly engine: EngineName };
+type ChosenOptions = LmdbBackendOptions & { readonly engine: EngineName };
 type Done = (error: Error | undefined) => void;
 
 /**
  * @throws {EngineFault} if the store belongs to another member, cannot be opened, or is lost for
  * good.
  */
-export function openLmdbHome(options: LmdbHomeOptions): LmdbStoreHome {
+export function openLmdbBackend(options: LmdbBackendOptions): LmdbBackend {
   const { directory } = options;
   try {
     let isChecked = prepareStore(options);
@@ -63,13 +63,13 @@ export function openLmdbHome(options: LmdbHomeOptions): LmdbStoreHome {
     }
     // Stores that are built beside it use the same package.
     const chosen = { ...options, engine: addon.name };
-    return new LmdbStoreHome(chosen, new LmdbEngine({ ...chosen, isChecked }));
+    return new LmdbBackend(chosen, new LmdbEngine({ ...chosen, isChecked }));
   } catch (error) {
     throw faultOf(error, directory);
   }
 }
 
-export class LmdbStoreHome implements StoreHome {
+export class LmdbBackend implements StoreBackend {
   readonly #options: ChosenOptions;
   #engine: LmdbEngine;
   #incoming: LmdbIncoming | undefined;
@@ -78,7 +78,7 @@ export class LmdbStoreHome implements StoreHome {
   /** Unfinished removals of abandoned stores and replaced files, on libuv's pool. */
   readonly #endings = new Set<Promise<void>>();
 
-  /** Use `openLmdbHome`. */
+  /** Use `openLmdbBackend`. */
   constructor(options: ChosenOptions, engine: LmdbEngine) {
     this.#options = options;
     this.#engine = engine;
@@ -169,7 +169,7 @@ class LmdbIncoming {
   readonly #oldPath: string;
   /** Open from when all rows are written until the old file has been replaced. */
   #oldFile: fs.promises.FileHandle | undefined;
-  readonly #onStep: ((step: HomeStep) => void) | undefined;
+  readonly #onStep: ((step: BackendStep) => void) | undefined;
   #finishing: Promise<void> = Promise.resolve();
 
   constructor(
@@ -179,7 +179,7 @@ class LmdbIncoming {
       mapBytes: number;
       owner: StoreOwner;
       gate?: ThreadGate;
-      onStep: ((step: HomeStep) => void) | undefined;
+      onStep: ((step: BackendStep) => void) | undefined;
     },
     oldPath: string,
     home: Owner,

@@ -7,7 +7,7 @@ import fs from "node:fs";
 import path from "node:path";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { Table } from "../engine.ts";
-import { EngineFault, type MissingRoom } from "../engineFault.ts";
+import { EngineFault, type MissingSpace } from "../engineFault.ts";
 import { giveToOwner } from "../fileOwner.ts";
 import { rowHeadBytes } from "../tables.ts";
 import type { LmdbAddon, LmdbEnv } from "./lmdbAddon.ts";
@@ -113,7 +113,7 @@ function writeAnew(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions):
   }
 }
 
-function withRoom(fault: EngineFault, room: MissingRoom): EngineFault {
+function withRoom(fault: EngineFault, room: MissingSpace): EngineFault {
   if (fault.trouble.kind !== "noSpace") return fault;
   return new EngineFault({ kind: "noSpace", room }, { cause: fault });
 }

@@ -1,17 +1,17 @@
-// The StoreHome port in memory. A crash loses unfinished steps.
+// The StoreBackend port in memory. A crash loses unfinished steps.
 import { assert } from "../../base/assert.ts";
 import { IncomingSteps } from "../incomingSteps.ts";
 import {
   type IncomingStore,
   incomingFate,
-  type StoreHome,
+  type StoreBackend,
   type StoreMoment,
 } from "../storeBackend.ts";
 import { MemoryEngine, type MemoryEngineOptions } from "./memoryEngine.ts";
 
 type Done = (error: Error | undefined) => void;
 
-export class MemoryStoreHome implements StoreHome {
+export class MemoryBackend implements StoreBackend {
   readonly #options: MemoryEngineOptions;
   #engine: MemoryEngine;
   #incoming: { readonly engine: MemoryEngine; readonly steps: IncomingSteps } | undefined;
@@ -46,14 +46,14 @@ export class MemoryStoreHome implements StoreHome {
   }
 
   /** The home after a crash and restart. This one is dead from then on. */
-  afterCrash(logBase: StoreMoment): MemoryStoreHome {
+  afterCrash(logBase: StoreMoment): MemoryBackend {
     this.#dead = true;
     const finished = this.#incoming?.steps.finished;
     this.#incoming?.steps.end();
     const incoming = this.#incoming?.engine.afterCrash();
     const engine = this.#engine.afterCrash();
     const isTaken = incomingFate(finished, logBase) === "take";
-    return new MemoryStoreHome(this.#options, isTaken ? incoming : engine);
+    return new MemoryBackend(this.#options, isTaken ? incoming : engine);
   }
 
   close(): Promise<void> {

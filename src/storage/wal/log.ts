@@ -5,7 +5,7 @@ import type {
   HardState,
   LogReader,
   Membership,
-  RefillFloor,
+  RepairFloor,
   SnapshotMeta,
 } from "../../raft/types.ts";
 
@@ -54,7 +54,7 @@ export interface RaftLog extends LogReader {
    *
    * @param floor of the refill that starts now. It is merged with one that is already under way.
    */
-  restart(base: SnapshotMeta, floor: RefillFloor): void;
+  restart(base: SnapshotMeta, floor: RepairFloor): void;
   /**
    * The disk has no room for the next segment. What is left of the present one is for votes and for what is on its
    * way; without it the log would fail.
@@ -99,7 +99,7 @@ export type LogTrouble =
       readonly applied: number;
     }
   /** Acknowledged entries are missing, and no other voter can have them. */
-  | { readonly kind: "alone"; readonly lastIndex: number; readonly refill: RefillFloor }
+  | { readonly kind: "alone"; readonly lastIndex: number; readonly refill: RepairFloor }
   | { readonly kind: "noSpace"; readonly file: string }
   | { readonly kind: "io"; readonly file: string; readonly code: string };
 

@@ -1,14 +1,14 @@
 // The state that the records of a log add up to. Replay and live writes change it through the same
 // methods.
 import { LogIndex, noMember, Term } from "../../base/brand.ts";
-import type { HardState, RefillFloor, SnapshotMeta } from "../../raft/types.ts";
+import type { HardState, RepairFloor, SnapshotMeta } from "../../raft/types.ts";
 import { EntryIndex, type EntryPlace } from "./entryIndex.ts";
 import type { LogSummary } from "./record.ts";
 
 export const noHardState: HardState = { term: Term(0), vote: noMember, commit: LogIndex(0) };
 
 /** The floor that covers both. */
-export function higherFloor(a: RefillFloor, b: RefillFloor): RefillFloor {
+export function higherFloor(a: RepairFloor, b: RepairFloor): RepairFloor {
   return {
     index: LogIndex(Math.max(a.index, b.index)),
     term: Term(Math.max(a.term, b.term)),
@@ -22,7 +22,7 @@ export class LogState {
   hardState: HardState = noHardState;
   base: SnapshotMeta;
   /** Set while acknowledged entries are missing. */
-  refill: RefillFloor | undefined;
+  refill: RepairFloor | undefined;
   readonly entries = new EntryIndex();
   /** Highest live entry index in each segment. */
   readonly #indexMax = new Map<number, number>();

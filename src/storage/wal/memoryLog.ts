@@ -7,7 +7,7 @@ import type {
   HardState,
   InitialState,
   Membership,
-  RefillFloor,
+  RepairFloor,
   SnapshotMeta,
 } from "../../raft/types.ts";
 import type { LogWrite, RaftLog } from "./log.ts";
@@ -28,7 +28,7 @@ interface Contents {
   hardState: HardState;
   base: SnapshotMeta;
   entries: Entry[];
-  refill?: RefillFloor | undefined;
+  refill?: RepairFloor | undefined;
 }
 
 type Done = (error?: Error) => void;
@@ -146,7 +146,7 @@ export class MemoryLog implements RaftLog {
     this.#settle();
   }
 
-  restart(base: SnapshotMeta, floor: RefillFloor): void {
+  restart(base: SnapshotMeta, floor: RepairFloor): void {
     const { hardState, refill } = this.#now;
     this.#now.base = base;
     this.#now.entries = [];

@@ -5,7 +5,7 @@ import type {
   Entry,
   InitialState,
   Membership,
-  RefillFloor,
+  RepairFloor,
   SnapshotMeta,
 } from "../../raft/types.ts";
 import { EntryReader } from "./entryReader.ts";
@@ -139,7 +139,7 @@ export class DiskRaftLog implements RaftLog {
     if (this.#file.syncNow()) this.#dropSpent();
   }
 
-  restart(base: SnapshotMeta, floor: RefillFloor): void {
+  restart(base: SnapshotMeta, floor: RepairFloor): void {
     const { hardState, refill } = this.#state;
     this.#begin(baseRecordBytes(base) + hardStateRecordBytes + refillRecordBytes);
     this.#reset(base);

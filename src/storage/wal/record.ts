@@ -20,7 +20,7 @@
 import { assert } from "../../base/assert.ts";
 import { LogIndex, MemberId, Term } from "../../base/brand.ts";
 import { crc32c } from "../../base/crc.ts";
-import type { Entry, HardState, Membership, RefillFloor, SnapshotMeta } from "../../raft/types.ts";
+import type { Entry, HardState, Membership, RepairFloor, SnapshotMeta } from "../../raft/types.ts";
 
 export const sectorBytes = 512;
 export const batchHeadBytes = 64;
@@ -52,7 +52,7 @@ export interface LogSummary {
   readonly term: Term;
   readonly vote: MemberId;
   /** Last entry; during a refill not below its floor. */
-  readonly last: RefillFloor;
+  readonly last: RepairFloor;
   readonly isRefilling: boolean;
 }
 
@@ -115,12 +115,12 @@ export function readBatchHead(
 }
 
 /** Reads index and term, 16 bytes. */
-export function readFloor(view: DataView, at: number): RefillFloor {
+export function readFloor(view: DataView, at: number): RepairFloor {
   return { index: LogIndex(readInteger(view, at)), term: Term(readInteger(view, at + 8)) };
 }
 
 /** Writes 16 bytes for `readFloor`. */
-export function writeFloor(view: DataView, at: number, { index, term }: RefillFloor): void {
+export function writeFloor(view: DataView, at: number, { index, term }: RepairFloor): void {
   writeInteger(view, at, index);
   writeInteger(view, at + 8, term);
 }
@@ -244,7 +244,7 @@ export class RecordBuilder {
   }
 
   /** @param floor undefined ends the refill. */
-  addRefill(floor: RefillFloor | undefined): void {
+  addRefill(floor: RepairFloor | undefined): void {
     this.#view.setUint8(this.#length + 13, 0);
     this.#endRecord(RecordType.refill, floor?.index ?? 0, floor?.term ?? 0, 0);
   }

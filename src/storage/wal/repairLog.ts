@@ -10,7 +10,7 @@
 // If the batch of a note is missing, the next start repeats steps 2 to 4.
 import { LogIndex, MemberId, noMember, Term } from "../../base/brand.ts";
 import { crc32c } from "../../base/crc.ts";
-import type { RefillFloor } from "../../raft/types.ts";
+import type { RepairFloor } from "../../raft/types.ts";
 import { LogFault } from "./log.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import type { LogFileOptions } from "./logFile.ts";
@@ -25,17 +25,17 @@ const asideEnding = ".damaged";
 const copyBytes = 1024 * 1024;
 
 /** What the log may have acknowledged, to be stored in the batch `number`. */
-export interface RefillNote {
+export interface RepairNote {
   readonly term: Term;
   readonly vote: MemberId;
-  readonly floor: RefillFloor;
+  readonly floor: RepairFloor;
   /** Number of the first batch after the cut. */
   readonly number: number;
 }
 
-export interface RecoveredForRefill extends Recovered {
+export interface RecoveredForRepair extends Recovered {
   /** Present if files must be set aside. */
-  readonly refill?: { readonly note: RefillNote; readonly isNew: boolean } | undefined;
+  readonly refill?: { readonly note: RepairNote; readonly isNew: boolean } | undefined;
 }
 
 interface RefillOptions extends LogFileOptions {
@@ -48,7 +48,7 @@ interface RefillOptions extends LogFileOptions {
  * @throws {LogFault} if the log is damaged and may not be refilled, or if nothing shows what it had
  * acknowledged.
  */
-export function refillOf(options: RefillOptions, recovered: Recovered): RecoveredForRefill {
+export function refillOf(options: RefillOptions, recovered: Recovered): RecoveredForRepair {
   const { disk, log, mayRefill } = options;
   const { damage, state, nextNumber } = recovered;
   const found = readNote(disk);
@@ -69,7 +69,7 @@ export function refillOf(options: RefillOptions, recovered: Recovered): Recovere
   };
 }
 
-function noteOf({ damage, state, nextNumber }: Recovered): RefillNote {
+function noteOf({ damage, state, nextNumber }: Recovered): RepairNote {
   const summary = damage?.summary;
   if (summary === undefined) throw new LogFault(damage?.trouble ?? { kind: "missing" });
   const { hardState } = state;
@@ -86,7 +86,7 @@ function noteOf({ damage, state, nextNumber }: Recovered): RefillNote {
 export function setAside(
   options: LogFileOptions,
   parts: {
-    readonly note: RefillNote;
+    readonly note: RepairNote;
     readonly isNew: boolean;
     readonly active: OpenSegment;
     readonly rest: readonly OpenSegment[];
@@ -132,7 +132,7 @@ function keepCopy({ disk, log }: LogFileOptions, file: SegmentFile): void {
 //   12 u32 checksum of [16, 56)                                56 zeros; a sector, and once more
 const magic = Buffer.from("QLETREF\n", "latin1");
 
-function writeNote(disk: LogDisk, { term, vote, floor, number }: RefillNote): void {
+function writeNote(disk: LogDisk, { term, vote, floor, number }: RepairNote): void {
   const bytes = new Uint8Array(2 * sectorBytes);
   const view = dataViewOf(bytes);
   bytes.set(magic);
@@ -145,7 +145,7 @@ function writeNote(disk: LogDisk, { term, vote, floor, number }: RefillNote): vo
 }
 
 /** @throws {LogFault} if there is a note that cannot be read. */
-function readNote(disk: LogDisk): RefillNote | undefined {
+function readNote(disk: LogDisk): RepairNote | undefined {
   if (!disk.list().includes(noteName)) return undefined;
   const file = disk.open(noteName);
   const bytes = new Uint8Array(2 * sectorBytes);

@@ -26,7 +26,7 @@
 // earlier ones, and the unused rest of a segment is no gap.
 import { LogIndex, noMember, Term } from "../../base/brand.ts";
 import type { OnProgress } from "../../base/ports.ts";
-import type { RefillFloor, SnapshotMeta } from "../../raft/types.ts";
+import type { RepairFloor, SnapshotMeta } from "../../raft/types.ts";
 import { LogFault, type LogTrouble } from "./log.ts";
 import type { SegmentFile } from "./logDisk.ts";
 import { LogState } from "./logState.ts";
@@ -396,7 +396,7 @@ function lookThrough(
   }
 }
 
-const floorOf = ({ index, term }: RecordHead): RefillFloor => {
+const floorOf = ({ index, term }: RecordHead): RepairFloor => {
   return { index: LogIndex(index), term: Term(term) };
 };
 

@@ -8,7 +8,7 @@ import type {
   StreamReader,
 } from "../../client/connection/channel.ts";
 import { memberOrigin } from "../../server/inspect/memberOrigin.ts";
-import type { Pulse, RosterEntry } from "../../server/inspect/protocol.ts";
+import type { MemberDirectoryEntry, Pulse } from "../../server/inspect/protocol.ts";
 import type { Id } from "../../server/inspect/scene.ts";
 import { type LinkEvents, MemberLink } from "./memberLink.ts";
 
@@ -56,7 +56,7 @@ export class Links implements Channel {
   }
 
   /** Connects to new members, and leaves those that are gone. */
-  follow(roster: readonly RosterEntry[]): void {
+  follow(roster: readonly MemberDirectoryEntry[]): void {
     const urls = roster.filter(({ id }) => id !== this.home.id).flatMap(pageUrlOf);
     for (const url of urls) if (!this.#others.has(url)) this.#others.set(url, this.#open(url));
     for (const [url, link] of this.#others) {
@@ -88,7 +88,7 @@ export class Links implements Channel {
 }
 
 /** One or none. A page with TLS may not connect without it. */
-function pageUrlOf({ clientUrls }: RosterEntry): string[] {
+function pageUrlOf({ clientUrls }: MemberDirectoryEntry): string[] {
   return clientUrls
     .flatMap((text) => memberOrigin(text, location.hostname) ?? [])
     .filter(({ protocol }) => protocol === location.protocol || protocol === "https:")

@@ -9,11 +9,11 @@ import {
   type CallName,
   type Harm,
   type Hello,
+  type MemberDirectoryEntry,
   type Order,
   type Pulse,
   pulseMs,
   type RequestOf,
-  type RosterEntry,
 } from "../../server/inspect/protocol.ts";
 import type { Id, SceneMember } from "../../server/inspect/scene.ts";
 import { messageOf, refreshMs } from "../kit/tasks.ts";
@@ -43,7 +43,7 @@ export class Session {
   readonly client: Client;
   readonly #closing = new AbortController();
   readonly #timer = setInterval(() => this.#addScene(), pulseMs);
-  #roster: readonly RosterEntry[] = [];
+  #roster: readonly MemberDirectoryEntry[] = [];
   #harm: Harm = { down: [], paused: [], cuts: [] };
 
   constructor(credentials: Credentials | undefined) {
@@ -67,7 +67,7 @@ export class Session {
     return this.hello.value?.mayWrite === true;
   }
 
-  get roster(): readonly RosterEntry[] {
+  get roster(): readonly MemberDirectoryEntry[] {
     return this.#roster;
   }
 

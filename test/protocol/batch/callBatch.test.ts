@@ -5,9 +5,9 @@ import fc from "fast-check";
 import { pack, unpackMultiple } from "msgpackr";
 import type { StatusCode } from "../../../src/base/errors.ts";
 import {
-  type AnswerVisitor,
   BatchWriter,
   type CallVisitor,
+  type ResponseVisitor,
   readAnswers,
   readCalls,
 } from "../../../src/protocol/batch/callBatch.ts";
@@ -16,7 +16,7 @@ const copied = (value: unknown): unknown =>
   value instanceof Uint8Array ? Buffer.from(value).toString("hex") : value;
 
 /** Notes every record as its name and fields. */
-function recorder(): { readonly seen: unknown[]; readonly visitor: CallVisitor & AnswerVisitor } {
+function recorder(): { readonly seen: unknown[]; readonly visitor: CallVisitor & ResponseVisitor } {
   const seen: unknown[] = [];
   const note =
     (name: string) =>

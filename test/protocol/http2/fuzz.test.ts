@@ -9,7 +9,7 @@ import { connectionPreface, FrameType } from "../../../src/protocol/http2/frames
 import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";
 import { ByteBudget, defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
 import { ChunkPool } from "../../../src/protocol/http2/output.ts";
-import { AnswerRoom } from "../../../src/protocol/http2/responseCapacity.ts";
+import { ResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
 import type { StreamCall, UnaryMethod } from "../../../src/server/api/call.ts";
 import { defaultGrpcLimits } from "../../../src/server/grpc/exchange.ts";
 import { GrpcServer } from "../../../src/server/grpc/server.ts";
@@ -47,7 +47,7 @@ function testHost(timers: ManualTimers): ConnectionHost {
     usual: usualFields,
     pool: new ChunkPool(),
     timers,
-    answers: new AnswerRoom(100_000),
+    answers: new ResponseCapacity(100_000),
     held: new ByteBudget(200_000),
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
     onDirty() {},

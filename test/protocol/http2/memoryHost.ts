@@ -5,7 +5,7 @@ import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";
 import { ByteBudget, defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
 import { ChunkPool } from "../../../src/protocol/http2/output.ts";
 import { UsualFields } from "../../../src/protocol/http2/responseBlocks.ts";
-import { AnswerRoom } from "../../../src/protocol/http2/responseCapacity.ts";
+import { ResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
 import { ManualTimers } from "./manualTimers.ts";
 
 export function connectionHost(): ConnectionHost {
@@ -17,7 +17,7 @@ export function connectionHost(): ConnectionHost {
     pool: new ChunkPool(),
     timers,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
-    answers: new AnswerRoom(1 << 20),
+    answers: new ResponseCapacity(1 << 20),
     held: new ByteBudget(1 << 20),
     onDirty() {},
     onClosed() {},

@@ -37,7 +37,7 @@ import type {
 } from "../../../src/state/apply/outcome.ts";
 import { range } from "../../../src/state/apply/range.ts";
 import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
-import { RequestTally } from "../../../src/state/apply/requestCounters.ts";
+import { RequestCounters } from "../../../src/state/apply/requestCounters.ts";
 import { StreamedRange } from "../../../src/state/apply/streamedRange.ts";
 import { Access, anonymous } from "../../../src/state/auth/access.ts";
 import { AuthState } from "../../../src/state/auth/authState.ts";
@@ -84,7 +84,7 @@ export class FakeMember implements MemberService {
   readonly times: ReadTimes = {
     nowMs: () => this.clockMs,
     slowMsMin: 100,
-    requests: new RequestTally(),
+    requests: new RequestCounters(),
     tell: (tookMs, facts) => void this.told.push({ tookMs, ...facts() }),
   };
 

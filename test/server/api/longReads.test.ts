@@ -17,7 +17,7 @@ import { KvService } from "../../../src/server/api/kv.ts";
 import { range } from "../../../src/state/apply/range.ts";
 import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
 import { readTxn } from "../../../src/state/apply/txn.ts";
-import { AnswerBytes } from "../../../src/state/mvcc/responseBytes.ts";
+import { ResponseBytes } from "../../../src/state/mvcc/responseBytes.ts";
 import { query, StoreHarness } from "../../state/mvcc/support.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { FakeCall, FakeMember } from "./fakeMember.ts";
@@ -185,7 +185,7 @@ test("a txn over many keys is answered in parts, with the bytes of one answer", 
   while (read.hasMore === true);
   const decoded = decodeTxnRequest(asked);
   assert.ok(!(decoded instanceof Malformed));
-  const told = readTxn(store, decoded, new AnswerBytes(Number.POSITIVE_INFINITY));
+  const told = readTxn(store, decoded, new ResponseBytes(Number.POSITIVE_INFINITY));
   const header = new Headers(member).at(told.revision);
   const [answer] = whole.answers;
   assert.ok(answer instanceof Buffer);

@@ -6,7 +6,7 @@ import { type EtcdError, errNoLeader, errTimeout } from "../../../src/base/error
 import type { MemberService, MemberStatus, StateReader } from "../../../src/member/service.ts";
 import { AlarmKind } from "../../../src/protocol/proto/maintenanceCodec.ts";
 import type { HttpReply } from "../../../src/server/gateway/exchange.ts";
-import { type HealthSource, HealthTally, healthPages } from "../../../src/server/host/health.ts";
+import { HealthCounters, type HealthSource, healthPages } from "../../../src/server/host/health.ts";
 
 const kinds = { NOSPACE: AlarmKind.noSpace, CORRUPT: AlarmKind.corrupt } as const;
 
@@ -18,8 +18,11 @@ interface Ailment {
   readonly local?: EtcdError;
 }
 
-function ask(ailment: Ailment, url: string): { status: number; body: string; tally: HealthTally } {
-  const tally = new HealthTally();
+function ask(
+  ailment: Ailment,
+  url: string,
+): { status: number; body: string; tally: HealthCounters } {
+  const tally = new HealthCounters();
   const { pathname, searchParams } = new URL(url, "http://a");
   const page = healthPages(sourceOf(ailment, tally)).get(pathname);
   assert.ok(page, url);
@@ -50,7 +53,7 @@ function ask(ailment: Ailment, url: string): { status: number; body: string; tal
   return answer;
 }
 
-function sourceOf(ailment: Ailment, tally: HealthTally): HealthSource {
+function sourceOf(ailment: Ailment, tally: HealthCounters): HealthSource {
   const status: MemberStatus = {
     id: MemberId(1n),
     role: "follower",

@@ -12,7 +12,7 @@ import type { AccessRules } from "../../../src/server/gateway/access.ts";
 import { defaultGatewayLimits, type GatewayLimits } from "../../../src/server/gateway/exchange.ts";
 import type { UpgradeHandler } from "../../../src/server/gateway/http1.ts";
 import { textPage } from "../../../src/server/gateway/pages.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Raw } from "../../support/rawConnection.ts";
@@ -67,7 +67,7 @@ async function openDoor(
   const onMistake = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onMistake });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpDoor({ methods, onMistake, ...options }));
+  listener.serve(methods, openHttpFrontend({ methods, onMistake, ...options }));
   t.after(() => listener.close({ graceMs: 0 }));
   return { port, hung, streams, events };
 }
@@ -514,7 +514,7 @@ test("an address for metrics tells numbers and health, and nothing else", async 
   );
   const upgrades = new Map<string, UpgradeHandler>([["/v1/ws", () => assert.fail("an upgrade")]]);
   const listener = new Listener({ onMistake });
-  listener.serve(methods, openHttpDoor({ methods, onMistake, pages, upgrades }));
+  listener.serve(methods, openHttpFrontend({ methods, onMistake, pages, upgrades }));
   t.after(() => listener.close({ graceMs: 0 }));
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 }, { serves: "metrics" });
   const head = "host: a\r\nconnection: close\r\n";

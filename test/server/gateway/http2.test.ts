@@ -5,7 +5,7 @@ import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from "node
 import { type TestContext, test } from "node:test";
 import type { Http2Limits } from "../../../src/protocol/http2/limits.ts";
 import type { MethodTable, StreamCall, UnaryCall } from "../../../src/server/api/call.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { encodeMessage } from "../../support/messages.ts";
 
@@ -44,7 +44,7 @@ async function openSession(
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   listener.serve(
     methods,
-    openHttpDoor({ methods, onMistake, limits: { bodyBytesMax: 1_000_000 } }),
+    openHttpFrontend({ methods, onMistake, limits: { bodyBytesMax: 1_000_000 } }),
   );
   const session = connect(`http://127.0.0.1:${port}`);
   t.after(async () => {

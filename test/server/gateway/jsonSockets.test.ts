@@ -5,7 +5,7 @@ import { type ClientOptions, WebSocket } from "ws";
 import type { MethodTable, StreamCall, UnaryCall } from "../../../src/server/api/call.ts";
 import type { AccessRules } from "../../../src/server/gateway/access.ts";
 import type { GatewayLimits } from "../../../src/server/gateway/exchange.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { turnsUntil } from "../../support/turns.ts";
@@ -50,7 +50,7 @@ async function openDoor(
   const onMistake = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onMistake });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpDoor({ methods, onMistake, ...options }));
+  listener.serve(methods, openHttpFrontend({ methods, onMistake, ...options }));
   t.after(() => listener.close({ graceMs: 0 }));
   return { url: `ws://127.0.0.1:${port}`, listener, streams, events };
 }

@@ -8,11 +8,11 @@ import { encodeHeaderIds } from "../../../src/protocol/proto/encodeResponses.ts"
 import { encodeTxnParts } from "../../../src/protocol/proto/rangeParts.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
-import { PartsAnswer } from "../../../src/server/gateway/chunkedResponse.ts";
+import { ChunkedResponse } from "../../../src/server/gateway/chunkedResponse.ts";
 import { defaultGatewayLimits, type HttpReply } from "../../../src/server/gateway/exchange.ts";
 import { JsonParts, writeJson } from "../../../src/server/gateway/jsonWriter.ts";
 import { DeadlineWheel } from "../../../src/server/grpc/deadlines.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
 import { GatewayClient } from "../../support/gatewayClient.ts";
@@ -90,7 +90,7 @@ async function openDoors(t: TestContext, parts: readonly Uint8Array[]) {
     const onMistake = (error: unknown): void => assert.fail(`${error}`);
     const listener = new Listener({ onMistake });
     const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-    listener.serve(methods, openHttpDoor({ methods, onMistake, isSlow }));
+    listener.serve(methods, openHttpFrontend({ methods, onMistake, isSlow }));
     t.after(() => listener.close({ graceMs: 0 }));
     return port;
   };
@@ -208,7 +208,7 @@ test("a client gets no more than it takes, and is given up when it takes nothing
     const message = answerOf([1, 1, 1]);
     const json = new JsonParts(type, { utf8: false });
     const deadlines = new DeadlineWheel(timers);
-    new PartsAnswer({ reply, json, message, deadlines, stallMsMax }).start();
+    new ChunkedResponse({ reply, json, message, deadlines, stallMsMax }).start();
     for (let i = 0; i < message.length; i++) {
       const { length } = reply.taken;
       await turn();

@@ -4,7 +4,7 @@ import { connect } from "node:http2";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { textPage } from "../../../src/server/gateway/pages.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 
 const text = "etcd_server_has_leader 1\n".repeat(10_000);
@@ -14,7 +14,7 @@ test("numbers are compressed for those who ask for it, over HTTP/1.1 and HTTP/2"
   const onMistake = (error: unknown): void => assert.fail(`${error}`);
   const pages = new Map([["/metrics", textPage("text/plain", () => text)]]);
   const listener = new Listener({ onMistake });
-  listener.serve(methods, openHttpDoor({ methods, onMistake, pages }));
+  listener.serve(methods, openHttpFrontend({ methods, onMistake, pages }));
   t.after(() => listener.close({ graceMs: 0 }));
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   const rows: readonly (readonly [accepted: string, isCompressed: boolean])[] = [

@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
 import { GrpcStats } from "../../../src/server/grpc/stats.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Raw } from "../../support/rawConnection.ts";
@@ -59,7 +59,7 @@ async function openDoors(t: TestContext): Promise<Doors> {
     const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
     const access = { cors: ["http://good.example"], hostWhitelist: ["a", "b", "127.0.0.1"] };
     const isSlow = name === "slow";
-    listener.serve(methods, openHttpDoor({ methods, onMistake, limits, access, isSlow }));
+    listener.serve(methods, openHttpFrontend({ methods, onMistake, limits, access, isSlow }));
     t.after(() => listener.close({ graceMs: 0 }));
     return port;
   };

@@ -6,7 +6,7 @@ import type { MethodTable } from "../../../src/server/api/call.ts";
 import type { AccessRules } from "../../../src/server/gateway/access.ts";
 import { textPage } from "../../../src/server/gateway/pages.ts";
 import { cleanPath, readTarget } from "../../../src/server/gateway/requestTarget.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { type DoorRules, Listener } from "../../../src/server/listener/listener.ts";
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
 import { encodeMessage } from "../../support/messages.ts";
@@ -24,7 +24,10 @@ async function openDoor(
   const onMistake = (error: unknown): void => assert.fail(`${error}`);
   const pages = new Map([["/health", textPage("text/plain", () => "well")]]);
   const listener = new Listener({ onMistake });
-  listener.serve(methods, openHttpDoor({ methods, onMistake, pages, ...(access && { access }) }));
+  listener.serve(
+    methods,
+    openHttpFrontend({ methods, onMistake, pages, ...(access && { access }) }),
+  );
   t.after(() => listener.close({ graceMs: 0 }));
   return (await listener.listen({ host: "127.0.0.1", port: 0 }, rules)).port;
 }

@@ -5,7 +5,7 @@ import { findMethod } from "../../../src/protocol/proto/descriptors.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
 import type { AccessRules } from "../../../src/server/gateway/access.ts";
 import { JsonReader } from "../../../src/server/gateway/jsonReader.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { GatewayClient } from "../../support/gatewayClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
@@ -29,7 +29,7 @@ async function openDoor(t: TestContext, access?: AccessRules): Promise<Door> {
   const onMistake = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onMistake });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpDoor({ methods, onMistake, ...(access && { access }) }));
+  listener.serve(methods, openHttpFrontend({ methods, onMistake, ...(access && { access }) }));
   const client = new GatewayClient(`127.0.0.1:${port}`);
   t.after(async () => {
     client.close();

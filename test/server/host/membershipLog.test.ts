@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";
 import type { LogFields } from "../../../src/base/ports.ts";
 import { textLine } from "../../../src/base/system.ts";
-import type { LinkInfo } from "../../../src/member/membership/memberList.ts";
-import { MemberNews } from "../../../src/server/host/membershipLog.ts";
+import type { LinkInfo } from "../../../src/member/membership/memberDirectory.ts";
+import { MembershipLog } from "../../../src/server/host/membershipLog.ts";
 
 test("added, promoted, moved and removed members are news, the first list is not", () => {
   const lines: string[] = [];
   const note = (message: string, fields: LogFields = {}): void =>
     void lines.push([message, ...Object.values(fields).slice(1)].join(" "));
-  const news = new MemberNews({ debug() {}, info: note, warn: note, error: note }, 1n);
+  const news = new MembershipLog({ debug() {}, info: note, warn: note, error: note }, 1n);
   const member = (id: number, url = `http://${id}`, isLearner = false): LinkInfo => ({
     id: MemberId(BigInt(id)),
     name: `m${id}`,

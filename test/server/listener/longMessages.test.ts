@@ -9,8 +9,8 @@ import { findMessage } from "../../../src/protocol/proto/descriptors.ts";
 import { type StreamCall, type StreamMethod, writeParts } from "../../../src/server/api/call.ts";
 import { defaultGatewayLimits } from "../../../src/server/gateway/exchange.ts";
 import { writeJson } from "../../../src/server/gateway/jsonWriter.ts";
-import { EmbeddedDoor } from "../../../src/server/listener/batchServer.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { BatchServer } from "../../../src/server/listener/batchServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import type { SessionLimits } from "../../../src/server/listener/session.ts";
 import { encodeMessage } from "../../support/messages.ts";
@@ -40,7 +40,7 @@ function sendAndEnd(call: StreamCall): void {
 async function urlOf(t: TestContext, methods: ReturnType<typeof methodsOf>): Promise<string> {
   const listener = new Listener({ onMistake });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpDoor({ methods, onMistake }));
+  listener.serve(methods, openHttpFrontend({ methods, onMistake }));
   t.after(() => listener.close({ graceMs: 0 }));
   return `http://127.0.0.1:${port}/v3/watch`;
 }
@@ -101,7 +101,7 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
     onAnswer: hear("a"),
     onLeader() {},
   };
-  const door = new EmbeddedDoor({
+  const door = new BatchServer({
     requestFlush: () => setImmediate(() => door.flush()),
     onMistake,
     limits,

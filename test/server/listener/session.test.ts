@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  type AnswerVisitor,
   BatchWriter,
+  type ResponseVisitor,
   readAnswers,
 } from "../../../src/protocol/batch/callBatch.ts";
-import { EmbeddedDoor } from "../../../src/server/listener/batchServer.ts";
+import { BatchServer } from "../../../src/server/listener/batchServer.ts";
 import { defaultSessionLimits } from "../../../src/server/listener/session.ts";
-import { type DoorPort, postedBytesMax } from "../../../src/server/listener/sessionPort.ts";
+import { postedBytesMax, type SessionPort } from "../../../src/server/listener/sessionPort.ts";
 
 const path = "/etcdserverpb.KV/Range";
 const parts = Array.from({ length: 10 }, (_, i) => new Uint8Array(50_000).fill(i + 1));
@@ -22,7 +22,7 @@ function opened(answerBytesMax = defaultSessionLimits.answerBytesMax) {
     heard.push(line);
     pieces.push(bytes);
   };
-  const visitor: AnswerVisitor = {
+  const visitor: ResponseVisitor = {
     onPart: (id, bytes) => hear(`part of ${id}`, bytes),
     onAnswer: (id, bytes) => hear(`end of ${id}`, bytes),
     onFailure: (id, { code }) => void heard.push(`${id} failed: ${code}`),
@@ -43,8 +43,8 @@ function opened(answerBytesMax = defaultSessionLimits.answerBytesMax) {
     },
     post: (batch: Uint8Array) => void assert.ok(readAnswers(batch, visitor)),
     close: () => {},
-  } satisfies DoorPort & { hasRoom: () => void };
-  const door = new EmbeddedDoor({
+  } satisfies SessionPort & { hasRoom: () => void };
+  const door = new BatchServer({
     requestFlush: () => setImmediate(() => door.flush()),
     onMistake: (error) => assert.fail(`${error}`),
     limits: { answerBytesMax },
@@ -124,7 +124,7 @@ test("who asks for more credit than a stream may have is sent away", () => {
   ] as const) {
     let deliver = (_batch: Uint8Array): void => {};
     let isClosed = false;
-    const door = new EmbeddedDoor({
+    const door = new BatchServer({
       requestFlush: () => {},
       onMistake: (error) => assert.fail(`${error}`),
     });

@@ -4,7 +4,7 @@ import { copyFileSync, readFileSync, rmSync, utimesSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect } from "node:tls";
 import { silentLog } from "../../../src/base/ports.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { PeerTls, type PeerTlsSettings } from "../../../src/server/tls/peerTls.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
@@ -36,7 +36,7 @@ async function openDoors(
   const methods = { unary: new Map(), stream: new Map() };
   const onMistake = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onMistake });
-  listener.serve(methods, openHttpDoor({ methods, onMistake }));
+  listener.serve(methods, openHttpFrontend({ methods, onMistake }));
   t.after(() => listener.close({ graceMs: 0 }));
   const address = { host: "127.0.0.1", port: 0 };
   const clients = await listener.listen(address, { tls });

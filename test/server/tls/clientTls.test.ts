@@ -15,7 +15,7 @@ import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "n
 import { Client, credentials } from "@grpc/grpc-js";
 import type { LogFields } from "../../../src/base/ports.ts";
 import type { MethodTable, UnaryCall } from "../../../src/server/api/call.ts";
-import { openHttpDoor } from "../../../src/server/listener/httpServer.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import {
   type DoorRules,
   Listener,
@@ -37,7 +37,7 @@ function openListener(t: TestContext, options: ListenerOptions = {}): Listener {
   };
   const onMistake = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onMistake, ...options });
-  listener.serve(methods, openHttpDoor({ methods, onMistake }));
+  listener.serve(methods, openHttpFrontend({ methods, onMistake }));
   t.after(() => listener.close({ graceMs: 0 }));
   return listener;
 }

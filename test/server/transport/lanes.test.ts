@@ -10,9 +10,9 @@ import { Prng } from "../../../src/base/prng.ts";
 import { seldomKindsMax, seldomMs } from "../../../src/base/rateLimitedLog.ts";
 import { handshakeHeaders } from "../../../src/server/transport/handshake.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
-import { Knocker } from "../../../src/server/transport/prober.ts";
+import { Prober } from "../../../src/server/transport/prober.ts";
 import type { ProtocolVersions } from "../../../src/server/transport/protocolVersion.ts";
-import { RefusalLog } from "../../../src/server/transport/rejectionLog.ts";
+import { RejectionLog } from "../../../src/server/transport/rejectionLog.ts";
 import { SocketLink } from "../../../src/server/transport/socket.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
@@ -162,7 +162,7 @@ test("both dial at once, in either order: one connection for each lane, the same
     high.link.onFrame = () => heard.push("high");
     const target = { peer: one, addresses: [low.url], random: new Prng(5), log: silentLog };
     // The higher id's way of dialling, as often as it can.
-    const knocker = new Knocker(
+    const knocker = new Prober(
       {
         ...target,
         self: { clusterId, id: two },
@@ -232,7 +232,7 @@ test("bad peer: whoever only waits to be called learns that it is a stranger", a
   const lines: Line[] = [];
   const target = { peer: one, addresses: [url], random: new Prng(5), log: noting(lines) };
   let asked = 0;
-  const knocker = new Knocker(
+  const knocker = new Prober(
     {
       ...target,
       self: { clusterId: 5n, id: two },
@@ -256,7 +256,7 @@ test("bad peer: whoever only waits to be called learns that it is a stranger", a
 test("bad peer: refusals are loud once for each sender and reason in an interval, whoever comes", () => {
   const lines: Line[] = [];
   let nowMs = 0;
-  const refusals = new RefusalLog(noting(lines), { nowMs: () => nowMs });
+  const refusals = new RejectionLog(noting(lines), { nowMs: () => nowMs });
   const levelOf = (who: string, why: string, expected = false): string | undefined => {
     refusals.note({ who, why }, expected);
     return lines.at(-1)?.level;

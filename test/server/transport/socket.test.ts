@@ -14,7 +14,7 @@ import {
   peerUrlLengthMax,
 } from "../../../src/server/transport/handshake.ts";
 import { listenForPeers, membersPath } from "../../../src/server/transport/peerListener.ts";
-import { Knocker } from "../../../src/server/transport/prober.ts";
+import { Prober } from "../../../src/server/transport/prober.ts";
 import { SocketLink, type SocketLinkLimits } from "../../../src/server/transport/socket.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
@@ -144,7 +144,7 @@ test("bad peer: a removed member is told so, by whoever it dials or knocks at", 
   await turnsUntil(() => told.length > 0, "the one that dials");
   assert.equal(told[0], "1 removed by 2");
   assert.equal(seen[0], "1 7 http://me:1");
-  const knocker = new Knocker(
+  const knocker = new Prober(
     {
       self: { clusterId, id: three },
       peer: two,

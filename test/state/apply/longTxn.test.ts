@@ -11,7 +11,7 @@ import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { beginTxn, LongTxn } from "../../../src/state/apply/longTxn.ts";
 import type { LongTxnOutcome } from "../../../src/state/apply/outcome.ts";
 import { readTxn } from "../../../src/state/apply/txn.ts";
-import { AnswerBytes } from "../../../src/state/mvcc/responseBytes.ts";
+import { ResponseBytes } from "../../../src/state/mvcc/responseBytes.ts";
 import { bytes, query, type StoreHarness } from "../mvcc/support.ts";
 import { aged, change, keyOf, small } from "./agedStore.ts";
 
@@ -83,7 +83,7 @@ test("a txn in steps tells what one look tells, however much is written and comp
       success: many(4, someRange),
       failure: many(4, someRange),
     };
-    const want = readTxn(harness.store, request, new AnswerBytes(unbounded));
+    const want = readTxn(harness.store, request, new ResponseBytes(unbounded));
     const begun = beginTxn(harness.store, request, { bytesMax: unbounded, bounds: small });
     if (!(begun instanceof LongTxn)) {
       assert.deepEqual(begun, want);
@@ -120,7 +120,7 @@ test("its ranges are refused together, and by the floor of its first step", () =
     assert.ok(begun instanceof LongTxn);
     return begun;
   };
-  const one = readTxn(harness.store, { ...request, success: [range(0)] }, new AnswerBytes(1e9));
+  const one = readTxn(harness.store, { ...request, success: [range(0)] }, new ResponseBytes(1e9));
   const [first] = one.results;
   assert.ok(first?.kind === "range");
   const bytesOfOne = first.rows.reduce((sum, row) => sum + row.length + 3, 0);

@@ -11,7 +11,7 @@ import {
 } from "../../../src/protocol/proto/kv.ts";
 import type { TxnOutcome } from "../../../src/state/apply/outcome.ts";
 import { readTxn } from "../../../src/state/apply/txn.ts";
-import { AnswerBytes } from "../../../src/state/mvcc/responseBytes.ts";
+import { ResponseBytes } from "../../../src/state/mvcc/responseBytes.ts";
 import { bytes } from "../mvcc/support.ts";
 import { command, compareOf, leasesOf, Machine, op, rangeOf, show, txnOf } from "./support.ts";
 
@@ -32,7 +32,7 @@ function filled(): Machine {
 }
 
 const read = (machine: Machine, txn: TxnRequest, bytesMax = Number.POSITIVE_INFINITY): TxnOutcome =>
-  readTxn(machine.applier.store, txn, new AnswerBytes(bytesMax));
+  readTxn(machine.applier.store, txn, new ResponseBytes(bytesMax));
 
 const holds = (machine: Machine, guards: readonly Compare[]): boolean =>
   read(machine, txnOf(guards, [])).succeeded;

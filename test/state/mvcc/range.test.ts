@@ -5,7 +5,7 @@ import { errCompacted, errFutureRevision } from "../../../src/base/errors.ts";
 import { SortOrder, SortTarget } from "../../../src/protocol/proto/kv.ts";
 import { rowValue } from "../../../src/protocol/proto/row.ts";
 import type { RangeQuery } from "../../../src/state/mvcc/rangeQuery.ts";
-import { AnswerBytes } from "../../../src/state/mvcc/responseBytes.ts";
+import { ResponseBytes } from "../../../src/state/mvcc/responseBytes.ts";
 import { keysOf, query, StoreHarness } from "./support.ts";
 
 type Fields = Partial<RangeQuery> & { from: string; to?: string };
@@ -195,7 +195,7 @@ test("an answer is refused at the row that makes it too large, by what it tells"
   // Of two rows, not of three.
   const bytesMax = 2.5 * valueBytes;
   const read = (fields: Fields) =>
-    keysOf(harness.store.read.range(query(fields), new AnswerBytes(bytesMax)).rows);
+    keysOf(harness.store.read.range(query(fields), new ResponseBytes(bytesMax)).rows);
   const byValue = { ...all, sortTarget: SortTarget.value };
   const refused: readonly Fields[] = [
     all,
@@ -222,7 +222,7 @@ test("an answer is refused at the row that makes it too large, by what it tells"
     [{ ...byValue, keysOnly: true }, "a b c d"],
   ];
   for (const [fields, want] of told) assert.equal(read(fields), want, JSON.stringify(fields));
-  const answer = new AnswerBytes(bytesMax);
+  const answer = new ResponseBytes(bytesMax);
   const point = () => harness.store.read.range(query({ from: "a" }), answer);
   assert.deepEqual([point().count, point().count], [1, 1]);
   assert.throws(point, error, "ranges of one answer count together");

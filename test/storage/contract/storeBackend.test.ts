@@ -7,15 +7,19 @@ import { after, test } from "node:test";
 import { Mistake } from "../../../src/base/assert.ts";
 import { LogIndex, Term } from "../../../src/base/brand.ts";
 import { type Engine, Table, type TableRow } from "../../../src/storage/engine.ts";
-import { openLmdbHome } from "../../../src/storage/lmdb/lmdbBackend.ts";
-import { MemoryStoreHome } from "../../../src/storage/memory/memoryBackend.ts";
-import type { IncomingStore, StoreHome, StoreMoment } from "../../../src/storage/storeBackend.ts";
+import { openLmdbBackend } from "../../../src/storage/lmdb/lmdbBackend.ts";
+import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
+import type {
+  IncomingStore,
+  StoreBackend,
+  StoreMoment,
+} from "../../../src/storage/storeBackend.ts";
 import { engines, finished, homeOptions, beginning as nothing, submit } from "../storeFixture.ts";
 
 /** A home, and what the next start finds after this one died as it stands. */
 interface Made {
-  readonly home: StoreHome;
-  restart(logBase: StoreMoment): Promise<StoreHome>;
+  readonly home: StoreBackend;
+  restart(logBase: StoreMoment): Promise<StoreBackend>;
 }
 
 const moment = (index: number, term = 1): StoreMoment => ({
@@ -32,12 +36,12 @@ const makers: readonly { readonly name: string; make(): Made }[] = [
     name: engine,
     make: (): Made => {
       const directory = path.join(folder, `${++folders}`, "store");
-      const open = (logBase: StoreMoment): StoreHome =>
+      const open = (logBase: StoreMoment): StoreBackend =>
         // A small map, so that snapshots pass through its growth.
-        openLmdbHome(homeOptions(directory, { engine, logBase }));
+        openLmdbBackend(homeOptions(directory, { engine, logBase }));
       const home = open(nothing);
       // The files as they are now; storage/storeCrash.test.ts kills a process.
-      const restart = async (logBase: StoreMoment): Promise<StoreHome> => {
+      const restart = async (logBase: StoreMoment): Promise<StoreBackend> => {
         await home.close();
         return open(logBase);
       };
@@ -47,7 +51,7 @@ const makers: readonly { readonly name: string; make(): Made }[] = [
   {
     name: "memory",
     make: () => {
-      const home = new MemoryStoreHome({ defer: (run) => setImmediate(run) });
+      const home = new MemoryBackend({ defer: (run) => setImmediate(run) });
       return { home, restart: async (logBase) => home.afterCrash(logBase) };
     },
   },
@@ -61,7 +65,7 @@ const row = (key: string, value: string, table: Table = Table.key): TableRow => 
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
-async function incomingOf(home: StoreHome, ...rows: TableRow[]): Promise<IncomingStore> {
+async function incomingOf(home: StoreBackend, ...rows: TableRow[]): Promise<IncomingStore> {
   const incoming = home.begin();
   await finished((done) => incoming.add(rows, done));
   return incoming;
@@ -261,7 +265,7 @@ const deaths: readonly { at: string; base: StoreMoment; want: "old" | "new" }[] 
   { at: "committed", base: moment(12), want: "new" },
 ];
 
-async function advance(home: StoreHome, at: string): Promise<void> {
+async function advance(home: StoreBackend, at: string): Promise<void> {
   const steps = ["begun", "adding", "added", "finishing", "finished", "committing", "committed"];
   const reach = steps.indexOf(at);
   const incoming = home.begin();

@@ -16,7 +16,7 @@ import { type AutoCompaction, AutoCompactor } from "./store/autoCompactor.ts";
 import { DataChecks, noDataChecks } from "./store/dataChecks.ts";
 import { noQuota, Quota } from "./store/quota.ts";
 
-export interface UpkeepParts {
+export interface AutoMaintenanceParts {
   readonly raft: RaftNode;
   /** The present one; a snapshot replaces it. */
   readonly applier: () => Applier;
@@ -26,15 +26,15 @@ export interface UpkeepParts {
   readonly hash: (revision: number, completion: HashCompletion) => void;
 }
 
-export class Upkeep {
+export class AutoMaintenance {
   readonly #config: MemberConfig;
   readonly #ports: MemberPorts;
-  readonly #parts: UpkeepParts;
+  readonly #parts: AutoMaintenanceParts;
   readonly compactor: AutoCompactor | undefined;
   readonly quota: Quota;
   readonly checks: DataChecks;
 
-  constructor(config: MemberConfig, ports: MemberPorts, parts: UpkeepParts) {
+  constructor(config: MemberConfig, ports: MemberPorts, parts: AutoMaintenanceParts) {
     this.#config = config;
     this.#ports = ports;
     this.#parts = parts;

@@ -5,21 +5,24 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { WebSocket } from "ws";
-import type { DoorPort } from "../../../src/server/listener/sessionPort.ts";
-import { WsDoor, type WsDoorLimits } from "../../../src/server/listener/webSocketServer.ts";
+import {
+  type ClientSocketLimits,
+  ClientSocketServer,
+} from "../../../src/server/listener/clientSocketServer.ts";
+import type { SessionPort } from "../../../src/server/listener/sessionPort.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const limits = { beatMs: 5, silentBeatsMax: 3 };
 const longBytes = 32 << 20;
 
-async function openDoor(t: TestContext, more: Partial<WsDoorLimits> = {}) {
-  const ports: DoorPort[] = [];
-  const attach = (port: DoorPort) => {
+async function openDoor(t: TestContext, more: Partial<ClientSocketLimits> = {}) {
+  const ports: SessionPort[] = [];
+  const attach = (port: SessionPort) => {
     port.listen(() => {});
     ports.push(port);
     return { tellLeader() {} };
   };
-  const door = new WsDoor({ attach, limits: { ...limits, ...more } });
+  const door = new ClientSocketServer({ attach, limits: { ...limits, ...more } });
   const server = createServer().on("upgrade", (request, socket, head) =>
     door.accept(request, socket, head),
   );

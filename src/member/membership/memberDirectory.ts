@@ -35,7 +35,7 @@ export type LinkInfo = MemberAttributes & { readonly isLearner: boolean };
 
 const noContext: ChangeContext = { origin: undefined, members: [] };
 
-export class Roster {
+export class MemberDirectory {
   readonly #self: MemberId;
   readonly #raft: RaftNode;
   #applier: Applier;

@@ -13,9 +13,9 @@ import { addressOf } from "../../base/addressOf.ts";
 import { beatMs } from "../../protocol/batch/callBatch.ts";
 import { WebSockets } from "../gateway/webSockets.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
-import { type DoorPort, postedBytesMax } from "./sessionPort.ts";
+import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
 
-export interface WsDoorLimits {
+export interface ClientSocketLimits {
   /** A client that sends a longer frame is disconnected. */
   readonly frameBytesMax: number;
   /** While more than this is unsent, no further data is read from the client. */
@@ -36,7 +36,7 @@ export interface WsDoorLimits {
   readonly session: SessionLimits;
 }
 
-export const defaultWsDoorLimits: WsDoorLimits = {
+export const defaultClientSocketLimits: ClientSocketLimits = {
   frameBytesMax: 8 << 20,
   pauseBytes: 4 << 20,
   backlogBytesMax: 256 << 20,
@@ -54,15 +54,15 @@ export const defaultWsDoorLimits: WsDoorLimits = {
   },
 };
 
-export interface WsDoorOptions {
+export interface ClientSocketOptions {
   /**
    * Adds a client.
    * @returns a function that sends it a sign of life.
    */
-  attach(port: DoorPort, limits: SessionLimits): { tellLeader(): void };
+  attach(port: SessionPort, limits: SessionLimits): { tellLeader(): void };
   /** Origins whose pages may connect, besides the member's own; "*": all. */
   readonly origins?: readonly string[];
-  readonly limits?: Partial<WsDoorLimits>;
+  readonly limits?: Partial<ClientSocketLimits>;
 }
 
 interface Connection {
@@ -73,16 +73,16 @@ interface Connection {
   silentBeats: number;
 }
 
-export class WsDoor {
-  readonly #options: WsDoorOptions;
-  readonly #limits: WsDoorLimits;
+export class ClientSocketServer {
+  readonly #options: ClientSocketOptions;
+  readonly #limits: ClientSocketLimits;
   readonly #sockets: WebSockets;
   readonly #connections = new Map<WebSocket, Connection>();
   #heartbeat: NodeJS.Timeout | undefined;
 
-  constructor(options: WsDoorOptions) {
+  constructor(options: ClientSocketOptions) {
     this.#options = options;
-    this.#limits = { ...defaultWsDoorLimits, ...options.limits };
+    this.#limits = { ...defaultClientSocketLimits, ...options.limits };
     this.#sockets = new WebSockets({
       origins: options.origins ?? [],
       messageBytesMax: this.#limits.frameBytesMax,
@@ -92,7 +92,7 @@ export class WsDoor {
   }
 
   /** By path, for an HTTP server that checks only the path. */
-  get upgrades(): ReadonlyMap<string, WsDoor["accept"]> {
+  get upgrades(): ReadonlyMap<string, ClientSocketServer["accept"]> {
     return new Map([["/v1/ws", (request, socket, head) => this.accept(request, socket, head)]]);
   }
 
@@ -149,7 +149,7 @@ export class WsDoor {
   }
 }
 
-function overSocket(socket: WebSocket, limits: WsDoorLimits, address: string): DoorPort {
+function overSocket(socket: WebSocket, limits: ClientSocketLimits, address: string): SessionPort {
   let hasRoom = (): void => {};
   const onSent = (): void => {
     if (socket.bufferedAmount <= postedBytesMax) hasRoom();

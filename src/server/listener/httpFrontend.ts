@@ -9,7 +9,7 @@ import { versionPage } from "../gateway/pages.ts";
 import { Gateway, type Page } from "../gateway/server.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 
-export interface HttpDoorOptions {
+export interface HttpFrontendOptions {
   readonly methods: MethodTable;
   /** Whether to serve the JSON gateway. Default: true. */
   readonly json?: boolean;
@@ -31,12 +31,12 @@ export interface HttpDoorOptions {
   readonly onMistake: (error: unknown) => void;
 }
 
-export interface HttpDoor {
+export interface HttpFrontend {
   readonly gateway: Gateway;
   readonly http1: Http1Server;
 }
 
-export function openHttpDoor(options: HttpDoorOptions): HttpDoor {
+export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
   const gateway = new Gateway({
     methods: options.json === false ? undefined : options.methods,
     pages: new Map([["/version", versionPage], ...(options.pages ?? [])]),
