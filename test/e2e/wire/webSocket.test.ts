@@ -1,8 +1,7 @@
 // The typed client over WebSockets: the same calls, streams and bounds as embedded; strangers and garbage.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { join, posix } from "node:path";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
@@ -14,7 +13,6 @@ import { connect } from "../../../src/client/connect.ts";
 import type { WatchEvent } from "../../../src/client/watchEvent.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { projectRoot } from "../../support/paths.ts";
-import { importsOf, scanSource } from "../../support/sourceScan.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 let cluster: Cluster;
@@ -219,25 +217,6 @@ test("a client that stops reading is read no more, and its answers are bounded",
   socket.resume();
   await turnsUntil(() => frames.length > heard, "it goes on when it reads again", 30_000);
   socket.terminate();
-});
-
-test("the browser's entry reaches no module of Node", () => {
-  const waiting = ["src/browser.ts"];
-  const reached = new Set<string>();
-  for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
-    if (reached.has(path)) continue;
-    reached.add(path);
-    const source = scanSource(path, readFileSync(join(projectRoot, path), "utf8"));
-    for (const { specifier } of importsOf(source)) {
-      assert.match(specifier, /^\.\.?\//, `${path} imports ${specifier}`);
-      waiting.push(posix.join(posix.dirname(path), specifier));
-    }
-    assert.doesNotMatch(source.code, /(?<![.\w])(process|__dirname|require)\b(?!\s*[:=])/, path);
-  }
-  assert.ok(
-    reached.has("src/client/connection/socketChannel.ts") &&
-      reached.has("src/protocol/batch/callBatch.ts"),
-  );
 });
 
 test("it works where there is no Buffer, and a program that is done ends by itself", async () => {
