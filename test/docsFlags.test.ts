@@ -7,7 +7,7 @@ import { type EtcdFlag, flagNamed } from "../src/cli/serve/etcdFlags.ts";
 import { type FlagGroup, flagGroups } from "../src/cli/serve/flagGroups.ts";
 import { projectRoot } from "./support/paths.ts";
 
-const path = join(projectRoot, "src/docs/flags.md");
+const path = join(projectRoot, "src/docs/reference/flags.md");
 const head = `# Flags
 
 Each is also a variable (\`--data-dir\` is \`ETCD_DATA_DIR\`) and a key of the configuration file

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { projectRoot } from "./support/paths.ts";
 
 test("every known trap has a test that is still there", () => {
-  const text = readFileSync(join(projectRoot, "src/docs/traps.md"), "utf8");
+  const text = readFileSync(join(projectRoot, "src/docs/internals/traps.md"), "utf8");
   const rows = text.split("\n").filter((line) => /^\| (?!trap \||-)/.test(line));
   assert.notEqual(rows.length, 0);
   const seen = new Set<string>();

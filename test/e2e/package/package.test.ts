@@ -211,7 +211,7 @@ test("the program of the README is one in TypeScript and in CommonJS as well", a
 });
 
 test("the examples of the README and the pages run as they stand", async () => {
-  const pages = ["README.md", "src/docs/embed.md", "src/docs/client.md"];
+  const pages = ["README.md", "src/docs/reference/cluster.md", "src/docs/reference/client.md"];
   const examples = pages.flatMap((page) => {
     const text = readFileSync(join(projectRoot, page), "utf8");
     return [...text.matchAll(/```js\n(.*?)```/gs)].map(([, example = ""]) => example);
