@@ -1,0 +1,34 @@
+import { NotForcedError } from "../../member/membership/forceAlone.ts";
+import { DataDifferError } from "../../member/store/dataChecks.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { EngineFault } from "../../storage/engineFault.ts";
+import { LogFault } from "../../storage/wal/log.ts";
+import { AccessFileError } from "./accessFile.ts";
+import { AuthKeyError } from "./authOptions.ts";
+import { BindError } from "./bindError.ts";
+import type { MemberThreadData } from "./control.ts";
+
+/** The member cannot rejoin its cluster, because it lost data that it had acknowledged. */
+export class LostDataError extends Error {
+  override readonly name = "LostDataError";
+}
+
+/**
+ * Errors that do not concern this member, such as a port in use or a package that does not load.
+ */
+export function isEnvironmentError(error: unknown): boolean {
+  if (error instanceof EngineFault) return error.trouble.kind === "noEngine";
+  return error instanceof BindError;
+}
+
+export function messageOf(error: unknown, data: MemberThreadData): string {
+  if (!(error instanceof Error)) return String(error);
+  if (isEnvironmentError(error) || error instanceof NotForcedError) return error.message;
+  if (error instanceof AuthKeyError || error instanceof AccessFileError) return error.message;
+  if (error instanceof LostDataError || error instanceof DataDifferError)
+    return `${data.name}: ${error.message}`;
+  const isStorageError = [LogFault, EngineFault, DataDirError].some(
+    (kind) => error instanceof kind,
+  );
+  return isStorageError ? `${data.name}: ${error.message}` : (error.stack ?? error.message);
+}
