@@ -33,7 +33,30 @@ export interface PeerLink {
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
   /** Whether the peer is connected, if known. */
   connected(peer: MemberId): boolean;
+  /**
+   * Called once per lost connection when there is evidence that the peer's process has exited. This
+   * is only a hint: a proxy that restarts looks the same.
+   */
+  onGone?: ((peer: MemberId) => void) | undefined;
+  /** Protocol version agreed with the peer; 0 while unknown. Missing: all peers run this release. */
+  readonly versionWith?: (peer: MemberId) => number;
+  /** How frames currently reach the peer. Missing: the link does not measure it. */
+  readonly route?: (peer: MemberId) => PeerRoute;
   close(): void;
+}
+
+export interface PeerRoute {
+  readonly state: "direct" | "relayed" | "down";
+  /** Latest round trip on this route; undefined until it has been measured. */
+  readonly roundTripMs: number | undefined;
+}
+
+/** Highest version of the peer protocol that this release supports. */
+export const peerProtocolVersion = 2;
+
+/** Whether the peer may be sent the frames and messages that protocol version 2 added. */
+export function supportsVersion2(link: Pick<PeerLink, "versionWith">, peer: MemberId): boolean {
+  return (link.versionWith?.(peer) ?? peerProtocolVersion) >= 2;
 }
 
 /** For metrics; grow from 0. */
