@@ -1,36 +1,50 @@
-// The documents hold together: links lead somewhere, and no page is left out of the README.
+// The manual's links and source paths are valid, and the README lists every page.
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { projectRoot } from "./support/paths.ts";
 
-const pages = [
-  "README.md",
-  ...readdirSync(join(projectRoot, "src/docs"), { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".md"))
-    .map((name) => join("src/docs", name)),
-];
+const manual = readdirSync(join(projectRoot, "src/docs"), { recursive: true, encoding: "utf8" })
+  .filter((name) => name.endsWith(".md"))
+  .map((name) => join("src/docs", name));
 
-const linksIn = (page: string): readonly string[] =>
-  [...readFileSync(join(projectRoot, page), "utf8").matchAll(/\]\(([^)#\s]+)[^)]*\)/g)]
-    .map((match) => match[1] ?? "")
-    .filter((link) => !/^[a-z]+:/.test(link))
-    .map((link) => join(dirname(page), link));
+const exists = (path: string): boolean => existsSync(join(projectRoot, path));
 
-test("each link of the documents leads to a file", () => {
-  for (const page of pages) {
-    for (const target of linksIn(page)) {
-      assert.ok(existsSync(join(projectRoot, target)), `${page} links to ${target}`);
-    }
-  }
+function matchesIn(page: string, pattern: RegExp): string[] {
+  const text = readFileSync(join(projectRoot, page), "utf8");
+  return [...text.matchAll(pattern)].map((match) => match[1] ?? "");
+}
+
+const linksIn = (page: string): string[] => matchesIn(page, /\]\((?![a-z]+:)([^)\s]+)\)/g);
+
+const anchorsIn = (page: string): string[] =>
+  matchesIn(page, /^#+ (.*)$/gm).map((heading) =>
+    heading.toLowerCase().replace(/[^\w -]/g, "").replaceAll(" ", "-"),
+  );
+
+function isValid(page: string, link: string): boolean {
+  const [path, anchor] = link.split("#");
+  const target = path ? join(dirname(page), path) : page;
+  return exists(target) && (anchor === undefined || anchorsIn(target).includes(anchor));
+}
+
+test("every link leads to an existing file and heading", () => {
+  const broken = ["README.md", ...manual].flatMap((page) =>
+    linksIn(page).filter((link) => !isValid(page, link)).map((link) => `${page}: ${link}`),
+  );
+  assert.deepEqual(broken, []);
 });
 
-test("the README names every page, and the folder of decisions", () => {
-  const named = new Set(linksIn("README.md"));
-  const unnamed = pages.filter(
-    (page) => page !== "README.md" && dirname(page) === "src/docs" && !named.has(page),
-  );
-  assert.deepEqual(unnamed, []);
-  assert.ok(named.has("src/docs/decisions"));
+test("every source file that the internals pages name exists", () => {
+  const missing = manual
+    .filter((page) => page.includes("internals"))
+    .flatMap((page) => matchesIn(page, /`(\w+\/[\w/.]+\.tsx?)`/g))
+    .filter((path) => !exists(path) && !exists(join("src", path)));
+  assert.deepEqual(missing, []);
+});
+
+test("the README links to every page", () => {
+  const linked = new Set(linksIn("README.md").map((link) => join(link)));
+  assert.deepEqual(manual.filter((page) => !linked.has(page)), []);
 });
