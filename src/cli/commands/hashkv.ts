@@ -18,7 +18,7 @@ export const hashkv = verb(flags, async ({ words, flags: { rev }, print }) => {
   if (path === undefined || words.length > 1) {
     throw badArguments("hashkv requires exactly one argument");
   }
-  const { hash, revision, compacted } = withBolt(path, (bolt) => hashOf(bolt, rev));
+  const { hash, revision, compacted } = await withBolt(path, (bolt) => hashOf(bolt, rev));
   await print({
     simple: () => [`${hash}, ${revision}, ${compacted}`],
     table: () => ({

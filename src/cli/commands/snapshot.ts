@@ -4,7 +4,7 @@ import { type FileHandle, open, rename } from "node:fs/promises";
 import { emptyBytes, equalBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { SnapshotFile } from "../../cluster/restore/snapshotFile.ts";
+import { SnapshotFile, SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { verb } from "../command.ts";
 import type { CallStream } from "../connection.ts";
@@ -96,7 +96,7 @@ export const status = verb({}, async ({ tool, words, world, ...call }) => {
   if (path === undefined || words.length > 1) {
     throw badArguments("snapshot status requires exactly one argument");
   }
-  const { hash, revision, rows, bytes } = statusOf(path);
+  const { hash, revision, rows, bytes } = await statusOf(path);
   await call.print({
     simple: () => [[hash.toString(16), revision, rows, sizeText(bytes)].join(", ")],
     table: () => ({
@@ -123,7 +123,7 @@ interface FileStatus {
 }
 
 /** @throws {Failure} */
-function statusOf(path: string): FileStatus {
+function statusOf(path: string): Promise<FileStatus> {
   return withBolt(path, (bolt) => {
     let hash = 0;
     let revision = 0;
@@ -149,7 +149,7 @@ function statusOf(path: string): FileStatus {
  * Reads a file with a member's state.
  * @throws {Failure} if it cannot be read.
  */
-export function withBolt<T>(path: string, read: (bolt: BoltFile) => T): T {
+export async function withBolt<T>(path: string, read: (bolt: BoltFile) => T): Promise<T> {
   let file: SnapshotFile;
   try {
     file = new SnapshotFile(path);
@@ -157,9 +157,11 @@ export function withBolt<T>(path: string, read: (bolt: BoltFile) => T): T {
     throw new Failure(systemText(error).replace(/^open/, "stat"), undefined, { cause: error });
   }
   try {
-    return read(new BoltFile(file));
+    const bolt = new BoltFile(file);
+    await file.checkIntegrity();
+    return read(bolt);
   } catch (error) {
-    if (!(error instanceof BoltFileError)) throw error;
+    if (!(error instanceof BoltFileError || error instanceof SnapshotFileError)) throw error;
     throw new Failure(`${path}: ${error.message}`, undefined, { cause: error });
   } finally {
     file.close();

@@ -67,6 +67,7 @@ async function beginWithDirectory(file: string, wanted: TakeOver): Promise<numbe
   const folder = path.join(dataDir, replayingName);
   try {
     const database = new BoltFile(opened);
+    await opened.checkIntegrity(onProgress);
     const { lastEntry, compacted, swept } = etcdMetaOf(database);
     const logFolder = path.join(source, "member", "wal");
     const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
@@ -106,7 +107,10 @@ async function withScratch<T>(folder: string, work: () => Promise<T>): Promise<T
 
 async function beginWithFile(file: string, wanted: TakeOver): Promise<number> {
   const { name, members, token } = wanted;
-  const { begunWith, hasSum } = await stateOf(file);
+  const { begunWith, hasSum } = await stateOf(file, wanted.onProgress);
+  if (!hasSum && file === wanted.source) {
+    wanted.say?.(`${file} has no checksum, so its contents cannot be verified`);
+  }
   const seed = seedMembers(members, tokenFor(token, begunWith));
   const self = seed.members.find((member) => member.name === name);
   if (self === undefined) throw new StartError(`--initial-cluster does not name ${name}`);
@@ -116,7 +120,8 @@ async function beginWithFile(file: string, wanted: TakeOver): Promise<number> {
     seed,
     self,
     begunWith,
-    skipHashCheck: !hasSum,
+    // `stateOf` has verified the file.
+    skipHashCheck: true,
     bumpRevision: 0,
     // All members must choose the same one, in whatever order they were named.
     noSpaceHeir: seed.members.map(({ id }) => id).sort((a, b) => Number(a - b))[0],
@@ -129,10 +134,12 @@ interface SourceState {
 }
 
 /** Reads the whole file: the ids of the members depend on it, and the store names its owner. */
-async function stateOf(path: string): Promise<SourceState> {
+async function stateOf(path: string, onProgress: TakeOver["onProgress"]): Promise<SourceState> {
   const file = new SnapshotFile(path);
   try {
-    const rows = new EtcdRows(new BoltFile(file), { members: [], bumpRevision: 0 });
+    const database = new BoltFile(file);
+    await file.checkIntegrity(onProgress);
+    const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
     let count = 0;
     for (const _ of rows.rows()) {
       count++;

@@ -37,6 +37,20 @@ export class SnapshotFile implements ByteSource {
     return bytes.subarray(0, readSync(this.#fd, bytes, 0, length, at));
   }
 
+  /**
+   * Verifies a file that may be a snapshot or a plain database, which has no checksum.
+   *
+   * @throws {SnapshotFileError} if the checksum is wrong, or the length fits neither kind of file.
+   */
+  async checkIntegrity(onProgress: OnProgress = () => {}): Promise<void> {
+    if (this.hasSum) await this.check(onProgress);
+    else if (this.length % sectorBytes !== 0) {
+      throw new SnapshotFileError(
+        `the file is truncated or has trailing data: its size must be a multiple of ${sectorBytes} bytes, plus ${sumBytes} if it has a checksum, but is ${this.length}`,
+      );
+    }
+  }
+
   /** @throws {SnapshotFileError} if the sum is missing or wrong. */
   async check(onProgress: OnProgress): Promise<void> {
     if (!this.hasSum) {
@@ -48,7 +62,7 @@ export class SnapshotFile implements ByteSource {
     for (let at = 0; at < end; ) {
       const wanted = Math.min(pieceBytes, end - at);
       const { bytesRead } = await promisify(read)(this.#fd, piece, 0, wanted, at);
-      if (bytesRead === 0) throw new SnapshotFileError("the file became shorter meanwhile");
+      if (bytesRead === 0) throw new SnapshotFileError("the file was truncated while being read");
       hash.update(piece.subarray(0, bytesRead));
       at += bytesRead;
       onProgress(at, end);

@@ -1,12 +1,13 @@
 // Which files of an etcd make one cluster, and files that are shaped like those of newer releases.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tokenFor } from "../../../src/cluster/identity.ts";
 import { takeOverEtcd } from "../../../src/cluster/restore/fromEtcd.ts";
 import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
+import { ownCtl } from "../../cli/testEnvironment.ts";
 import { etcdFileOf, type Row, revisionOf, writeWithSum } from "./etcdFileOf.ts";
 import { moveFrom, UserSession } from "./movedCluster.ts";
 
@@ -71,4 +72,39 @@ test("the alarms of an etcd that was full end where there is room", {
   using client = new UserSession(moved.endpoints[0] ?? "");
   while ((await client.call("Maintenance/Alarm")).alarms !== undefined) t.signal.throwIfAborted();
   await client.put("a");
+});
+
+test("every reader rejects a snapshot whose checksum is truncated, wrong or not at the end", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-checksum-"));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const [source, dataDir] = [join(folder, "snapshot.db"), join(folder, "data")];
+  const options = { source, dataDir, name: "m1", members, token: "t" };
+  writeWithSum(source, etcdFileOf({ key: [[revisionOf(5), ""]] }));
+  const intact = readFileSync(source);
+  const database = intact.subarray(0, -32);
+  const reason = /truncated or has trailing data|expected sha256|missing hash/;
+  for (const damaged of [
+    intact.subarray(0, -1),
+    intact.subarray(0, -31),
+    Buffer.concat([intact, Buffer.from("\n")]),
+    Buffer.concat([database, Buffer.alloc(32)]),
+  ]) {
+    writeFileSync(source, damaged);
+    await assert.rejects(takeOverEtcd(options), reason);
+    for (const command of [
+      ["snapshot", "restore", "--data-dir", dataDir],
+      ["snapshot", "status"],
+      ["hashkv"],
+    ]) {
+      const { code, stderr } = await ownCtl({ tool: "quorlet", args: [...command, source] });
+      assert.match(stderr, reason);
+      assert.equal(code, 1);
+    }
+    assert.equal(existsSync(dataDir), false);
+  }
+  // Without any checksum, the file cannot be distinguished from a copy of etcd's database.
+  writeFileSync(source, database);
+  const lines: string[] = [];
+  assert.equal(await takeOverEtcd({ ...options, say: (line) => lines.push(line) }), 5);
+  assert.match(lines.join(), /has no checksum/);
 });
