@@ -264,14 +264,14 @@ export class SoloMember {
     const home = await this.#home;
     if (home === undefined) return;
     const { seed, self } = this.#options;
-    this.#supervisor.start(await home.boot(self.id), {
+    await this.#supervisor.boot(home, () => ({
       clientUrls: this.clientUrls,
       members: this.#memberInfos(),
       // The member can only begin a cluster if it knows all initial members.
       begunWith: self.joined !== true && isWhole(seed) ? seed.members.map(({ id }) => id) : [],
       // Only at the first start, so that members added later stay.
       forceAlone: this.#options.forceAlone === true && !this.#served,
-    });
+    }));
   }
 
   async #rejoin(): Promise<void> {

@@ -15,7 +15,7 @@ import type { Order } from "../server/inspect/protocol.ts";
 import type { LogFeed } from "../server/logging/outputs.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
 import type { SharedFiles } from "../storage/wal/sharedDisk.ts";
-import type { Boot } from "./dataLocation.ts";
+import type { Boot, DataLocation } from "./dataLocation.ts";
 import type { MemberState } from "./memberState.ts";
 import { MemberThread } from "./memberThread.ts";
 
@@ -70,6 +70,8 @@ export class Supervisor {
   #restartDelayMs = restartDelayMsMin;
   #servingSinceMs = 0;
   #boot: Boot | undefined;
+  /** Settles when the latest `boot` has finished writing to the data directory. */
+  #booting: Promise<unknown> = Promise.resolve();
   #wanted = false;
   #isHeld = true;
   role: RaftRole = "follower";
@@ -110,7 +112,7 @@ export class Supervisor {
     return addressText({ host: this.#host, port: this.#port });
   }
 
-  /** Starts a thread. It first binds its port, and does nothing else before `start`. */
+  /** Starts a thread. It first binds its port, and does nothing else before `boot`. */
   spawn(): void {
     clearTimeout(this.#restartTimer);
     this.#wanted = true;
@@ -139,7 +141,33 @@ export class Supervisor {
     this.#thread?.unref();
   }
 
-  /** Second step of a start, after all members have bound their ports. */
+  /**
+   * Second step of a start: records a new incarnation and passes it to the current thread.
+   *
+   * The thread may be replaced during the write. Its successor must not receive this incarnation:
+   * it records its own, and would mistake that change for another process taking over the log.
+   *
+   * @returns false if the thread has ended meanwhile.
+   * @throws {DataDirError}
+   */
+  async boot(
+    location: Pick<DataLocation, "boot">,
+    parameters: () => StartedIncarnation,
+  ): Promise<boolean> {
+    const thread = this.#thread;
+    const isCurrent = (): boolean =>
+      this.#wanted && thread !== undefined && thread === this.#thread;
+    const booting = this.#booting.then(() => (isCurrent() ? location.boot(this.id) : undefined));
+    this.#booting = booting.catch(() => undefined);
+    const boot = await booting.catch((error: unknown) => {
+      if (isCurrent()) throw error;
+      return undefined;
+    });
+    if (boot === undefined || !isCurrent()) return false;
+    this.start(boot, parameters());
+    return true;
+  }
+
   start(boot: Boot, life: StartedIncarnation): void {
     this.#boot = boot;
     this.#doing = "opens its data";
@@ -157,6 +185,8 @@ export class Supervisor {
     this.#wanted = false;
     clearTimeout(this.#restartTimer);
     await this.#thread?.stop(options);
+    // The caller releases the data directory next, so no write may still be pending.
+    await this.#booting;
   }
 
   /**

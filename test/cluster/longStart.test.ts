@@ -152,7 +152,7 @@ test("a member that comes back tells how far it is", async () => {
     const hooks: SupervisorHooks = {
       onBound: (bound) => {
         const life = { clientUrls: [], members: [], begunWith: [id] };
-        home.boot(id).then((boot) => bound.start(boot, life), reject);
+        bound.boot(home, () => life).catch(reject);
       },
       onServing: resolve,
       onLeader: () => undefined,
