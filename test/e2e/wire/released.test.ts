@@ -1,8 +1,9 @@
-// Data directories as released builds left them, opened by each engine: every pair, lease and old revision is there.
-// $QUORLET_RELEASED is a folder with one folder for each release, and in that NAME.tar.gz and NAME.expected.
+// Data directories written by released builds open with each engine, including history and users.
+// $QUORLET_RELEASED has one folder per release, with NAME.tar.gz or NAME.tgz and NAME.expected.
+// If a file `login` holds root's credentials, authentication is enabled and alice may only read app/.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -51,24 +52,49 @@ interface Range {
   readonly header: { readonly revision: string };
 }
 
-async function range(endpoint: string, body: object): Promise<Range> {
-  const url = `http://${endpoint}/v3/kv/range`;
-  const answer = await fetch(url, { method: "POST", body: JSON.stringify(body) });
-  return (await answer.json()) as Range;
+function post(endpoint: string, path: string, body: object, token?: string): Promise<Response> {
+  return fetch(`http://${endpoint}/v3/${path}`, {
+    method: "POST",
+    body: JSON.stringify(body),
+    headers: token === undefined ? {} : { authorization: token },
+  });
 }
 
+async function range(endpoint: string, body: object, token?: string): Promise<Range> {
+  return (await (await post(endpoint, "kv/range", body, token)).json()) as Range;
+}
+
+async function logIn(endpoint: string, credentials: string): Promise<string> {
+  const [name, password] = credentials.trim().split(":");
+  const response = await post(endpoint, "auth/authenticate", { name, password });
+  assert.equal(response.status, 200);
+  return ((await response.json()) as { readonly token: string }).token;
+}
+
+async function checkPermissions(endpoint: string): Promise<void> {
+  const alice = await logIn(endpoint, "alice:alice");
+  const call = async (path: string, key: string, token?: string): Promise<string> =>
+    (await post(endpoint, path, { key: base64(key) }, token)).text();
+  assert.match(await call("kv/range", "app/leased"), /user name is empty/);
+  assert.match(await call("kv/range", "app/leased", alice), /"kvs"/);
+  assert.match(await call("kv/range", "counter", alice), /permission denied/);
+  assert.match(await call("kv/put", "app/leased", alice), /permission denied/);
+}
+
+const extension = /\.(tar\.gz|tgz)$/;
 const releases = process.env.QUORLET_RELEASED;
 if (releases === undefined)
-  test("released data", { skip: "$QUORLET_RELEASED is not said" }, () => {});
+  test("released data", { skip: "$QUORLET_RELEASED is not set" }, () => {});
 const archives = (releases === undefined ? [] : readdirSync(releases, { recursive: true }))
   .map(String)
-  .filter((name) => name.endsWith(".tar.gz"));
+  .filter((name) => extension.test(name));
 
 for (const archive of archives) {
-  onEachEngine(`${archive} tells what it told its release`, async (engine) => {
-    const name = join(releases ?? "", archive.slice(0, -".tar.gz".length));
+  onEachEngine(`${archive} opens with all its data`, async (engine) => {
+    const name = join(releases ?? "", archive.replace(extension, ""));
+    const login = join(name, "../login");
     const place = mkdtempSync(join(folder, "data-"));
-    execFileSync("tar", ["-xzf", `${name}.tar.gz`, "-C", place]);
+    execFileSync("tar", ["-xzf", join(releases ?? "", archive), "-C", place]);
     const dataDir = join(place, ...readdirSync(place));
     const flags = name.endsWith("serve")
       ? [
@@ -90,11 +116,19 @@ for (const archive of archives) {
           pattern: /^ready ETCDCTL_ENDPOINTS=([^,\s]+)/,
           timeoutMs: startMsMax,
         });
-        const { kvs = [], header } = await range(endpoint, { key: "AA==", range_end: "AA==" });
+        const token = existsSync(login)
+          ? await logIn(endpoint, readFileSync(login, "utf8"))
+          : undefined;
+        if (token !== undefined) await checkPermissions(endpoint);
+        const { kvs = [], header } = await range(
+          endpoint,
+          { key: "AA==", range_end: "AA==" },
+          token,
+        );
         assert.deepEqual(kvs.map(textOf), want.pairs);
         assert.equal(header.revision, want.revision);
         const revision = `${Number(want.revision) - 3}`;
-        const old = await range(endpoint, { key: base64(want.key), revision });
+        const old = await range(endpoint, { key: base64(want.key), revision }, token);
         assert.equal(old.kvs?.[0]?.value, base64(want.value));
       } finally {
         await child.stop();
