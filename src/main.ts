@@ -3,6 +3,9 @@
 // modules for it, since scripts wait for every call.
 import { clientLine } from "./cli/clientLine.ts";
 
+// Without a listener, SIGUSR1 starts Node's debugger, which any local user can attach to.
+process.on("SIGUSR1", () => {});
+
 const line = clientLine(process.argv);
 if (line !== undefined) {
   const { runInProcess } = await import("./cli/process.ts");

@@ -6,6 +6,7 @@ import { performance } from "node:perf_hooks";
 import { setFlagsFromString } from "node:v8";
 import { MessageChannel } from "node:worker_threads";
 import { type Logger, pino } from "pino";
+import { escapeLine } from "./controlCharacters.ts";
 import { lineWriter } from "./lineWriter.ts";
 import type { Clock, Log, LogFields, Random } from "./ports.ts";
 
@@ -60,6 +61,7 @@ function jsonLog(options: LogOptions): Log {
 }
 
 function loggerOf(options: LogOptions): Logger {
+  const { write = stderrLines() } = options;
   return pino(
     {
       level: options.level,
@@ -68,7 +70,7 @@ function loggerOf(options: LogOptions): Logger {
       timestamp: () => `,"ts":"${new Date().toISOString()}"`,
       formatters: { level: (label) => ({ level: label }) },
     },
-    { write: options.write ?? stderrLines() },
+    { write: (line) => write(escapeLine(line)) },
   );
 }
 
@@ -87,10 +89,12 @@ export function textLine(parts: {
   const { time, level, caller, message, fields = {} } = parts;
   const facts = Object.entries(fields).map(([name, value]) => {
     const text = typeof value === "bigint" ? value.toString(16) : `${value}`;
-    return `  ${name}=${/[\s"=]/.test(text) ? JSON.stringify(text) : text}`;
+    return `  ${name}=${/[\s"=\p{Cc}]/u.test(text) ? JSON.stringify(text) : text}`;
   });
   const clock = time.toISOString().slice(11, 23);
-  return `${clock} ${level.toUpperCase().padEnd(5)} ${caller}  ${message}${facts.join("")}\n`;
+  return escapeLine(
+    `${clock} ${level.toUpperCase().padEnd(5)} ${caller}  ${message}${facts.join("")}\n`,
+  );
 }
 
 function textLog({ level: least, caller, write = stderrLines() }: LogOptions): Log {

@@ -4,6 +4,7 @@
 import { lookup, resolveSrv } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { escapeControls } from "../../base/controlCharacters.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { silentLog } from "../../base/ports.ts";
@@ -21,6 +22,7 @@ import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogThread } from "../../server/logging/logThread.ts";
+import { requestLogReopen } from "../../server/logging/reopen.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
@@ -230,6 +232,7 @@ function asServer(): Server {
     const why = "the working directory is gone: change to another one, and start again";
     throw new StartError(why, { cause: error });
   }
+  process.on("SIGUSR1", requestLogReopen);
   const manager = findServiceManager(process.env, { complain });
   return { manager, departure: new Departure(manager) };
 }
@@ -337,12 +340,15 @@ function table(rows: readonly (readonly string[])[]): string {
     .join("\n");
 }
 
+/** Member names and error texts may come from other hosts. */
+const printable = (text: string): string => text.split("\n").map(escapeControls).join("\n");
+
 function say(text: string): void {
-  process.stdout.write(`${text}\n`);
+  process.stdout.write(`${printable(text)}\n`);
 }
 
 function complain(text: string): void {
-  process.stderr.write(`quorlet: ${text}\n`);
+  process.stderr.write(`quorlet: ${printable(text)}\n`);
 }
 
 /** Scripts read the second line. */

@@ -1,14 +1,16 @@
 // Writes the access log to a file or stdout. Lines are collected here and written by libuv's thread
 // pool, so that they never block this thread.
-import { stat } from "node:fs";
+import { appendFile, stat } from "node:fs";
 import { pino } from "pino";
 import type { LeaseId } from "../../base/brand.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
+import { escapeLine } from "../../base/controlCharacters.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { factsMax, keyText } from "../api/accessFields.ts";
 import type { AccessLog } from "../api/accessLog.ts";
 import { RotatedFile } from "../logging/logFile.ts";
+import { onLogReopen } from "../logging/reopen.ts";
 import type { AccessLogSettings } from "./control.ts";
 
 /**
@@ -36,6 +38,8 @@ export class AccessFile implements AccessLog {
   readonly hasReads: boolean;
   readonly #destination: ReturnType<typeof pino.destination>;
   readonly #looking: NodeJS.Timeout | undefined;
+  readonly #unsubscribe: (() => void) | undefined;
+  #isClosed = false;
   #dropped = 0;
   /** Inode of the open file. */
   #inode: number | undefined;
@@ -69,11 +73,12 @@ export class AccessFile implements AccessLog {
         this.#inode = found?.ino;
       });
     });
-    this.#looking = setInterval(() => this.#look(to), lookMs).unref();
+    this.#looking = setInterval(() => this.#reopenIfMoved(to), lookMs).unref();
+    this.#unsubscribe = onLogReopen(() => this.#reopenIfMoved(to));
   }
 
   write(line: string): void {
-    this.#destination.write(line);
+    this.#destination.write(escapeLine(line));
   }
 
   /** Logs the keys that were deleted because their lease expired. */
@@ -88,7 +93,9 @@ export class AccessFile implements AccessLog {
 
   /** Resolves when all waiting lines are written, or after a timeout. */
   close(): Promise<void> {
+    this.#isClosed = true;
     clearInterval(this.#looking);
+    this.#unsubscribe?.();
     this.#tellDropped();
     return new Promise((resolve) => {
       const late = setTimeout(resolve, closeMsMax);
@@ -107,13 +114,18 @@ export class AccessFile implements AccessLog {
     this.write(`${JSON.stringify(line)}\n`);
   }
 
-  #look(path: string): void {
-    if (this.#inode === undefined) return;
+  #reopenIfMoved(path: string): void {
+    const inode = this.#inode;
+    if (inode === undefined) return;
     // The program that moved the file may have created an empty one in its place.
     stat(path, (error, found) => {
-      if (error?.code !== "ENOENT" && found?.ino === this.#inode) return;
-      this.#inode = undefined;
-      this.#destination.reopen(path);
+      if (error?.code !== "ENOENT" && found?.ino === inode) return;
+      // Keep the old file until the new one is writable; the next check tries again.
+      appendFile(path, "", { mode: fileMode }, (failure) => {
+        if (failure !== null || this.#isClosed || this.#inode !== inode) return;
+        this.#inode = undefined;
+        this.#destination.reopen(path);
+      });
     });
   }
 }

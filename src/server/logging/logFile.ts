@@ -41,7 +41,7 @@ export class RotatedFile {
   readonly #rotation: LogRotation | undefined;
   #fd: number | undefined;
   #bytes = 0;
-  #lookedMs = 0;
+  #checkedMs = 0;
   /** Clean-ups run one after the other. */
   #tidied: Promise<void> = Promise.resolve();
 
@@ -70,11 +70,11 @@ export class RotatedFile {
    * @throws the system's error.
    */
   write(bytes: Uint8Array): number {
-    this.#look();
+    this.#closeIfMoved();
     const bytesMax = (this.#rotation?.maxsize ?? Number.POSITIVE_INFINITY) * megabyte;
     let fd = this.#open();
     if (this.#bytes > 0 && this.#bytes + bytes.length > bytesMax) {
-      this.#putAside();
+      this.#rotate();
       fd = this.#open();
     }
     const taken = writeSync(fd, bytes);
@@ -82,10 +82,22 @@ export class RotatedFile {
     return taken;
   }
 
-  #look(): void {
+  /** Switches to the file that now has this path. After an error, the next write tries again. */
+  reopen(): void {
+    if (this.#fd === undefined) return;
+    this.#checkedMs = 0;
+    try {
+      this.#closeIfMoved();
+      this.#open();
+    } catch {
+      // `write` counts the lines that are lost.
+    }
+  }
+
+  #closeIfMoved(): void {
     const nowMs = Date.now();
-    if (this.#fd === undefined || nowMs - this.#lookedMs < lookEveryMs) return;
-    this.#lookedMs = nowMs;
+    if (this.#fd === undefined || nowMs - this.#checkedMs < lookEveryMs) return;
+    this.#checkedMs = nowMs;
     const { ino } = fstatSync(this.#fd);
     if (statSync(this.#path, { throwIfNoEntry: false })?.ino === ino) return;
     closeSync(this.#fd);
@@ -97,11 +109,11 @@ export class RotatedFile {
     if (this.#rotation !== undefined) mkdirSync(path.dirname(this.#path), { recursive: true });
     this.#fd = openSync(this.#path, appending, fileMode);
     this.#bytes = fstatSync(this.#fd).size;
-    this.#lookedMs = Date.now();
+    this.#checkedMs = Date.now();
     return this.#fd;
   }
 
-  #putAside(): void {
+  #rotate(): void {
     const rotation = this.#rotation;
     if (rotation === undefined || this.#fd === undefined) return;
     closeSync(this.#fd);

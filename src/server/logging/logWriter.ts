@@ -17,7 +17,8 @@ const readerWaitMsMax = 1_000;
 
 export class LogWriter {
   /** By path, or by the name of the stream. */
-  readonly #places = new Map<string, Place>();
+  readonly #sinks = new Map<string, Sink>();
+  readonly #files: RotatedFile[] = [];
 
   open(feed: NewFeed): void {
     const take = this.#takerOf(feed);
@@ -36,26 +37,40 @@ export class LogWriter {
     }
   }
 
+  reopenFiles(): void {
+    for (const file of this.#files) file.reopen();
+  }
+
+  #writerTo(target: LogTarget): (bytes: Uint8Array) => number {
+    if ("stream" in target) {
+      const fd = target.stream === "stdout" ? 1 : 2;
+      return (bytes) => writeSync(fd, bytes);
+    }
+    const file = new RotatedFile(target.path, target.rotation);
+    this.#files.push(file);
+    return (bytes) => file.write(bytes);
+  }
+
   #takerOf({ gauge, outputs }: NewFeed): (line: string) => void {
-    const places = outputs.targets.map((target) => this.#placeOf(target, outputs.format));
+    const sinks = outputs.targets.map((target) => this.#sinkOf(target, outputs.format));
     return (line) => {
       const dropped = Atomics.exchange(gauge, droppedLinesAt, 0);
-      for (const place of places) place.write(line, dropped);
+      for (const sink of sinks) sink.write(line, dropped);
       Atomics.sub(gauge, waitingBytesAt, line.length);
       Atomics.notify(gauge, waitingBytesAt);
     };
   }
 
-  #placeOf(target: LogTarget, format: LogFormat): Place {
+  #sinkOf(target: LogTarget, format: LogFormat): Sink {
     const name = "path" in target ? target.path : target.stream;
-    const place = this.#places.get(name) ?? new Place(writerTo(target), format);
-    this.#places.set(name, place);
-    return place;
+    const sink = this.#sinks.get(name) ?? new Sink(this.#writerTo(target), format);
+    this.#sinks.set(name, sink);
+    return sink;
   }
 }
 
 /** One target. Before the next line that it accepts, it logs how many were lost. */
-class Place {
+class Sink {
   readonly #write: (line: string) => boolean;
   readonly #log: Log;
   #lostLines = 0;
@@ -77,13 +92,4 @@ class Place {
     }
     if (this.#lostLines > 0 || !this.#write(line)) this.#lostLines++;
   }
-}
-
-function writerTo(target: LogTarget): (bytes: Uint8Array) => number {
-  if ("stream" in target) {
-    const fd = target.stream === "stdout" ? 1 : 2;
-    return (bytes) => writeSync(fd, bytes);
-  }
-  const file = new RotatedFile(target.path, target.rotation);
-  return (bytes) => file.write(bytes);
 }
