@@ -4,6 +4,7 @@ import type { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import type { RaftNode } from "../raft/node.ts";
 import type { Entry } from "../raft/types.ts";
 import type { MemberCounters } from "./counters.ts";
+import type { LeaderMonitor } from "./leadership/leaderMonitor.ts";
 import type { Leases } from "./leases/leases.ts";
 import type { ClusterDuties } from "./membership/clusterDuties.ts";
 import { decodeFrame, FrameKind, frameKind } from "./peer/frame.ts";
@@ -18,6 +19,7 @@ export interface InboxParts {
   readonly snapshots: SnapshotTransfers;
   readonly cluster: ClusterDuties;
   readonly leases: Leases;
+  readonly monitor: LeaderMonitor;
   readonly checks: DataChecks;
   readonly rounds: Rounds;
   readonly tally: MemberCounters;
@@ -33,7 +35,7 @@ export class Inbox {
   }
 
   onFrame(from: MemberId, bytes: Uint8Array): void {
-    const { snapshots, cluster, leases, checks, tally } = this.#parts;
+    const { snapshots, cluster, leases, monitor, checks, tally } = this.#parts;
     switch (frameKind(bytes)) {
       case FrameKind.bulk:
         snapshots.onFrame(from, bytes);
@@ -46,6 +48,9 @@ export class Inbox {
         break;
       case FrameKind.lease:
         if (!leases.onFrame(from, bytes)) tally.onBadFrame(from);
+        break;
+      case FrameKind.probe:
+        if (!monitor.onFrame(from, bytes)) tally.onBadFrame(from);
         break;
       default:
         this.#onMessages(from, bytes);

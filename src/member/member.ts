@@ -24,6 +24,7 @@ import { type MemberEvent, requestTicksMax } from "./events.ts";
 import { guarded } from "./guarded.ts";
 import { Inbox } from "./inbox.ts";
 import type { MemberInternals, MemberObserver } from "./internals.ts";
+import { LeaderMonitor } from "./leadership/leaderMonitor.ts";
 import { Leases } from "./leases/leases.ts";
 import { LeaseView } from "./leases/leaseView.ts";
 import type { MemberConfig, MemberCore, MemberPorts } from "./memberParts.ts";
@@ -101,6 +102,7 @@ export class Member implements MemberService {
   readonly #watches: Watches;
   readonly #leaderLoss: LeaderLoss;
   readonly #cluster: ClusterDuties;
+  readonly #monitor: LeaderMonitor;
   readonly #leases: Leases;
   readonly #propose = (datas: readonly Uint8Array[]): boolean =>
     this.#raft.propose(datas) === "accepted";
@@ -229,6 +231,8 @@ export class Member implements MemberService {
       propose: (kind, body, completion) => this.propose(kind, body, completion),
       confirm: (completion) => this.readIndex(completion),
     });
+    const isDiskFull = (): boolean => this.#diskRoom.isFull;
+    this.#monitor = new LeaderMonitor(config, ports, { raft, pending, isDiskFull });
     this.#inbox = this.#newInbox();
   }
 
@@ -310,6 +314,12 @@ export class Member implements MemberService {
       case "frame":
         this.#inbox.onFrame(event.from, event.bytes);
         break;
+      case "peerDisconnected":
+        this.#raft.reportUnreachable(event.peer);
+        break;
+      case "peerGone":
+        this.#raft.reportGone(event.peer);
+        break;
       case "campaign":
         this.#raft.campaign();
         break;
@@ -366,6 +376,7 @@ export class Member implements MemberService {
     this.#rounds.wakeWhenDue();
     // 9. Send one frame to each peer, with all messages of raft.
     this.#outbox.flush();
+    this.#monitor.turn();
   }
 
   #answer(): void {
@@ -590,6 +601,7 @@ export class Member implements MemberService {
       snapshots: this.#snapshots,
       cluster: this.#cluster,
       leases: this.#leases,
+      monitor: this.#monitor,
       checks: this.#upkeep.checks,
       rounds: this.#rounds,
       tally: this.#tally,
@@ -604,6 +616,7 @@ export class Member implements MemberService {
     this.#tally.onTick(clock.nowMs(), heard, this.#config.timing, log);
     this.#rounds.tick();
     this.#raft.tick();
+    this.#monitor.tick();
     this.#pulse.tick();
     this.#pending.tick(this.#propose);
     this.#reads.tick(this.#askReadIndex);

@@ -6,7 +6,7 @@ import { Configurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
 import { EntryLog } from "./log.ts";
 import { isVoter } from "./membership.ts";
-import type { Message } from "./message.ts";
+import type { Message, VoteMessage } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { ForwardedReads, ReadRounds } from "./reads.ts";
 import type { ReadState } from "./ready.ts";
@@ -90,8 +90,12 @@ export class Core {
   time: number | undefined;
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** Present election timeout, in [electionTicksMin, 2 * electionTicksMin). */
+  /** Current election timeout: in [electionTicksMin, 2 * electionTicksMin), or set by rank. */
   electionTicks = 0;
+  /** This member's part in the first election after the loss of its leader; see failover.ts. */
+  failover: "none" | "waiting" | "yielded" | "campaigning" = "none";
+  /** The latest pre-vote request that was ignored since the leader's last message. */
+  deferredPreVote: VoteMessage | undefined;
 
   constructor(config: RaftConfig, reader: LogReader, random: Random) {
     const { hardState, membership, refill } = reader.initialState();
@@ -144,6 +148,14 @@ export class Core {
   drawElectionTicks(): void {
     const min = this.config.electionTicksMin;
     this.electionTicks = min + this.#random.integer(min);
+    this.failover = "none";
+  }
+
+  /** Called for a message of the leader and for a granted vote. Either ends a failover. */
+  resetElectionTimer(): void {
+    this.electionElapsed = 0;
+    this.deferredPreVote = undefined;
+    if (this.failover !== "none") this.drawElectionTicks();
   }
 
   /** Becomes a follower in `term`, which is never below the present one. */

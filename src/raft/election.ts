@@ -1,8 +1,15 @@
 // Elections: pre-vote, vote, and the leases that keep a live leader in place (thesis 3.4, 6.2,
 // 9.6).
-import { noMember, Term } from "../base/brand.ts";
+import { type MemberId, noMember, Term } from "../base/brand.ts";
 import { termMax } from "./config.ts";
 import type { Core } from "./core.ts";
+import {
+  advanceRank,
+  hasLeaderTimedOut,
+  mayFailOverEarly,
+  scheduleByRank,
+  yieldTo,
+} from "./failover.ts";
 import { becomeLeader } from "./leader.ts";
 import { everyVoter } from "./membership.ts";
 import type { TimeoutNowMessage, VoteMessage, VoteReplyMessage } from "./message.ts";
@@ -11,6 +18,27 @@ import { jointVote } from "./quorum.ts";
 /** Counts the election timeout of a member that does not lead. */
 export function tickElection(core: Core): void {
   core.electionElapsed++;
+  if (hasLeaderTimedOut(core)) beginFailover(core);
+  campaignIfDue(core);
+}
+
+/** This member has its own evidence that the process of `peer` has exited. */
+export function onPeerGone(core: Core, peer: MemberId): void {
+  if (!mayFailOverEarly(core, peer)) return;
+  beginFailover(core);
+  core.setLeader(noMember);
+  campaignIfDue(core);
+}
+
+/** A candidate that noticed the loss first gets its response now, and need not repeat its request. */
+function beginFailover(core: Core): void {
+  scheduleByRank(core);
+  const request = core.deferredPreVote;
+  core.deferredPreVote = undefined;
+  if (request !== undefined && request.term > core.term) onVote(core, request);
+}
+
+function campaignIfDue(core: Core): void {
   if (core.electionElapsed < core.electionTicks) return;
   // A member that may not campaign still forgets the leader; otherwise it would refuse its vote to
   // others.
@@ -31,13 +59,15 @@ export function onTimeoutNow(core: Core, message: TimeoutNowMessage): void {
   beginVote(core, { transfer: true });
 }
 
-function mayCampaign(core: Core): boolean {
+export function mayCampaign(core: Core): boolean {
   if (core.role === "leader" || core.diskStalls) return false;
   return core.promotable && core.term < termMax;
 }
 
 function beginPreVote(core: Core): void {
+  const isFirstAttempt = core.failover === "waiting";
   startTimer(core);
+  if (isFirstAttempt) core.failover = "campaigning";
   core.role = "preCandidate";
   core.setLeader(noMember);
   core.votes.clear();
@@ -112,8 +142,9 @@ export function onVote(core: Core, message: VoteMessage): void {
   const granted = mayJudge && mayVote && core.log.isUpToDate({ lastIndex, lastTerm });
   if (granted && !pre) {
     core.vote = from;
-    core.electionElapsed = 0;
-  }
+    core.resetElectionTimer();
+  } else if (granted) yieldTo(core, message);
+  else if (pre) advanceRank(core);
   // A refusal carries our own term, so that a candidate that lags behind can catch up.
   const term = granted ? message.term : core.term;
   core.sendAfterPersist({ kind: "voteReply", from: core.id, to: from, term, pre, granted });

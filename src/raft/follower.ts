@@ -14,7 +14,7 @@ export function followLeader(core: Core, leader: MemberId): boolean {
   const followsAnother = core.leader !== noMember && core.leader !== leader;
   if (core.role === "follower" && followsAnother) return false;
   if (core.role !== "follower" || core.leader !== leader) core.becomeFollower(core.term, leader);
-  core.electionElapsed = 0;
+  core.resetElectionTimer();
   return true;
 }
 

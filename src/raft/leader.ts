@@ -131,12 +131,12 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
 }
 
 /**
- * Gives up leadership. The voter with the longest log campaigns at once, without waiting for an
- * election timeout.
+ * Gives up leadership. The successor, by default the voter with the longest log, campaigns without
+ * waiting for an election timeout.
  */
-export function resign(core: Core, leadership: LeaderState): void {
+export function resign(core: Core, leadership: LeaderState, to?: MemberId): void {
   const voters = [...leadership.peers.values()].filter(({ id }) => isVoter(core.membership, id));
-  const [best] = voters.sort((a, b) => b.match - a.match);
+  const best = voters.find(({ id }) => id === to) ?? voters.sort((a, b) => b.match - a.match)[0];
   if (best !== undefined) abdicate(core, leadership, best);
   core.becomeFollower(core.term, noMember);
 }

@@ -6,13 +6,14 @@ import type { Random } from "../base/ports.ts";
 import { checkConfig, committedBytesMaxDefault, type RaftConfig } from "./config.ts";
 import type { ChangedConfiguration } from "./configurations.ts";
 import { Core, type LeaderState, RaftOutbox } from "./core.ts";
-import { campaign, countOwnVote, tickElection } from "./election.ts";
+import { campaign, countOwnVote, mayCampaign, onPeerGone, tickElection } from "./election.ts";
 import {
   dropPeers,
   flushLeader,
   onOwnPersisted,
   proposeAsLeader,
   releaseUncommitted,
+  resign,
   tickLeader,
 } from "./leader.ts";
 import { endRefill, isRefilled } from "./logRepair.ts";
@@ -125,6 +126,16 @@ export class RaftNode {
     return this.#core.leadership?.transferee ?? noMember;
   }
 
+  /** Last index up to which the log is on this member's disk. */
+  get durableIndex(): LogIndex {
+    return this.#core.durability.index;
+  }
+
+  /** Whether this member would accept a transfer of leadership. */
+  get mayCampaign(): boolean {
+    return mayCampaign(this.#core);
+  }
+
   /** Counts one tick of time. */
   tick(): void {
     const core = this.#core;
@@ -195,6 +206,18 @@ export class RaftNode {
   transferLeadership(to: MemberId): boolean {
     const { leadership } = this.#core;
     return leadership !== undefined && beginTransfer(this.#core, leadership, to);
+  }
+
+  /** Steps down and asks `to` to campaign, even if it lacks some uncommitted entries. */
+  resign(to: MemberId): void {
+    const core = this.#core;
+    if (core.leadership) resign(core, core.leadership, to);
+  }
+
+  /** The process of `peer` appears to have exited. A false report does not affect safety. */
+  reportGone(peer: MemberId): void {
+    this.reportUnreachable(peer);
+    onPeerGone(this.#core, peer);
   }
 
   /** The link reports that messages to `peer` were lost. */

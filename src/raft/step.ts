@@ -69,7 +69,10 @@ const areIndexes = (...indexes: readonly LogIndex[]): boolean => indexes.every(i
 function adoptTerm(core: Core, message: Message): boolean {
   switch (message.kind) {
     case "vote":
-      if (!message.transfer && holdsLease(core)) return false;
+      if (!message.transfer && holdsLease(core)) {
+        if (message.pre) core.deferredPreVote = message;
+        return false;
+      }
       // A pre-vote only asks; no member's term changes.
       if (!message.pre) core.becomeFollower(message.term, noMember);
       return true;

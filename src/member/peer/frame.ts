@@ -32,6 +32,8 @@ export const FrameKind = {
   membership: 4,
   /** Frames for comparing data; see member/store/hashFrames.ts. Older members ignore them. */
   hash: 5,
+  /** Link measurements, since protocol version 2; see member/leadership/probeFrames.ts. */
+  probe: 6,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 
@@ -163,6 +165,7 @@ export function frameKind(bytes: Uint8Array): FrameKind | undefined {
     case FrameKind.lease:
     case FrameKind.membership:
     case FrameKind.hash:
+    case FrameKind.probe:
       return kind;
     default:
       return undefined;

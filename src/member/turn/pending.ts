@@ -159,6 +159,14 @@ export class Pending {
     return bytes;
   }
 
+  /** Whether the oldest batch has waited `ticks` longer than a slow link needs to transmit it. */
+  isOverdue(ticks: number): boolean {
+    const [oldest] = this.#waiting.values();
+    if (oldest === undefined) return false;
+    const sinceTick = Math.max(oldest.bornTick, this.#electionTick);
+    return this.#tick - sinceTick >= ticks + oldest.bodyBytes / forwardBytesPerTick;
+  }
+
   /** Bytes of the proposed commands without an outcome. */
   get underWayBytes(): number {
     return this.#bodyBytes - this.openBytes;

@@ -1,0 +1,159 @@
+// Transfers leadership away from a leader that sends heartbeats but makes poor progress, and limits
+// how often that happens (docs/internals/failover.md).
+import { type MemberId, noMember } from "../../base/brand.ts";
+import type { RaftNode } from "../../raft/node.ts";
+import type { MemberConfig, MemberPorts } from "../memberParts.ts";
+import type { Pending } from "../turn/pending.ts";
+import { LinkProbes } from "./linkProbes.ts";
+import { decodeProbeFrame } from "./probeFrames.ts";
+import { type TransferReason, TransferRules } from "./transferRules.ts";
+
+/** Most urgent first. */
+const reasons: readonly TransferReason[] = ["stalled", "slowDisk", "slowLinks"];
+
+const descriptions: Readonly<Record<TransferReason, string>> = {
+  stalled: "writes are stalled and large messages do not reach a quorum; check the network's MTU",
+  slowDisk: "the local disk is much slower than the disks of the other members",
+  slowLinks: "the network links of this member are much worse than those of another member",
+};
+
+/** Election timeouts before a transfer is retried; doubles with each attempt in a term. */
+const retryTimeouts = 2;
+/** Election timeouts before a rule applies to this member again; doubles with each transfer. */
+const backoffTimeouts = 10;
+/** Limit of both. A rule that has been unused for this long after its backoff starts anew. */
+const backoffTimeoutsMax = 600;
+
+interface Backoff {
+  readonly timeouts: number;
+  readonly untilTick: number;
+}
+
+export interface LeaderMonitorParts {
+  readonly raft: RaftNode;
+  readonly pending: Pick<Pending, "isOverdue">;
+  readonly isDiskFull: () => boolean;
+}
+
+type Config = Pick<MemberConfig, "id" | "timing">;
+type Ports = Pick<MemberPorts, "clock" | "link" | "log">;
+
+export class LeaderMonitor {
+  readonly #config: Config;
+  readonly #ports: Ports;
+  readonly #parts: LeaderMonitorParts;
+  readonly #probes: LinkProbes;
+  /** Set while this member leads. */
+  #rules: TransferRules | undefined;
+  #rulesTerm = 0;
+  #tick = 0;
+  /** The latest attempt in this term. */
+  #attempt: (Backoff & { readonly reason: TransferReason }) | undefined;
+  /**
+   * The leader's own traffic can make its links look slow, and would do so for every successor. The
+   * other rules compare like with like and need no backoff between terms.
+   */
+  #linkBackoff: Backoff | undefined;
+
+  constructor(config: Config, ports: Ports, parts: LeaderMonitorParts) {
+    this.#config = config;
+    this.#ports = ports;
+    this.#parts = parts;
+    const { raft, isDiskFull } = parts;
+    this.#probes = new LinkProbes({
+      self: config.id,
+      raft,
+      link: ports.link,
+      clock: ports.clock,
+      electionTicks: config.timing.electionTicks,
+      canLead: () => raft.mayCampaign && !isDiskFull(),
+    });
+  }
+
+  /** Call it after raft has run. */
+  turn(): void {
+    this.#currentRules()?.turn();
+  }
+
+  tick(): void {
+    const { raft, pending } = this.#parts;
+    this.#tick++;
+    const rules = this.#currentRules();
+    if (rules !== undefined) {
+      rules.tick();
+      this.#considerTransfer(rules);
+      return;
+    }
+    this.#probes.tick(0);
+    if (raft.leader !== noMember && pending.isOverdue(this.#config.timing.electionTicks))
+      this.#probes.send(raft.leader, { type: "stalled" });
+  }
+
+  /** @returns false for an invalid frame. */
+  onFrame(from: MemberId, bytes: Uint8Array): boolean {
+    const frame = decodeProbeFrame(bytes);
+    if (frame === undefined) return false;
+    if (frame.type === "stalled") this.#rules?.onStallReported();
+    else this.#probes.onFrame(from, frame);
+    return true;
+  }
+
+  /** Each leadership starts without measurements. */
+  #currentRules(): TransferRules | undefined {
+    const { raft } = this.#parts;
+    const term = raft.role === "leader" ? raft.term : 0;
+    if (term === this.#rulesTerm) return this.#rules;
+    if (this.#attempt?.reason === "slowLinks")
+      this.#linkBackoff = this.#nextBackoff(this.#linkBackoff, backoffTimeouts);
+    this.#attempt = undefined;
+    this.#rulesTerm = term;
+    this.#probes.reset();
+    const [{ timing }, { clock }, probes] = [this.#config, this.#ports, this.#probes];
+    this.#rules = term === 0 ? undefined : new TransferRules({ raft, clock, timing, probes });
+    return this.#rules;
+  }
+
+  #considerTransfer(rules: TransferRules): void {
+    const { raft } = this.#parts;
+    const { voters, outgoing } = raft.latestMembership;
+    if (raft.transferee !== noMember || outgoing.length > 0) return;
+    const { heartbeatTicks } = this.#config.timing;
+    const candidates = raft
+      .peers()
+      .filter(({ id, silentTicks }) => voters.includes(id) && silentTicks <= heartbeatTicks)
+      .sort((a, b) => b.match - a.match);
+    for (const reason of reasons) {
+      const successor = candidates.find(({ id }) => rules.prefers(id, reason));
+      if (successor === undefined || !this.#isAllowed(reason)) continue;
+      this.#transfer(successor.id, reason);
+      return;
+    }
+  }
+
+  #isAllowed(reason: TransferReason): boolean {
+    const isOver = (backoff: Backoff | undefined): boolean =>
+      this.#tick >= (backoff?.untilTick ?? 0);
+    if (reason === "slowDisk") return isOver(this.#attempt);
+    // A voter of protocol version 1 echoes no probes, which would distort the comparison.
+    const { voters } = this.#parts.raft.latestMembership;
+    if (voters.some((id) => this.#ports.link.versionWith?.(id) === 1)) return false;
+    return reason === "stalled" || (isOver(this.#attempt) && isOver(this.#linkBackoff));
+  }
+
+  #transfer(to: MemberId, reason: TransferReason): void {
+    const { raft } = this.#parts;
+    this.#ports.log.warn(`transferring leadership: ${descriptions[reason]}`, { to, reason });
+    this.#attempt = { ...this.#nextBackoff(this.#attempt, retryTimeouts), reason };
+    // A stalled leader cannot bring its successor up to date.
+    if (reason === "stalled") raft.resign(to);
+    else raft.transferLeadership(to);
+  }
+
+  #nextBackoff(last: Backoff | undefined, firstTimeouts: number): Backoff {
+    const { electionTicks } = this.#config.timing;
+    const isRepeated =
+      last !== undefined && this.#tick < last.untilTick + backoffTimeoutsMax * electionTicks;
+    const timeouts = isRepeated ? Math.min(2 * last.timeouts, backoffTimeoutsMax) : firstTimeouts;
+    return { timeouts, untilTick: this.#tick + timeouts * electionTicks };
+  }
+}

@@ -1,0 +1,168 @@
+// Measures how well this member reaches a quorum. All voters do so while the leader requests it,
+// which lets the leader compare its links with theirs. A healthy local cluster sends no probes.
+import type { MemberId } from "../../base/brand.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { RaftNode } from "../../raft/node.ts";
+import { areQuorum, jointNumber } from "../../raft/quorum.ts";
+import { type PeerLink, supportsVersion2 } from "../peer/link.ts";
+import { encodeProbeFrame, isLarge, type ProbeFrame } from "./probeFrames.ts";
+
+/** Election timeouts for which probing continues after the last request. */
+const lingerTimeouts = 3;
+/** Election timeouts of measurements that are kept, and that a report requires. */
+const windowTimeouts = 8;
+const reportTimeoutsMin = 3;
+const largeProbesPerTimeout = 3;
+/** Sequence numbers are 32 bits on the wire; measurement restarts when they run out. */
+const sequenceMax = 0xffff_ffff;
+
+export interface LinkProbesParts {
+  readonly self: MemberId;
+  readonly raft: RaftNode;
+  readonly link: PeerLink;
+  readonly clock: Clock;
+  readonly electionTicks: number;
+  /** A member that could not take over reports no measurements. */
+  readonly canLead: () => boolean;
+}
+
+interface Probe {
+  readonly sequence: number;
+  readonly sentMs: number;
+  /** Delay that this member's own load explains. */
+  readonly allowanceMs: number;
+  /** When a quorum had echoed this probe or a later one. */
+  echoedMs: number | undefined;
+}
+
+export class LinkProbes {
+  readonly #parts: LinkProbesParts;
+  /** One per tick, oldest first. */
+  #probes: Probe[] = [];
+  readonly #echoed = new Map<MemberId, number>();
+  readonly #largeEchoTicks = new Map<MemberId, number>();
+  readonly #reports = new Map<MemberId, { readonly echo: ProbeFrame; readonly tick: number }>();
+  #sequence = 0;
+  #tick = 0;
+  #untilTick = 0;
+  #largeUntilTick = 0;
+
+  constructor(parts: LinkProbesParts) {
+    this.#parts = parts;
+  }
+
+  get isActive(): boolean {
+    return this.#tick < this.#untilTick;
+  }
+
+  /** Whether a quorum has echoed large probes within the last election timeout. */
+  get largeReachesQuorum(): boolean {
+    const { self, raft } = this.#parts;
+    const recent = [...this.#largeEchoTicks].filter(([, tick]) => this.#isRecent(tick));
+    return areQuorum([self, ...recent.map(([id]) => id)], raft.latestMembership);
+  }
+
+  /** Starts or prolongs the measurement. */
+  request({ large }: { readonly large: boolean }): void {
+    const { electionTicks } = this.#parts;
+    this.#untilTick = this.#tick + lingerTimeouts * electionTicks;
+    if (large) this.#largeUntilTick = this.#tick + electionTicks;
+  }
+
+  /** Stops and discards the measurement. */
+  reset(): void {
+    this.#untilTick = this.#largeUntilTick = 0;
+    this.#probes = [];
+    this.#echoed.clear();
+    this.#largeEchoTicks.clear();
+    this.#reports.clear();
+  }
+
+  /** The peer's own measurements, unless they are outdated. */
+  reportOf(peer: MemberId): ProbeFrame | undefined {
+    const report = this.#reports.get(peer);
+    return report !== undefined && this.#isRecent(report.tick) ? report.echo : undefined;
+  }
+
+  /** Mean round trip to a quorum in each of the last election timeouts, newest first. */
+  periodDelaysMs(): readonly number[] {
+    const { clock, electionTicks } = this.#parts;
+    const nowMs = clock.nowMs();
+    const delays: number[] = [];
+    for (let end = this.#probes.length; end >= electionTicks; end -= electionTicks) {
+      let sumMs = 0;
+      for (const probe of this.#probes.slice(end - electionTicks, end))
+        sumMs += (probe.echoedMs ?? nowMs) - probe.sentMs - probe.allowanceMs;
+      delays.push(sumMs / electionTicks);
+    }
+    return delays;
+  }
+
+  /** @param allowanceMs is subtracted from the round trip of this tick's probe. */
+  tick(allowanceMs: number): void {
+    const { self, raft, clock, electionTicks } = this.#parts;
+    this.#tick++;
+    if (!this.isActive || this.#sequence === sequenceMax) {
+      this.#sequence %= sequenceMax;
+      if (this.#probes.length > 0) this.reset();
+      return;
+    }
+    const sequence = ++this.#sequence;
+    this.#echoed.set(self, sequence);
+    this.#probes.push({ sequence, sentMs: clock.nowMs(), allowanceMs, echoedMs: undefined });
+    if (this.#probes.length > windowTimeouts * electionTicks) this.#probes.shift();
+    const large = this.#tick < this.#largeUntilTick;
+    const isLargeDue = this.#tick % Math.floor(electionTicks / largeProbesPerTimeout) === 0;
+    for (const peer of raft.latestMembership.voters) {
+      if (peer === self) continue;
+      this.send(peer, { type: "probe", sequence, large });
+      if (large && isLargeDue) this.send(peer, { type: "largeProbe" });
+    }
+  }
+
+  onFrame(from: MemberId, frame: Required<ProbeFrame>): void {
+    if (frame.type === "probe") this.#onProbe(from, frame);
+    else if (frame.type === "largeProbe") this.send(from, { type: "largeEcho" });
+    else if (!this.isActive) return;
+    else if (frame.type === "echo") this.#onEcho(from, frame);
+    else if (frame.type === "largeEcho") this.#largeEchoTicks.set(from, this.#tick);
+  }
+
+  /** Large frames use the same connection as log entries. */
+  send(to: MemberId, frame: ProbeFrame): void {
+    const { link } = this.#parts;
+    if (!supportsVersion2(link, to)) return;
+    if (isLarge(frame) && link.sendLong !== undefined) link.sendLong(to, encodeProbeFrame(frame));
+    else link.send(to, encodeProbeFrame(frame));
+  }
+
+  #onProbe(from: MemberId, { sequence, large }: Required<ProbeFrame>): void {
+    const { raft, canLead } = this.#parts;
+    const isFromLeader = from === raft.leader;
+    if (isFromLeader) this.request({ large });
+    const report = isFromLeader && canLead() ? this.#report() : {};
+    this.send(from, { type: "echo", sequence, ...report });
+  }
+
+  #report(): Pick<ProbeFrame, "large" | "delayMs"> {
+    const delays = this.periodDelaysMs();
+    const meanMs = delays.reduce((sum, ms) => sum + ms, 0) / delays.length;
+    const delayMs = delays.length >= reportTimeoutsMin ? Math.max(0, meanMs) : undefined;
+    return { large: this.largeReachesQuorum, delayMs };
+  }
+
+  #onEcho(from: MemberId, echo: Required<ProbeFrame>): void {
+    const { raft, clock } = this.#parts;
+    if (echo.sequence > this.#sequence || echo.sequence <= (this.#echoed.get(from) ?? 0)) return;
+    this.#echoed.set(from, echo.sequence);
+    this.#reports.set(from, { echo, tick: this.#tick });
+    const confirmed = jointNumber(this.#echoed, raft.latestMembership);
+    for (const probe of this.#probes) {
+      if (probe.sequence <= confirmed) probe.echoedMs ??= clock.nowMs();
+    }
+  }
+
+  #isRecent(tick: number): boolean {
+    return this.#tick - tick < this.#parts.electionTicks;
+  }
+}

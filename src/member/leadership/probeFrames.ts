@@ -1,0 +1,56 @@
+// Frames with which voters measure the links between them (peer protocol version 2). Integers are
+// little endian.
+//
+//   0        1        2      3       4          8          12
+//   | u8 = 1 | u8 = 6 | type | flags | sequence | delay ms | zeros, in a large frame |
+//                     | u8   | u8    | u32      | u32      |
+import { asBuffer } from "../../base/bytes.ts";
+import { FrameKind } from "../peer/frame.ts";
+
+/** The positions are on the wire: only append. */
+const types = ["probe", "echo", "largeProbe", "largeEcho", "stalled"] as const;
+
+export interface ProbeFrame {
+  /** "stalled" is a follower's report that its forwarded writes are not committed. */
+  readonly type: (typeof types)[number];
+  /** Probe and echo: the number of the probe. */
+  readonly sequence?: number;
+  /** Probe: the leader requests large probes. Echo: the sender's large probes reach a quorum. */
+  readonly large?: boolean;
+  /** Echo: the sender's mean round trip to a quorum, if it has measured long enough. */
+  readonly delayMs?: number | undefined;
+}
+
+const formatVersion = 1;
+const smallBytes = 12;
+/** More than one Ethernet packet. */
+const largeBytes = 2_048;
+const unknownDelay = 0xffff_ffff;
+
+export const isLarge = ({ type }: ProbeFrame): boolean =>
+  type === "largeProbe" || type === "largeEcho";
+
+export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
+  const bytes = Buffer.allocUnsafeSlow(isLarge(frame) ? largeBytes : smallBytes).fill(0);
+  bytes[0] = formatVersion;
+  bytes[1] = FrameKind.probe;
+  bytes[2] = types.indexOf(frame.type);
+  bytes[3] = Number(frame.large === true);
+  bytes.writeUInt32LE(frame.sequence ?? 0, 4);
+  bytes.writeUInt32LE(Math.min(Math.ceil(frame.delayMs ?? unknownDelay), unknownDelay), 8);
+  return bytes;
+}
+
+/** @returns undefined for an invalid frame. */
+export function decodeProbeFrame(bytes: Uint8Array): Required<ProbeFrame> | undefined {
+  const type = types[bytes[2] ?? types.length];
+  if (bytes.length < smallBytes || type === undefined) return undefined;
+  const frame = asBuffer(bytes);
+  const delayMs = frame.readUInt32LE(8);
+  return {
+    type,
+    sequence: frame.readUInt32LE(4),
+    large: frame[3] === 1,
+    delayMs: delayMs === unknownDelay ? undefined : delayMs,
+  };
+}

@@ -1,0 +1,130 @@
+// The rules that decide, within one term, whether another voter would be a much better leader. Each
+// compares the leader with a peer, so a fault that affects all members triggers none of them.
+import type { MemberId } from "../../base/brand.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { PeerStatus, RaftNode } from "../../raft/node.ts";
+import { areQuorum } from "../../raft/quorum.ts";
+import type { MemberTiming } from "../events.ts";
+import { type CommitSample, CommitSampler } from "./commitSampler.ts";
+import type { LinkProbes } from "./linkProbes.ts";
+
+/** A delay is much worse than another if it exceeds this multiple of it, plus the margin. */
+const worseFactor = 4;
+const marginMs = 40;
+/** The disk must be much worse in this many samples, over this many election timeouts. */
+const slowSamplesMin = 4;
+const slowDiskTimeouts = 2;
+/** The number of slow samples that one normal sample cancels. */
+const normalSampleWeight = 3;
+/** The links must be much worse in this many of the measured election timeouts. */
+const slowPeriodsMin = 4;
+/** Data in transit may take as long as it would on a link of 4 Mbit/s. */
+const bytesPerMsMin = 500;
+
+const isMuchWorse = (ms: number, otherMs: number): boolean => ms > worseFactor * otherMs + marginMs;
+
+export type TransferReason = "stalled" | "slowDisk" | "slowLinks";
+
+export interface TransferRulesParts {
+  readonly raft: RaftNode;
+  readonly clock: Clock;
+  readonly timing: MemberTiming;
+  readonly probes: LinkProbes;
+}
+
+export class TransferRules {
+  readonly #parts: TransferRulesParts;
+  readonly #sampler: CommitSampler;
+  #lastTickMs: number;
+  #commit = 0;
+  /** Ticks without a commit while entries wait; starts below 0 by their transmission time. */
+  #waitTicks: number | undefined;
+  /** Consecutive ticks in which a peer's large probes reached a quorum and the leader's did not. */
+  #blockedTicks = 0;
+  /** Ticks for which a follower's report of stalled writes still counts. */
+  #reportedTicks = 0;
+  #slowSamples = 0;
+  #slowSinceMs = 0;
+  /** Empty unless the disk is persistently slow. */
+  #fasterDisks: readonly MemberId[] = [];
+
+  constructor(parts: TransferRulesParts) {
+    this.#parts = parts;
+    this.#sampler = new CommitSampler(parts.raft, parts.clock);
+    this.#lastTickMs = parts.clock.nowMs();
+  }
+
+  turn(): void {
+    const sample = this.#sampler.turn();
+    if (sample === undefined) return;
+    if (sample.commitMs > marginMs) this.#parts.probes.request({ large: false });
+    this.#compareDisk(sample);
+  }
+
+  /** A follower's forwarded writes are not committed; they may not even arrive here. */
+  onStallReported(): void {
+    this.#reportedTicks = this.#parts.timing.electionTicks;
+  }
+
+  tick(): void {
+    const { raft, probes, timing } = this.#parts;
+    const peers = raft.peers();
+    const transmitMs = (raft.uncommittedBytes * peers.length) / bytesPerMsMin;
+    const isStalled = this.#checkStall(transmitMs);
+    const heard = peers.filter(({ silentTicks }) => silentTicks <= timing.heartbeatTicks + 1);
+    const hasQuorum = areQuorum([raft.leader, ...heard.map(({ id }) => id)], raft.latestMembership);
+    if (isStalled || !hasQuorum) probes.request({ large: isStalled });
+    probes.tick(this.#allowanceMs(peers, transmitMs));
+    const isBlocked = isStalled && !probes.largeReachesQuorum;
+    const hasAlternative = isBlocked && peers.some(({ id }) => probes.reportOf(id)?.large);
+    this.#blockedTicks = hasAlternative ? this.#blockedTicks + 1 : 0;
+    this.#sampler.tick();
+  }
+
+  /** Whether `peer` should take over for this reason. */
+  prefers(peer: MemberId, reason: TransferReason): boolean {
+    const { probes, timing } = this.#parts;
+    if (reason === "slowDisk") return this.#fasterDisks.includes(peer);
+    const { large = false, delayMs } = probes.reportOf(peer) ?? {};
+    if (reason === "stalled") return large && this.#blockedTicks >= timing.electionTicks;
+    if (delayMs === undefined) return false;
+    const slow = probes.periodDelaysMs().map((ms) => isMuchWorse(ms, delayMs));
+    return slow[0] === true && slow.filter(Boolean).length >= slowPeriodsMin;
+  }
+
+  #checkStall(transmitMs: number): boolean {
+    const { raft, timing } = this.#parts;
+    const { commit } = raft.status();
+    if (commit !== this.#commit || !raft.isCommitting) this.#waitTicks = undefined;
+    this.#commit = commit;
+    if (raft.isCommitting) this.#waitTicks = (this.#waitTicks ?? -transmitMs / timing.tickMs) + 1;
+    const waitTicks = this.#waitTicks ?? 0;
+    this.#reportedTicks--;
+    return waitTicks >= (this.#reportedTicks > 0 ? 0 : timing.electionTicks);
+  }
+
+  /** The delay that any leader would have: a busy event loop, and its own data on the links. */
+  #allowanceMs(peers: readonly PeerStatus[], transmitMs: number): number {
+    const { clock, timing } = this.#parts;
+    const nowMs = clock.nowMs();
+    const lateMs = Math.max(0, nowMs - this.#lastTickMs - timing.tickMs);
+    this.#lastTickMs = nowMs;
+    const isSendingSnapshot = peers.some(
+      ({ state, silentTicks }) => state === "snapshot" && silentTicks < timing.electionTicks,
+    );
+    return isSendingSnapshot ? Number.POSITIVE_INFINITY : worseFactor * lateMs + transmitMs;
+  }
+
+  #compareDisk({ startMs, commitMs, diskMs, fastPeers }: CommitSample): void {
+    const { electionTicks, tickMs } = this.#parts.timing;
+    this.#fasterDisks = [];
+    if (!isMuchWorse(diskMs, commitMs)) {
+      this.#slowSamples = Math.max(0, this.#slowSamples - normalSampleWeight);
+      return;
+    }
+    if (this.#slowSamples++ === 0) this.#slowSinceMs = startMs;
+    const slowForMs = startMs + diskMs - this.#slowSinceMs;
+    const isPersistent = slowForMs >= slowDiskTimeouts * electionTicks * tickMs;
+    if (isPersistent && this.#slowSamples >= slowSamplesMin) this.#fasterDisks = fastPeers;
+  }
+}

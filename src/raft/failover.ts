@@ -1,0 +1,47 @@
+// Orders the first election after a leader is lost, so that it needs no random delay. These rules
+// decide only when pre-votes are sent; safety does not depend on them (docs/internals/failover.md).
+import { type MemberId, noMember } from "../base/brand.ts";
+import type { Core } from "./core.ts";
+import type { VoteMessage } from "./message.ts";
+
+/** The ticks of two members are not aligned, so two ticks keep them at least one tick apart. */
+const ticksPerRank = 2;
+
+/**
+ * Whether evidence that `peer` has exited may end this member's leader stickiness early. Without
+ * pre-vote, one member's false evidence would depose the leader. Lease reads rely on the full
+ * election timeout.
+ */
+export function mayFailOverEarly(core: Core, peer: MemberId): boolean {
+  if (core.role !== "follower" || core.leader !== peer) return false;
+  return core.config.preVote && core.config.readMode !== "lease";
+}
+
+/** Whether the leader has now been silent for exactly one election timeout. */
+export function hasLeaderTimedOut({ config, leader, electionElapsed }: Core): boolean {
+  return config.preVote && leader !== noMember && electionElapsed === config.electionTicksMin;
+}
+
+/** Replaces the random election timeout: the remaining voters campaign in order of their IDs. */
+export function scheduleByRank(core: Core): void {
+  const rank = core.membership.voters.filter((id) => id !== core.leader && id < core.id).length;
+  core.electionTicks = core.electionElapsed + ticksPerRank * rank;
+  core.failover = "waiting";
+}
+
+/** Avoids a split vote with a pre-candidate that this member has just supported. */
+export function yieldTo(core: Core, { from, lastIndex, lastTerm }: VoteMessage): void {
+  if (core.failover === "waiting") {
+    // Only once, since the candidate may be unable to win.
+    core.failover = "yielded";
+    core.electionTicks += Math.ceil(core.config.electionTicksMin / 2);
+  } else if (core.failover === "campaigning") {
+    const hasNewerLog = lastTerm > core.log.lastTerm || lastIndex > core.log.last;
+    if (hasNewerLog || from < core.id) core.becomeFollower(core.term, noMember);
+  }
+}
+
+/** A pre-candidate was rejected and may fail, so this member campaigns earlier. */
+export function advanceRank(core: Core): void {
+  if (core.failover === "waiting") core.electionTicks--;
+}
