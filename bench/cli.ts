@@ -4,7 +4,6 @@ import { Command } from "commander";
 import { tuneThreads } from "../src/base/system.ts";
 import { addBeside } from "./beside/beside.ts";
 import { addCatchUp } from "./catchUp/command.ts";
-import { addCheckPerf } from "./checkPerf.ts";
 import { compareFiles, readResults } from "./compare.ts";
 import { machineFacts } from "./measure/machine.ts";
 import {
@@ -68,7 +67,6 @@ function benchCommand(name: string): Command {
       if (report !== undefined) write(report, results);
       if (picture !== undefined) writeFileSync(picture, ratioPicture(results));
     });
-  addCheckPerf(program);
   return program;
 }
 

@@ -4,28 +4,28 @@ import { findMethod } from "../protocol/proto/descriptors.ts";
 import type { ResponseHeader } from "../protocol/proto/responses.ts";
 import type { CallOptions, Cluster } from "./cluster.ts";
 import { encode, type Fields, Message } from "./message.ts";
-import type { Answer } from "./output/report.ts";
+import type { EncodedResponse } from "./output/report.ts";
 
-export interface Told {
+export interface MethodResult {
   readonly message: Message;
-  /** The answer for the output formats. */
-  readonly answer: Answer;
+  /** The response for the output formats. */
+  readonly encoded: EncodedResponse;
 }
 
 /**
  * @param path for example "/etcdserverpb.Cluster/MemberList".
  * @throws {EtcdError}
  */
-export async function ask(
+export async function callMethod(
   cluster: Cluster,
   path: string,
   fields: Fields = {},
   options: CallOptions = {},
-): Promise<Told> {
+): Promise<MethodResult> {
   const { request, response } = findMethod(path) ?? unreachable(`no method ${path}`);
   const bytes = await cluster.call(path, encode(request.name, fields), options);
-  const answer = { type: response.name, bytes };
-  return { message: Message.decode(answer.type, bytes), answer };
+  const encoded = { type: response.name, bytes };
+  return { message: Message.decode(encoded.type, bytes), encoded };
 }
 
 export function headerOf(message: Message): ResponseHeader {

@@ -11,9 +11,9 @@ export interface ClientLine {
 
 /** First words of commands that run or measure a cluster. */
 const serverWords: ReadonlySet<string> = new Set(["dev", "bench", "serve", "help"]);
-const memberVerbs: ReadonlySet<string> = new Set(["add", "list", "promote", "remove", "update"]);
+const memberCommands: ReadonlySet<string> = new Set(["add", "list", "promote", "remove", "update"]);
 /**
- * Client flags that may precede a verb. `--discovery-srv` is not included, since servers have it as
+ * Client flags that may precede a command. `--discovery-srv` is not included, since servers have it as
  * well.
  */
 const clientFlag =
@@ -29,14 +29,12 @@ export function clientLine(argv: readonly string[]): ClientLine | undefined {
   if (first === undefined) return undefined;
   if (first === "ctl") return { tool: "etcdctl", args: args.slice(1) };
   if (first === "utl") return { tool: "etcdutl", args: args.slice(1) };
-  if (first === "member" && !memberVerbs.has(second ?? "")) return undefined;
-  // The benchmark has its own command `check`.
-  if (first === "check" && second !== "datascale") return undefined;
+  if (first === "member" && !memberCommands.has(second ?? "")) return undefined;
   const isForServer = first.startsWith("-") ? !clientFlag.test(first) : serverWords.has(first);
   return isForServer ? undefined : { tool: "quorlet", args };
 }
 
-/** Whether the verb is put, get or del. False also if telling that needs the table of flags. */
+/** Whether the command is put, get or del. False also if telling that needs the table of flags. */
 export function isKeyValueLine({ args }: ClientLine): boolean {
   let at = 0;
   for (;;) {

@@ -4,11 +4,11 @@ import { EtcdError, StatusCode } from "../base/errors.ts";
 import { isTransient, pause } from "../client/connection/retry.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
 import { type CallStream, Connection, type KeepAlive } from "./connection.ts";
-import { type Place, placeOf } from "./endpoints.ts";
+import { type Endpoint, parseEndpoint } from "./endpoints.ts";
 import { ExitCode, Failure } from "./failure.ts";
 import { durationText } from "./goText.ts";
 
-/** Delay before each further member is dialled, until one has answered. */
+/** Delay before each further member is dialled, until one has reachable. */
 const headStartMs = 100;
 const redialMs = 100;
 /** Pause before a read is repeated that no member could answer. */
@@ -56,7 +56,7 @@ const readPath =
 
 export class Cluster {
   readonly #settings: ClusterSettings;
-  readonly #places: readonly Place[];
+  readonly #places: readonly Endpoint[];
   #connection: Connection | undefined;
   #token: string | undefined;
   #hasAsked = false;
@@ -70,7 +70,7 @@ export class Cluster {
     this.#settings = settings;
     this.#token = settings.token || undefined;
     this.#hasAsked = settings.token !== "";
-    const places = settings.endpoints.map((text) => placeOf(text, settings.isSecure));
+    const places = settings.endpoints.map((text) => parseEndpoint(text, settings.isSecure));
     this.#places = places.filter((place) => place !== undefined);
     if (settings.endpoints.length === 0) {
       throw new Failure("etcdclient: no available endpoints", ExitCode.badConnection);
@@ -189,7 +189,7 @@ export class Cluster {
     }
   }
 
-  async #dialOne(place: Place, delayMs: number, signal: AbortSignal): Promise<Connection> {
+  async #dialOne(place: Endpoint, delayMs: number, signal: AbortSignal): Promise<Connection> {
     if (delayMs > 0) await pause(delayMs, signal);
     const { tls, keepAlive } = this.#settings;
     try {

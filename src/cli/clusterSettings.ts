@@ -1,30 +1,30 @@
 // Creates the cluster from flags and variables: endpoints, certificates and user.
 import type { ClientLine } from "./clientLine.ts";
 import type { ClusterSettings, Credentials } from "./cluster.ts";
-import { placeOf, tlsOf, withIssuers } from "./endpoints.ts";
-import type { World } from "./environment.ts";
+import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
+import type { CommandIo } from "./environment.ts";
 import { badArguments } from "./failure.ts";
 import { type Globals, globalFlags, variableOf } from "./globals.ts";
 
 export async function settingsOf(
   globals: Globals,
-  { tool, world }: { readonly tool: ClientLine["tool"]; readonly world: World },
+  { tool, io }: { readonly tool: ClientLine["tool"]; readonly io: CommandIo },
 ): Promise<ClusterSettings> {
   if (globals.debug) {
     for (const name of Object.keys(globalFlags).sort()) {
-      world.complain(`${variableOf(name)}=${globals[name as keyof Globals]}`);
+      io.writeError(`${variableOf(name)}=${globals[name as keyof Globals]}`);
     }
   }
   const endpoints = await endpointsOf(globals);
   const tls = await tlsOf(globals);
   const isSecure = tls !== undefined;
-  const usesTls = endpoints.some((endpoint) => placeOf(endpoint, isSecure)?.isSecure);
+  const usesTls = endpoints.some((endpoint) => parseEndpoint(endpoint, isSecure)?.isSecure);
   return {
     endpoints,
     isSecure,
-    tls: usesTls ? await withIssuers(tls ?? {}, world.environment) : {},
+    tls: usesTls ? await withIssuers(tls ?? {}, io.environment) : {},
     keepAlive: keepAliveOf(globals),
-    credentials: await credentialsOf(globals, world),
+    credentials: await credentialsOf(globals, io),
     token: globals["auth-jwt-token"],
     dialTimeoutMs: globals["dial-timeout"],
     commandTimeoutMs: globals["command-timeout"],
@@ -61,13 +61,13 @@ interface UserFlags {
 
 export async function credentialsOf(
   { user, password }: UserFlags,
-  world: World,
+  io: CommandIo,
 ): Promise<Credentials | undefined> {
   if (user === "") return undefined;
   if (password !== "") return { name: user, password };
   const at = user.indexOf(":");
   if (at !== -1) return { name: user.slice(0, at), password: user.slice(at + 1) };
-  const typed = await world.askSecret("Password: ");
+  const typed = await io.askSecret("Password: ");
   if (typed === undefined) throw badArguments("no password was typed");
   return { name: user, password: typed };
 }

@@ -3,7 +3,7 @@
 import type { Client } from "../client/client.ts";
 import type { ClientLine } from "./clientLine.ts";
 import type { Cluster } from "./cluster.ts";
-import type { World } from "./environment.ts";
+import type { CommandIo } from "./environment.ts";
 import {
   type FlagTable,
   type FlagValues,
@@ -20,7 +20,7 @@ export interface Call<Table extends FlagTable = FlagTable> {
   readonly line: ParsedLine;
   /** The arguments that are not flags, without the name of the command. */
   readonly words: readonly string[];
-  readonly world: World;
+  readonly io: CommandIo;
   /**
    * Reads the variables at the first call, so that errors in the command's own arguments are
    * reported first.
@@ -46,21 +46,21 @@ export interface CommandRow {
   readonly example: string;
   /** Other names of the command. */
   readonly aliases?: readonly string[];
-  load(): Promise<Verb>;
+  load(): Promise<Command>;
 }
 
 /** By the full name of the command: "lease grant". */
 export type CommandTable = Readonly<Record<string, CommandRow>>;
 
 /** A command without the types of its flags. */
-export interface Verb {
+export interface Command {
   readonly flags: FlagTable;
   run(call: Omit<Call, "flags">): Promise<void>;
 }
 
-export function verb<Table extends FlagTable>(
+export function command<Table extends FlagTable>(
   flags: Table,
   run: (call: Call<Table>) => Promise<void>,
-): Verb {
+): Command {
   return { flags, run: (call) => run({ ...call, flags: valuesOf(flags, call.line.said) }) };
 }

@@ -1,5 +1,5 @@
 // The commands for a running cluster. To add one, add a row here, or in offlineCommands.ts if it works
-// on files, and a file in `verbs`.
+// on files, and a file in `commands`.
 import type { CommandTable } from "./command.ts";
 // Commands that scripts call often are imported here. The others are loaded when they are used,
 // since each file adds a millisecond to every command.
@@ -16,7 +16,7 @@ const role = () => import("./commands/role.ts");
 const snapshot = () => import("./commands/snapshot.ts");
 const user = () => import("./commands/user.ts");
 
-export const verbs: CommandTable = {
+export const commands: CommandTable = {
   "alarm disarm": {
     usage: "",
     summary: "Let writes in again after an alarm",

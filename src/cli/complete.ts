@@ -4,9 +4,9 @@ import { findCommand, nextWords } from "./findCommand.ts";
 import type { Flag, FlagTable } from "./flags/clientSyntax.ts";
 import { globalFlags } from "./globals.ts";
 import { formats } from "./output/report.ts";
-import { verbsOf } from "./toolCommands.ts";
+import { commandsOf } from "./toolCommands.ts";
 
-/** Commands that only the name `quorlet` has, besides verbs. */
+/** Commands that only the name `quorlet` has, besides commands. */
 const serverWords: Readonly<Record<string, string>> = {
   bench: "Put load on a cluster and measure it",
   dev: "Run a whole cluster, to try it and to develop with it",
@@ -22,7 +22,7 @@ export async function completions(
 ): Promise<readonly string[]> {
   const typed = words.at(-1) ?? "";
   const before = words.slice(0, -1);
-  const table = verbsOf(tool);
+  const table = commandsOf(tool);
   const found = findCommand(table, before);
   if (/^(-w|--write-out)$/.test(before.at(-1) ?? "")) return startingWith(typed, formats);
   if (typed.startsWith("--write-out=")) {
@@ -34,10 +34,10 @@ export async function completions(
   // The shell offers files for other values.
   if (typed.includes("=")) return [];
   if (typed.startsWith("-")) {
-    const own = found.kind === "verb" ? (await found.row.load()).flags : {};
+    const own = found.kind === "command" ? (await found.row.load()).flags : {};
     return startingWith(typed, flagWords({ ...own, ...globalFlags }));
   }
-  if (found.kind === "verb" || found.unknown !== undefined) return [];
+  if (found.kind === "command" || found.unknown !== undefined) return [];
   const next = [...nextWords(table, found.group).keys()].map((name) => {
     const word = name.split(" ").at(-1) ?? "";
     return table[name] === undefined ? word : `${word}\t${table[name].summary}`;

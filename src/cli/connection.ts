@@ -7,7 +7,7 @@ import { EtcdError, StatusCode } from "../base/errors.ts";
 import { framed, MessageCollector } from "../client/connection/grpcMessages.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
 import { type ClientRequest, Http2Client } from "../protocol/http2/client.ts";
-import type { Place } from "./endpoints.ts";
+import type { Endpoint } from "./endpoints.ts";
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -44,7 +44,7 @@ export class Connection {
   readonly #socket: Socket;
   readonly #client: Http2Client;
 
-  private constructor(place: Place, { tls, keepAlive }: DialOptions, onReady: () => void) {
+  private constructor(place: Endpoint, { tls, keepAlive }: DialOptions, onReady: () => void) {
     this.endpoint = place.endpoint;
     this.#url = new URL(place.origin);
     this.#socket = dial(this.#url, place.socketPath, tls);
@@ -53,7 +53,7 @@ export class Connection {
   }
 
   /** @throws {DialError} */
-  static open(place: Place, options: DialOptions): Promise<Connection> {
+  static open(place: Endpoint, options: DialOptions): Promise<Connection> {
     const { signal } = options;
     return new Promise((resolve, reject) => {
       // Wait for the settings: servers of other protocols also accept the connection, but send
@@ -109,7 +109,7 @@ export class Connection {
       stream.send(message);
       stream.halfClose();
       const answer = await stream.next();
-      // The status follows the answer and may still be an error.
+      // The status follows the response and may still be an error.
       if (answer === undefined || (await stream.next()) !== undefined) {
         throw new EtcdError(StatusCode.internal, "the answer is not one message");
       }

@@ -1,5 +1,5 @@
 // For commands that call members one by one: the given endpoints, or all members of the cluster.
-import { ask } from "./callMethod.ts";
+import { callMethod } from "./callMethod.ts";
 import type { Cluster } from "./cluster.ts";
 import type { FlagTable } from "./flags/clientSyntax.ts";
 
@@ -13,6 +13,6 @@ export async function endpointsOf(
 ): Promise<readonly string[]> {
   if (!isAll) return cluster.endpoints;
   const path = "/etcdserverpb.Cluster/MemberList";
-  const { message } = await ask(cluster, path, { linearizable: true });
+  const { message } = await callMethod(cluster, path, { linearizable: true });
   return message.parts("members").flatMap((member) => member.texts("clientURLs"));
 }

@@ -27,8 +27,8 @@ export async function tlsOf(flags: TlsFlags): Promise<TlsOptions | undefined> {
       return utf8Text(await readFile(path));
     } catch (error) {
       const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
-      const why = isMissing ? "no such file or directory" : `${error}`;
-      throw new Failure(`open ${path}: ${why}`, 128, { cause: error });
+      const reason = isMissing ? "no such file or directory" : `${error}`;
+      throw new Failure(`open ${path}: ${reason}`, 128, { cause: error });
     }
   };
   return {
@@ -52,7 +52,7 @@ export async function withIssuers(
   return issuers.length === 0 ? tls : { ...tls, ca: issuers };
 }
 
-export interface Place {
+export interface Endpoint {
   /** As the user wrote it. */
   readonly endpoint: string;
   readonly origin: string;
@@ -65,9 +65,9 @@ export interface Place {
  * @param hasTls whether an endpoint with `unix:` or without a scheme uses TLS.
  * @returns undefined if the address is invalid.
  */
-export function placeOf(endpoint: string, hasTls: boolean): Place | undefined {
+export function parseEndpoint(endpoint: string, hasTls: boolean): Endpoint | undefined {
   const [, socketScheme, path] = /^(unixs?):(?:\/\/)?(.*)$/s.exec(endpoint) ?? [];
-  if (path !== undefined) return socketPlace(endpoint, path, hasTls || socketScheme === "unixs");
+  if (path !== undefined) return socketEndpoint(endpoint, path, hasTls || socketScheme === "unixs");
   const [, scheme = hasTls ? "https" : "http", rest = ""] =
     /^(?:(https?):\/\/)?(.*)$/is.exec(endpoint) ?? [];
   const isSecure = scheme.toLowerCase() === "https";
@@ -77,7 +77,11 @@ export function placeOf(endpoint: string, hasTls: boolean): Place | undefined {
 }
 
 /** As in etcd, the certificate must be for the name of the socket's file, without a `:port`. */
-function socketPlace(endpoint: string, socketPath: string, isSecure: boolean): Place | undefined {
+function socketEndpoint(
+  endpoint: string,
+  socketPath: string,
+  isSecure: boolean,
+): Endpoint | undefined {
   if (socketPath === "") return undefined;
   if (!isSecure) return { endpoint, origin: "http://localhost", isSecure, socketPath };
   const name = socketPath.slice(socketPath.lastIndexOf("/") + 1).replace(/:\d*$/, "");

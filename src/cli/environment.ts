@@ -1,5 +1,5 @@
 // The parts of the process that a command uses, so that tests can replace them.
-export interface World {
+export interface CommandIo {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The whole input. Do not combine it with `readLine`. */
   readonly input: AsyncIterable<Uint8Array>;
@@ -7,7 +7,7 @@ export interface World {
   readonly isTerminal: boolean;
   write(output: string | Uint8Array): void;
   /** Writes errors and warnings. */
-  complain(text: string): void;
+  writeError(text: string): void;
   /** @returns the next line of the input with its line break; undefined at the end. */
   readLine(): Promise<string | undefined>;
   /**

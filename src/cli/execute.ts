@@ -32,8 +32,8 @@ export function execute(
     if (onOutput) for (const stream of [child.stdout, child.stderr]) stream?.on("data", onOutput);
     child.on("error", (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" && !program.includes("/");
-      const why = isMissing ? "executable file not found in $PATH" : error.message;
-      reject(new Failure(`exec: ${quoted(program)}: ${why}`, undefined, { cause: error }));
+      const reason = isMissing ? "executable file not found in $PATH" : error.message;
+      reject(new Failure(`exec: ${quoted(program)}: ${reason}`, undefined, { cause: error }));
     });
     child.on("close", (code, signal) => {
       if (code === 0) resolve();

@@ -5,7 +5,7 @@ import type { CommandRow, CommandTable } from "./command.ts";
 import { globalFlags } from "./globals.ts";
 
 export interface FoundCommand {
-  readonly kind: "verb";
+  readonly kind: "command";
   /** For example "lease grant". */
   readonly name: string;
   readonly row: CommandRow;
@@ -14,7 +14,7 @@ export interface FoundCommand {
 }
 
 /** The line contains no command: it asks for help or has an error. */
-export interface NoVerb {
+export interface NoCommand {
   readonly kind: "none";
   /** The words that match the start of a command, such as "lease"; otherwise "". */
   readonly group: string;
@@ -22,7 +22,10 @@ export interface NoVerb {
   readonly unknown: string | undefined;
 }
 
-export function findCommand(table: CommandTable, args: readonly string[]): FoundCommand | NoVerb {
+export function findCommand(
+  table: CommandTable,
+  args: readonly string[],
+): FoundCommand | NoCommand {
   let group = "";
   let left = args;
   for (;;) {
@@ -33,7 +36,7 @@ export function findCommand(table: CommandTable, args: readonly string[]): Found
     if (name === undefined) return { kind: "none", group, unknown: word };
     left = left.toSpliced(at, 1);
     const row = table[name];
-    if (row !== undefined) return { kind: "verb", name, row, args: left };
+    if (row !== undefined) return { kind: "command", name, row, args: left };
     group = name;
   }
 }

@@ -45,8 +45,8 @@ function digitsOf(text: string, base: 0 | 10 | 16): bigint | undefined {
   return /^(0x[\da-f]+|0o[0-7]+|0b[01]+|[1-9]\d*)$/i.test(plain) ? BigInt(plain) : undefined;
 }
 
-const notANumber = (parser: string, text: string, why: string): NotANumber =>
-  new NotANumber(`strconv.${parser}: parsing ${quoted(text)}: ${why}`);
+const notANumber = (parser: string, text: string, reason: string): NotANumber =>
+  new NotANumber(`strconv.${parser}: parsing ${quoted(text)}: ${reason}`);
 
 const escapes: Readonly<Record<string, string>> = {
   "\x07": "\\a",

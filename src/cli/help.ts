@@ -2,38 +2,38 @@
 import { editsBetween } from "../base/editDistance.ts";
 import type { ClientLine } from "./clientLine.ts";
 import type { CommandTable } from "./command.ts";
-import type { World } from "./environment.ts";
+import type { CommandIo } from "./environment.ts";
 import { ExitCode } from "./failure.ts";
-import { type FoundCommand, findCommand, type NoVerb, nextWords } from "./findCommand.ts";
+import { type FoundCommand, findCommand, type NoCommand, nextWords } from "./findCommand.ts";
 import type { Flag, FlagTable, UsageError } from "./flags/clientSyntax.ts";
 import { globalFlags } from "./globals.ts";
 import { quoted } from "./goText.ts";
-import { groups, verbsOf } from "./toolCommands.ts";
+import { commandsOf, groups } from "./toolCommands.ts";
 
 type Tool = ClientLine["tool"];
 
-interface Circumstances {
+interface Context {
   readonly tool: Tool;
   readonly args: readonly string[];
-  readonly world: World;
+  readonly io: CommandIo;
 }
 
 /**
- * Handles a command line without a verb.
+ * Handles a command line without a command.
  * @returns the exit code.
  */
 export async function helpFor(
-  { group, unknown }: NoVerb,
-  { tool, args, world }: Circumstances,
+  { group, unknown }: NoCommand,
+  { tool, args, io }: Context,
 ): Promise<number> {
-  if (group === "" && unknown === "help") return await helpAbout(args, { tool, args, world });
+  if (group === "" && unknown === "help") return await helpAbout(args, { tool, args, io });
   // etcdctl prints the list of a group's commands if the second word is unknown.
   if (unknown === undefined || (group !== "" && tool !== "quorlet")) {
-    world.write(listText(group, tool));
+    io.write(listText(group, tool));
     return ExitCode.success;
   }
   const typedBefore = group === "" ? tool : `${tool} ${group}`;
-  const near = nearWords(unknown, group, verbsOf(tool));
+  const near = nearWords(unknown, group, commandsOf(tool));
   const hint =
     near.length === 0
       ? ""
@@ -41,16 +41,16 @@ export async function helpFor(
   const why = `Error: unknown command ${quoted(unknown)} for ${quoted(typedBefore)}${hint}`;
   const more = `Run '${typedBefore} --help' for usage.`;
   // etcdctl prints the error twice.
-  world.complain(tool === "quorlet" ? `${why}\n${more}` : `${why}\n${more}\n${why}`);
+  io.writeError(tool === "quorlet" ? `${why}\n${more}` : `${why}\n${more}\n${why}`);
   return ExitCode.error;
 }
 
-async function helpAbout(args: readonly string[], { tool, world }: Circumstances): Promise<number> {
-  const found = findCommand(verbsOf(tool), args.toSpliced(args.indexOf("help"), 1));
-  if (found.kind === "none") world.write(listText(found.group, tool));
+async function helpAbout(args: readonly string[], { tool, io }: Context): Promise<number> {
+  const found = findCommand(commandsOf(tool), args.toSpliced(args.indexOf("help"), 1));
+  if (found.kind === "none") io.write(listText(found.group, tool));
   else {
     const { flags } = await found.row.load();
-    world.write(verbHelp(found, { tool, flags }));
+    io.write(commandHelp(found, { tool, flags }));
   }
   return ExitCode.success;
 }
@@ -64,20 +64,15 @@ function nearWords(typed: string, group: string, table: CommandTable): readonly 
 }
 
 /** Prints the error for an invalid command line. */
-export function tellMistake(
+export function printUsageError(
   error: UsageError,
-  {
-    found,
-    tool,
-    flags,
-    world,
-  }: { found: FoundCommand; tool: Tool; flags: FlagTable; world: World },
+  { found, tool, flags, io }: { found: FoundCommand; tool: Tool; flags: FlagTable; io: CommandIo },
 ): void {
   const { message } = error;
   if (tool !== "quorlet") {
     // Print the error twice, as etcdctl does.
-    world.complain(`Error: ${message}\n\nError: ${message}`);
-    world.write(verbHelp(found, { tool, flags }));
+    io.writeError(`Error: ${message}\n\nError: ${message}`);
+    io.write(commandHelp(found, { tool, flags }));
     return;
   }
   const typed = /^unknown flag: --(.+)$/s.exec(message)?.[1];
@@ -85,7 +80,7 @@ export function tellMistake(
   const isOfProgram = found.row.usage.includes("[-- command") && near === undefined;
   const dashes = isOfProgram ? "; write -- before a command with flags of its own" : "";
   const hint = near === undefined ? dashes : `; did you mean --${near}?`;
-  world.complain(`Error: ${message}${hint}\nRun '${tool} ${found.name} --help' for its flags.`);
+  io.writeError(`Error: ${message}${hint}\nRun '${tool} ${found.name} --help' for its flags.`);
 }
 
 function nearFlag(typed: string, flags: FlagTable): string | undefined {
@@ -96,7 +91,7 @@ function nearFlag(typed: string, flags: FlagTable): string | undefined {
   return nearest?.name;
 }
 
-export function verbHelp(
+export function commandHelp(
   { name, row }: Pick<FoundCommand, "name" | "row">,
   { tool, flags }: { readonly tool: Tool; readonly flags: FlagTable },
 ): string {
@@ -132,8 +127,8 @@ function headOf(name: string, { kind, short, fallback }: Flag): string {
 
 /** The list of all commands, or of those in a group. */
 export function listText(group: string, tool: Tool): string {
-  const verbs = verbsOf(tool);
-  const names = Object.keys(verbs)
+  const commands = commandsOf(tool);
+  const names = Object.keys(commands)
     .filter((name) => group === "" || name.startsWith(`${group} `))
     .sort();
   const width = Math.max(...names.map((name) => name.length));
@@ -141,7 +136,7 @@ export function listText(group: string, tool: Tool): string {
   return [
     `${title}:`,
     "",
-    ...names.map((name) => `  ${name.padEnd(width)}  ${verbs[name]?.summary}`),
+    ...names.map((name) => `  ${name.padEnd(width)}  ${commands[name]?.summary}`),
     "",
     `${tool}${group === "" ? "" : ` ${group}`} COMMAND --help has the flags of each, and an example.`,
     "",

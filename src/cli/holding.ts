@@ -18,7 +18,7 @@ export async function showHeld(
   if (response.kvs.length === 0) throw new Failure("lock lost on init");
   await call.print({
     ...rangeReport(response, call.globals()),
-    answer: { type: "etcdserverpb.RangeResponse", bytes },
+    encoded: { type: "etcdserverpb.RangeResponse", bytes },
   });
 }
 

@@ -1,5 +1,5 @@
 // The commands of etcdutl, which work on files without a cluster. To add one, add a row here and a
-// file in `verbs`.
+// file in `commands`.
 import type { CommandTable } from "./command.ts";
 
 const snapshot = () => import("./commands/snapshot.ts");

@@ -2,14 +2,14 @@
 import { request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
-import type { Place } from "./endpoints.ts";
+import type { Endpoint } from "./endpoints.ts";
 
 const pageMsMax = 2_000;
 const pageBytesMax = 16 << 20;
 
 /** @returns undefined if that fails, since the other results are still useful. */
 export function readPage(
-  { origin, isSecure, socketPath }: Place,
+  { origin, isSecure, socketPath }: Endpoint,
   path: string,
   tls: TlsOptions,
 ): Promise<string | undefined> {

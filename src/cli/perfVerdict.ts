@@ -65,6 +65,6 @@ export function errorLines(errors: Measured["errors"]): readonly string[] {
   if (failures.length === 0) return [];
   return [
     "FAIL: too many errors",
-    ...failures.map(([why, times]) => `FAIL: ERROR(${why}) -> ${times}`),
+    ...failures.map(([reason, times]) => `FAIL: ERROR(${reason}) -> ${times}`),
   ];
 }

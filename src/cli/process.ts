@@ -1,18 +1,18 @@
 // Runs the command in its own process, with real streams, signals and an exit code.
 import type { ClientLine } from "./clientLine.ts";
-import type { World } from "./environment.ts";
+import type { CommandIo } from "./environment.ts";
 import type { LineReader } from "./lineReader.ts";
 import { StandardOutput } from "./output/standardOutput.ts";
 import { run } from "./run.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
   const stdout = new StandardOutput();
-  const code = await run(line, worldOfProcess(stdout));
+  const code = await run(line, processIo(stdout));
   stdout.flush(() => process.exit(code));
 }
 
 /** Streams are opened when they are first used, since each takes a millisecond. */
-function worldOfProcess(stdout: StandardOutput): World {
+function processIo(stdout: StandardOutput): CommandIo {
   let interruption: AbortController | undefined;
   let lines: LineReader | undefined;
   const reader = async (): Promise<LineReader> => {
@@ -27,7 +27,7 @@ function worldOfProcess(stdout: StandardOutput): World {
       return stdout.isTerminal;
     },
     write: (output) => stdout.write(output),
-    complain: (text) => void process.stderr.write(`${text}\n`),
+    writeError: (text) => void process.stderr.write(`${text}\n`),
     readLine: async () => await (await reader()).next(),
     askSecret: async (prompt) => {
       const input = await reader();

@@ -8,7 +8,7 @@ import type { Measured } from "./perfVerdict.ts";
 export interface PutLoad {
   readonly clients: number;
   readonly total: number;
-  /** Puts per second; missing: as fast as they are answered. */
+  /** Puts per second; missing: as fast as they are reachable. */
   readonly rate?: number;
   keyOf(place: number): string;
   readonly value: Uint8Array;

@@ -1,4 +1,4 @@
-// A range in parts, which a member of etcd 3.7 or Quorlet sends one by one instead of building one large answer.
+// A range in parts, which a member of etcd 3.7 or Quorlet sends one by one instead of building one large response.
 import { emptyBytes, joinBytes } from "../base/bytes.ts";
 import { EtcdError, StatusCode } from "../base/errors.ts";
 import { Reader } from "../protocol/proto/reader.ts";

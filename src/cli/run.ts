@@ -4,46 +4,46 @@ import type { ClientLine } from "./clientLine.ts";
 import { Cluster } from "./cluster.ts";
 import { settingsOf } from "./clusterSettings.ts";
 import type { Call } from "./command.ts";
-import type { World } from "./environment.ts";
+import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
 import { findCommand } from "./findCommand.ts";
 import { type FlagTable, type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
 import { type Globals, globalFlags, globalsOf } from "./globals.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
-import { verbsOf } from "./toolCommands.ts";
+import { commandsOf } from "./toolCommands.ts";
 
 export const helpFlag = {
   help: { kind: "bool", short: "h", help: "this text" },
 } as const satisfies FlagTable;
 
 /** @returns the exit code. */
-export async function run({ tool, args }: ClientLine, world: World): Promise<number> {
+export async function run({ tool, args }: ClientLine, io: CommandIo): Promise<number> {
   if (args[0] === "__complete") {
     const { completions } = await import("./complete.ts");
-    for (const word of await completions(tool, args.slice(1))) world.write(`${word}\n`);
+    for (const word of await completions(tool, args.slice(1))) io.write(`${word}\n`);
     return ExitCode.success;
   }
-  const found = findCommand(verbsOf(tool), args);
+  const found = findCommand(commandsOf(tool), args);
   if (found.kind === "none") {
     const { helpFor } = await import("./help.ts");
-    return helpFor(found, { tool, args, world });
+    return helpFor(found, { tool, args, io });
   }
-  const { flags, run: runVerb } = await found.row.load();
+  const { flags, run: runCommand } = await found.row.load();
   const open: Open[] = [];
   try {
     const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags });
     if (line.said.get("help") === "true") {
-      const { verbHelp } = await import("./help.ts");
-      world.write(verbHelp(found, { tool, flags }));
-    } else await runVerb(callOf(line, { tool, world, open }));
+      const { commandHelp } = await import("./help.ts");
+      io.write(commandHelp(found, { tool, flags }));
+    } else await runCommand(callOf(line, { tool, io, open }));
     return ExitCode.success;
   } catch (error) {
     if (error instanceof UsageError) {
-      const { tellMistake } = await import("./help.ts");
-      tellMistake(error, { found, tool, flags, world });
+      const { printUsageError } = await import("./help.ts");
+      printUsageError(error, { found, tool, flags, io });
     } else if (error instanceof Failure || error instanceof EtcdError) {
-      if (error.message !== "") world.complain(`Error: ${error.message}`);
+      if (error.message !== "") io.writeError(`Error: ${error.message}`);
     } else throw error;
     return error instanceof Failure ? error.exitCode : ExitCode.error;
   } finally {
@@ -55,19 +55,19 @@ interface Open {
   close(): void;
 }
 
-interface Circumstances {
+interface Context {
   readonly tool: ClientLine["tool"];
-  readonly world: World;
+  readonly io: CommandIo;
   /** Clusters that are closed at the end. */
   readonly open: Open[];
 }
 
-function callOf(line: ParsedLine, { tool, world, open }: Circumstances): Omit<Call, "flags"> {
+function callOf(line: ParsedLine, { tool, io, open }: Context): Omit<Call, "flags"> {
   let typed: Globals | undefined;
   let cluster: Promise<Cluster> | undefined;
   let printer: Promise<Printer> | undefined;
   const settings = (): Globals => {
-    typed ??= globalsOf(line.said, world.environment, { isStrict: tool !== "quorlet" });
+    typed ??= globalsOf(line.said, io.environment, { isStrict: tool !== "quorlet" });
     return typed;
   };
   const format = (): Format => {
@@ -80,18 +80,18 @@ function callOf(line: ParsedLine, { tool, world, open }: Circumstances): Omit<Ca
     tool,
     line,
     words: line.words,
-    world,
+    io,
     globals: settings,
     cluster: async () => {
       format();
-      cluster ??= settingsOf(settings(), { tool, world }).then((found) => new Cluster(found));
+      cluster ??= settingsOf(settings(), { tool, io }).then((found) => new Cluster(found));
       open.push(await cluster);
       return await cluster;
     },
     client: async (globals = settings()) => {
       format();
       const { typedClient } = await import("./typedClient.ts");
-      const client = typedClient(await settingsOf(globals, { tool, world }));
+      const client = typedClient(await settingsOf(globals, { tool, io }));
       open.push(client);
       return client;
     },
@@ -99,7 +99,7 @@ function callOf(line: ParsedLine, { tool, world, open }: Circumstances): Omit<Ca
       printer ??= printerFor(format());
       const output = (await printer)(report);
       if (output === undefined) throw unsupported(format());
-      world.write(output);
+      io.write(output);
     },
   };
 }

@@ -3,7 +3,7 @@ import { Reader } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import type { Credentials } from "./cluster.ts";
 
-/** @returns undefined if the answer contains no token. */
+/** @returns undefined if the response contains no token. */
 export async function tokenFor(
   { name, password }: Credentials,
   call: (path: string, message: Uint8Array) => Promise<Uint8Array>,

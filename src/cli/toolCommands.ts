@@ -1,12 +1,12 @@
 // The commands of each tool, and the titles of their groups.
 import type { ClientLine } from "./clientLine.ts";
 import type { CommandTable } from "./command.ts";
-import { verbs } from "./commandTable.ts";
+import { commands } from "./commandTable.ts";
 import { offlineCommands } from "./offlineCommands.ts";
 
 /** etcdctl 3.5 also has the commands for snapshot files. */
-export const verbsOf = (tool: ClientLine["tool"]): CommandTable =>
-  tool === "etcdutl" ? offlineCommands : { ...offlineCommands, ...verbs };
+export const commandsOf = (tool: ClientLine["tool"]): CommandTable =>
+  tool === "etcdutl" ? offlineCommands : { ...offlineCommands, ...commands };
 
 export const groups: Readonly<Record<string, string>> = {
   alarm: "Alarms, which keep writes out",

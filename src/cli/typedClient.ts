@@ -7,7 +7,7 @@ import { GrpcSocket } from "../client/connection/grpcChannel.ts";
 import { SocketChannel } from "../client/connection/socketChannel.ts";
 import type { DialSocket } from "../client/connection/socketPort.ts";
 import type { ClusterSettings } from "./cluster.ts";
-import { placeOf } from "./endpoints.ts";
+import { parseEndpoint } from "./endpoints.ts";
 
 export function typedClient({
   endpoints,
@@ -17,10 +17,10 @@ export function typedClient({
   token,
 }: ClusterSettings): Client {
   const urls = endpoints
-    .flatMap((text) => placeOf(text, isSecure) ?? [])
+    .flatMap((text) => parseEndpoint(text, isSecure) ?? [])
     .map(({ endpoint, origin, socketPath }) => (socketPath === undefined ? origin : endpoint));
   const dial: DialSocket = (url, events) => {
-    const { origin, socketPath } = placeOf(url, isSecure) ?? unreachable("it was checked");
+    const { origin, socketPath } = parseEndpoint(url, isSecure) ?? unreachable("it was checked");
     return new GrpcSocket(origin, events, { ...tls, ...(socketPath && { path: socketPath }) });
   };
   const channel = new SocketChannel(urls, dial, {

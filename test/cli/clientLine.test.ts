@@ -13,7 +13,6 @@ test("servers, benchmarks and their help stay what they are", () => {
     "",
     "dev --members 1",
     "bench put",
-    "check perf",
     "serve --name a",
     "help",
     "--help",
@@ -39,6 +38,7 @@ test("a verb, or a flag that only clients have, is for a cluster", () => {
     "-w json get a",
     "--user root:pw auth status",
     "pit a b",
+    "check perf",
   ]) {
     assert.equal(typed(line), `quorlet ${line}`);
   }

@@ -39,7 +39,7 @@ export async function ownCtl({
         onWrite?.();
         stdout.push(Buffer.from(output));
       },
-      complain: (text) => {
+      writeError: (text) => {
         stderr += `${text}\n`;
       },
       readLine: () => lines.next(),

@@ -7,7 +7,7 @@ import { relative } from "node:path";
 import { pipeline } from "node:stream";
 import { test } from "node:test";
 import { createServer as createSecureServer } from "node:tls";
-import { placeOf } from "../../src/cli/endpoints.ts";
+import { parseEndpoint } from "../../src/cli/endpoints.ts";
 import { readPage } from "../../src/cli/page.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../support/certificates.ts";
 import { Server } from "../support/server.ts";
@@ -41,7 +41,7 @@ test("calls, locks and pages go through unix sockets", { skip }, async (t) => {
   ] as const) {
     assert.equal((await ctl(endpoint, ...flags, "put", "a", "1")).stdout, "OK\n", endpoint);
     assert.equal((await ctl(endpoint, ...flags, "lock", "l", "echo", "held")).stdout, "held\n");
-    const place = placeOf(endpoint, flags.length > 0);
+    const place = parseEndpoint(endpoint, flags.length > 0);
     assert.ok(place);
     const page = await readPage(place, "/version", { ca: readFileSync(folder.ca.cert) });
     assert.match(page ?? "", /etcdserver/);

@@ -1,8 +1,8 @@
 // check perf and datascale: is the cluster fast enough, and what memory do so many keys take?
 import type { Client } from "../../client/client.ts";
-import { ask } from "../callMethod.ts";
+import { callMethod } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
-import { type Call, verb } from "../command.ts";
+import { type Call, command } from "../command.ts";
 import { badFeature, ExitCode, Failure } from "../failure.ts";
 import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
@@ -46,10 +46,10 @@ const scales: Readonly<Record<LoadName, { readonly total: number; readonly clien
 const perfBytes = { key: 256, value: 1_024 };
 const scaleBytes = { key: 512, value: 512 };
 
-export const perf = verb(perfFlags, async ({ flags, world, ...call }) => {
+export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
   const { rate, clients } = perfLoads[loadOf(flags.load)];
   const { cluster, client } = await open(call, flags.prefix);
-  const progress = new ProgressLine(world, "check");
+  const progress = new ProgressLine(io, "check");
   const total = rate * Math.max(1, flags.seconds);
   const measured = await putAll(client, {
     rate,
@@ -57,29 +57,29 @@ export const perf = verb(perfFlags, async ({ flags, world, ...call }) => {
     total,
     keyOf: (place) => flags.prefix + `${place}`.padEnd(perfBytes.key, "-"),
     value: new Uint8Array(perfBytes.value),
-    onPut: (done) => progress.say(`${done} of ${total} puts`),
+    onPut: (done) => progress.show(`${done} of ${total} puts`),
   }).finally(() => progress.end());
   await cleanUp({ cluster, client, flags });
   const lines = perfLines(measured, rate);
-  world.write(`${lines.join("\n")}\n`);
+  io.write(`${lines.join("\n")}\n`);
   if (lines.at(-1) !== "PASS") throw new Failure("", ExitCode.error);
 });
 
-export const datascale = verb(scaleFlags, async ({ flags, world, ...call }) => {
+export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
   const { total, clients } = scales[loadOf(flags.load)];
   const { cluster, client } = await open(call, flags.prefix);
   const before = await memoryOf(cluster, "before");
   const size = scaleBytes.key + scaleBytes.value;
-  world.write(
+  io.write(
     `Start data scale check for work load [${total} key-value pairs, ${size} bytes per key-value, ${clients} concurrent clients].\n`,
   );
-  const progress = new ProgressLine(world, "check");
+  const progress = new ProgressLine(io, "check");
   const { errors } = await putAll(client, {
     clients,
     total,
     keyOf: (place) => flags.prefix + `${place}`.padEnd(scaleBytes.key, "-"),
     value: new Uint8Array(scaleBytes.value),
-    onPut: (done) => progress.say(`${done} of ${total} puts`),
+    onPut: (done) => progress.show(`${done} of ${total} puts`),
   }).finally(() => progress.end());
   const after = await memoryOf(cluster, "after");
   await cleanUp({ cluster, client, flags });
@@ -87,7 +87,7 @@ export const datascale = verb(scaleFlags, async ({ flags, world, ...call }) => {
   const used = ((after - before) / 2 ** 20).toFixed(2);
   const lines =
     failures.length > 0 ? failures : [`PASS: Approximate system memory used : ${used} MB.`];
-  world.write(`${lines.join("\n")}\n`);
+  io.write(`${lines.join("\n")}\n`);
   if (failures.length > 0) throw new Failure("", ExitCode.error);
 });
 
@@ -121,12 +121,12 @@ async function cleanUp({
   const { header } = await client.delete({ prefix: flags.prefix });
   if (flags["auto-compact"]) {
     const revision = BigInt(header.revision);
-    await ask(cluster, "/etcdserverpb.KV/Compact", { revision, physical: true });
+    await callMethod(cluster, "/etcdserverpb.KV/Compact", { revision, physical: true });
   }
   if (!flags["auto-defrag"]) return;
   for (const endpoint of cluster.endpoints) {
     const member = cluster.at(endpoint);
-    await ask(member, "/etcdserverpb.Maintenance/Defragment").finally(() => member.close());
+    await callMethod(member, "/etcdserverpb.Maintenance/Defragment").finally(() => member.close());
   }
 }
 

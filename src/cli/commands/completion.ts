@@ -1,7 +1,7 @@
 // The command completion prints a script for a shell. The script gets the suggestions from
 // `__complete`, so they always fit the installed version.
 
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import { badArguments } from "../failure.ts";
 
 const scripts: Readonly<Record<string, (tool: string) => string>> = {
@@ -63,9 +63,9 @@ if [[ $funcstack[1] == _${tool} ]]; then _${tool}; else compdef _${tool} ${tool}
 `,
 };
 
-export const completion = verb({}, async ({ tool, words, world }) => {
+export const completion = command({}, async ({ tool, words, io }) => {
   const [shell = ""] = words;
   const script = Object.hasOwn(scripts, shell) ? scripts[shell] : undefined;
   if (script === undefined) throw badArguments(`which shell: ${Object.keys(scripts).join(", ")}?`);
-  world.write(script(tool));
+  io.write(script(tool));
 });

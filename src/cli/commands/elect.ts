@@ -3,7 +3,7 @@ import { EtcdError } from "../../base/errors.ts";
 import { isTransient, pause } from "../../client/connection/retry.ts";
 import { parsed } from "../../client/results.ts";
 import { decodeRangeResponse } from "../../protocol/proto/decodeResponses.ts";
-import { type Call, verb } from "../command.ts";
+import { type Call, command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { firstOf, showHeld } from "../holding.ts";
@@ -18,19 +18,19 @@ const electFlags = {
 const ttlSec = 60;
 const retryMs = 100;
 
-export const elect = verb(electFlags, async ({ flags, words, world, ...call }) => {
+export const elect = command(electFlags, async ({ flags, words, io, ...call }) => {
   const [name, proposal] = words;
   if (name === undefined || words.length > 2) {
     throw badArguments("elect takes one election name argument and an optional proposal argument");
   }
   if (proposal === undefined) {
     if (!flags.listen) throw badArguments("no proposal argument but -l not set");
-    await observe(name, { ...call, world });
+    await observe(name, { ...call, io });
     return;
   }
   if (flags.listen) throw badArguments("proposal given but -l is set");
   const client = await call.client();
-  const signal = world.interrupted();
+  const signal = io.interrupted();
   await using leadership = await client.election(name).campaign(proposal, { ttl: ttlSec, signal });
   await showHeld(call, leadership.key);
   await firstOf(signal, leadership.lost);
@@ -38,10 +38,10 @@ export const elect = verb(electFlags, async ({ flags, words, world, ...call }) =
 });
 
 /** Prints each value of each leader once, even if the connection moves to another member. */
-async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "print" | "world">) {
+async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "print" | "io">) {
   const cluster = await call.cluster();
-  const signal = call.world.interrupted();
-  let toldRevision = 0;
+  const signal = call.io.interrupted();
+  let printedRevision = 0;
   while (!signal.aborted) {
     const stream = await cluster.stream("/v3electionpb.Election/Observe");
     const leave = (): void => stream.cancel();
@@ -53,11 +53,11 @@ async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "p
         // The leader's pair is in the same field as the pairs of a range.
         const response = parsed(decodeRangeResponse(bytes));
         const revision = response.kvs[0]?.modRevision ?? 0;
-        if (revision <= toldRevision) continue;
-        toldRevision = revision;
+        if (revision <= printedRevision) continue;
+        printedRevision = revision;
         await call.print({
           ...rangeReport(response, call.globals()),
-          answer: { type: "etcdserverpb.RangeResponse", bytes },
+          encoded: { type: "etcdserverpb.RangeResponse", bytes },
         });
       }
     } catch (error) {

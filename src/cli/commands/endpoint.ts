@@ -1,8 +1,8 @@
 // The commands endpoint health, status and hashkv, which call each member separately.
 import { EtcdError, errPermissionDenied } from "../../base/errors.ts";
-import { ask, headerOf, type Told } from "../callMethod.ts";
+import { callMethod, headerOf, type MethodResult } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
@@ -18,10 +18,10 @@ interface Health {
   readonly error: string;
 }
 
-export const health = verb(clusterFlag, async ({ flags, world, ...call }) => {
+export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
   const found: Health[] = [];
-  // In the order of the answers.
+  // In the order of the responses.
   await Promise.all(
     (await endpointsOf(cluster, flags)).map(async (endpoint) => {
       found.push(await healthOf(cluster, endpoint));
@@ -29,7 +29,7 @@ export const health = verb(clusterFlag, async ({ flags, world, ...call }) => {
   );
   for (const { endpoint, error } of found) {
     if (error === "" || call.globals()["write-out"] !== "simple") continue;
-    world.complain(`${endpoint} is unhealthy: failed to commit proposal: ${error}`);
+    io.writeError(`${endpoint} is unhealthy: failed to commit proposal: ${error}`);
   }
   await call.print({
     simple: () =>
@@ -71,13 +71,15 @@ async function healthOf(all: Cluster, endpoint: string): Promise<Health> {
   const startMs = performance.now();
   const took = (): string => durationText(performance.now() - startMs);
   try {
-    await ask(member, "/etcdserverpb.KV/Range", { key: "health" }).catch((error: unknown) => {
-      if (!(error instanceof EtcdError) || error.message !== errPermissionDenied.message) {
-        throw error;
-      }
-    });
+    await callMethod(member, "/etcdserverpb.KV/Range", { key: "health" }).catch(
+      (error: unknown) => {
+        if (!(error instanceof EtcdError) || error.message !== errPermissionDenied.message) {
+          throw error;
+        }
+      },
+    );
     const tookText = took();
-    const { message } = await ask(member, "/etcdserverpb.Maintenance/Alarm");
+    const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Alarm");
     const alarms = message.parts("alarms").map((alarm) => `${alarmName(alarm)} `);
     const error = alarms.length === 0 ? "" : `Active Alarm(s): ${alarms.join("")}`;
     return { endpoint, took: tookText, error };
@@ -92,19 +94,19 @@ async function healthOf(all: Cluster, endpoint: string): Promise<Health> {
 const alarmName = (alarm: Message): string =>
   ["NONE", "NOSPACE", "CORRUPT"][alarm.number("alarm")] ?? "UNKNOWN";
 
-interface Asked extends Told {
+interface EndpointResult extends MethodResult {
   readonly endpoint: string;
 }
 
-export const status = verb(clusterFlag, async ({ flags, world, ...call }) => {
+export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/Status";
-  const { found, failure } = await askEach(await endpointsOf(cluster, flags), async (endpoint) => {
+  const { found, failure } = await callEach(await endpointsOf(cluster, flags), async (endpoint) => {
     const member = cluster.at(endpoint);
-    return await ask(member, path).finally(() => member.close());
+    return await callMethod(member, path).finally(() => member.close());
   });
   for (const { endpoint, error } of failure) {
-    world.complain(`Failed to get the status of endpoint ${endpoint} (${error.message})`);
+    io.writeError(`Failed to get the status of endpoint ${endpoint} (${error.message})`);
   }
   const rows = found.map(({ endpoint, message }) => {
     const { memberId } = headerOf(message);
@@ -143,7 +145,7 @@ const statusHead = [
   "errors",
 ];
 
-const statusFields = ({ endpoint, message }: Asked): readonly string[] => [
+const statusFields = ({ endpoint, message }: EndpointResult): readonly string[] => [
   ...headerLines(headerOf(message)),
   fieldLine("Version", message.text("version")),
   fieldLine("DBSize", message.id("dbSize")),
@@ -162,15 +164,15 @@ const hashFlags = {
   rev: { kind: "integer", help: "last revision that counts; 0: all" },
 } as const satisfies FlagTable;
 
-export const hashKv = verb(hashFlags, async ({ flags, world, ...call }) => {
+export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/HashKV";
-  const { found, failure } = await askEach(await endpointsOf(cluster, flags), async (endpoint) => {
+  const { found, failure } = await callEach(await endpointsOf(cluster, flags), async (endpoint) => {
     const member = cluster.at(endpoint);
-    return await ask(member, path, { revision: flags.rev }).finally(() => member.close());
+    return await callMethod(member, path, { revision: flags.rev }).finally(() => member.close());
   });
   for (const { endpoint, error } of failure) {
-    world.complain(`Failed to get the hash of endpoint ${endpoint} (${error.message})`);
+    io.writeError(`Failed to get the hash of endpoint ${endpoint} (${error.message})`);
   }
   const rows = found.map(({ endpoint, message }) => [endpoint, String(message.number("hash"))]);
   await call.print({
@@ -189,24 +191,24 @@ export const hashKv = verb(hashFlags, async ({ flags, world, ...call }) => {
   if (last !== undefined) throw last.error;
 });
 
-interface Answers {
-  readonly found: readonly Asked[];
+interface EndpointResults {
+  readonly found: readonly EndpointResult[];
   readonly failure: readonly { readonly endpoint: string; readonly error: EtcdError }[];
 }
 
 /** Calls all members at the same time, and returns the results in the order of the endpoints. */
-async function askEach(
+async function callEach(
   endpoints: readonly string[],
-  askOne: (endpoint: string) => Promise<Told>,
-): Promise<Answers> {
-  const answers = await Promise.allSettled(endpoints.map(askOne));
-  const found: Asked[] = [];
+  callOne: (endpoint: string) => Promise<MethodResult>,
+): Promise<EndpointResults> {
+  const answers = await Promise.allSettled(endpoints.map(callOne));
+  const found: EndpointResult[] = [];
   const failure: { endpoint: string; error: EtcdError }[] = [];
-  for (const [i, answer] of answers.entries()) {
+  for (const [i, encoded] of answers.entries()) {
     const endpoint = endpoints[i] ?? "";
-    if (answer.status === "fulfilled") found.push({ endpoint, ...answer.value });
-    else if (answer.reason instanceof EtcdError) failure.push({ endpoint, error: answer.reason });
-    else throw answer.reason;
+    if (encoded.status === "fulfilled") found.push({ endpoint, ...encoded.value });
+    else if (encoded.reason instanceof EtcdError) failure.push({ endpoint, error: encoded.reason });
+    else throw encoded.reason;
   }
   return { found, failure };
 }

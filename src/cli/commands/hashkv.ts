@@ -3,7 +3,7 @@
 import { crc32c } from "../../base/crc.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
 import { type BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { fieldLine } from "../output/fieldLines.ts";
 import { withBolt } from "./snapshot.ts";
@@ -13,7 +13,7 @@ const flags = {
 } as const;
 const revisionBytes = 17;
 
-export const hashkv = verb(flags, async ({ words, flags: { rev }, print }) => {
+export const hashkv = command(flags, async ({ words, flags: { rev }, print }) => {
   const [path] = words;
   if (path === undefined || words.length > 1) {
     throw badArguments("hashkv requires exactly one argument");

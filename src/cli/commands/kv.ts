@@ -23,12 +23,12 @@ import {
 } from "../../protocol/proto/kv.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { Cluster } from "../cluster.ts";
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import { badArguments, badFeature } from "../failure.ts";
 import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
 import { leaseIdOf } from "../leaseId.ts";
-import { deletedReport, type PairStyle, putReport, rangeReport } from "../output/keyValues.ts";
+import { deletedReport, type KeyValueStyle, putReport, rangeReport } from "../output/keyValues.ts";
 
 export const getFlags = {
   consistency: { kind: "text", fallback: "l", help: "l: linearizable, s: serializable" },
@@ -61,12 +61,12 @@ export const delFlags = {
   range: { kind: "bool", help: "yes, delete a range" },
 } as const satisfies FlagTable;
 
-const getVerbFlags = {
+const getCommandFlags = {
   ...getFlags,
   stream: { kind: "bool", help: "get a long range in parts, where the server can do that" },
 } as const satisfies FlagTable;
 
-export const get = verb(getVerbFlags, async ({ flags, words, ...call }) => {
+export const get = command(getCommandFlags, async ({ flags, words, ...call }) => {
   const request = getRequest(flags, words);
   const { hex, "write-out": format } = call.globals();
   if (flags["count-only"] && format !== "fields") {
@@ -79,10 +79,10 @@ export const get = verb(getVerbFlags, async ({ flags, words, ...call }) => {
   if (valueOnly && format !== "simple") {
     throw badArguments("print-value-only is only for `--write-out=simple`");
   }
-  const style: PairStyle = { hex, valueOnly };
+  const style: KeyValueStyle = { hex, valueOnly };
   await call.print({
     ...rangeReport(parsed(decodeRangeResponse(bytes)), style),
-    answer: { type: "etcdserverpb.RangeResponse", bytes },
+    encoded: { type: "etcdserverpb.RangeResponse", bytes },
   });
 });
 
@@ -99,26 +99,26 @@ async function readRange(
   return await cluster.call("/etcdserverpb.KV/Range", message);
 }
 
-export const put = verb(putFlags, async ({ flags, words, world, ...call }) => {
-  const request = await putRequest(flags, words, world.input);
+export const put = command(putFlags, async ({ flags, words, io, ...call }) => {
+  const request = await putRequest(flags, words, io.input);
   const cluster = await call.cluster();
   const message = encodePutRequest(new Writer(), request);
   const bytes = await cluster.call("/etcdserverpb.KV/Put", message);
   await call.print({
     ...putReport(parsed(decodePutResponse(bytes)), call.globals()),
-    answer: { type: "etcdserverpb.PutResponse", bytes },
+    encoded: { type: "etcdserverpb.PutResponse", bytes },
   });
 });
 
-export const del = verb(delFlags, async ({ flags, words, world, ...call }) => {
+export const del = command(delFlags, async ({ flags, words, io, ...call }) => {
   const request = deleteRequest(flags, words);
   const cluster = await call.cluster();
-  if (words.length === 2 && !flags.range && call.tool === "etcdctl") world.complain(rangeWarning);
+  if (words.length === 2 && !flags.range && call.tool === "etcdctl") io.writeError(rangeWarning);
   const message = encodeDeleteRangeRequest(new Writer(), request);
   const bytes = await cluster.call("/etcdserverpb.KV/DeleteRange", message);
   await call.print({
     ...deletedReport(parsed(decodeDeleteRangeResponse(bytes)), call.globals()),
-    answer: { type: "etcdserverpb.DeleteRangeResponse", bytes },
+    encoded: { type: "etcdserverpb.DeleteRangeResponse", bytes },
   });
 });
 
@@ -168,7 +168,7 @@ export function getRequest(
     ...range,
     limit: flags.limit,
     revision: Math.max(0, flags.rev),
-    // Keys are in this order anyway. If a member is told to sort, it first reads all of them.
+    // Keys are in this order anyway. If a member is result to sort, it first reads all of them.
     sortOrder: sortTarget === SortTarget.key && sortOrder === SortOrder.ascend ? 0 : sortOrder,
     sortTarget,
     serializable: consistency === "s",

@@ -15,16 +15,16 @@ import {
 import { Reader } from "../../protocol/proto/reader.ts";
 import type { ResponseHeader } from "../../protocol/proto/responses.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { NotANumber, parseInt64 } from "../goText.ts";
 import { type Renewal, renew, renewals } from "../lease.ts";
 import { leaseIdOf, leaseIdText } from "../leaseId.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
-import type { Answer, Report } from "../output/report.ts";
+import type { EncodedResponse, Report } from "../output/report.ts";
 
-export const grant = verb({}, async ({ words, ...call }) => {
+export const grant = command({}, async ({ words, ...call }) => {
   const [text] = words;
   if (text === undefined || words.length > 1) {
     throw badArguments("lease grant command needs TTL argument");
@@ -40,11 +40,11 @@ export const grant = verb({}, async ({ words, ...call }) => {
     ...ttlReport(response),
     simple: () => [`lease ${leaseIdText(id)} granted with TTL(${ttlSec}s)`],
     json: () => ({ ...headerJson(header), ID: id, TTL: ttlSec, Error: "" }),
-    answer: headerOf(bytes),
+    encoded: headerOf(bytes),
   });
 });
 
-export const revoke = verb({}, async ({ words, ...call }) => {
+export const revoke = command({}, async ({ words, ...call }) => {
   const id = onlyLease(words, "lease revoke command needs 1 argument");
   const cluster = await call.cluster();
   const bytes = await cluster
@@ -53,7 +53,7 @@ export const revoke = verb({}, async ({ words, ...call }) => {
   await call.print({
     simple: () => [`lease ${leaseIdText(id)} revoked`],
     fields: () => headerLines(parsed(decodeLeaseTtlResponse(bytes)).header),
-    answer: { type: "etcdserverpb.LeaseRevokeResponse", bytes },
+    encoded: { type: "etcdserverpb.LeaseRevokeResponse", bytes },
   });
 });
 
@@ -61,7 +61,7 @@ const timeToLiveFlags = {
   keys: { kind: "bool", help: "also list the keys that go with it" },
 } as const satisfies FlagTable;
 
-export const timeToLive = verb(timeToLiveFlags, async ({ flags, words, ...call }) => {
+export const timeToLive = command(timeToLiveFlags, async ({ flags, words, ...call }) => {
   const id = onlyLease(words, "lease timetolive command needs lease ID as argument");
   const cluster = await call.cluster();
   const message = encodeLeaseTimeToLiveRequest(new Writer(), { id, keys: flags.keys });
@@ -91,11 +91,11 @@ export const timeToLive = verb(timeToLiveFlags, async ({ flags, words, ...call }
       "granted-ttl": grantedTtlSec,
       keys: keys.length === 0 ? null : keys,
     }),
-    answer: headerOf(bytes),
+    encoded: headerOf(bytes),
   });
 });
 
-export const list = verb({}, async (call) => {
+export const list = command({}, async (call) => {
   const cluster = await call.cluster();
   const bytes = await cluster
     .call("/etcdserverpb.Lease/LeaseLeases", emptyBytes)
@@ -105,7 +105,7 @@ export const list = verb({}, async (call) => {
     simple: () => [`found ${leases.length} leases`, ...leases.map(leaseIdText)],
     fields: () => [...headerLines(header), ...leases.map((id) => fieldLine("ID", id))],
     json: () => ({ ...headerJson(header), leases: leases.map((id) => ({ id })) }),
-    answer: headerOf(bytes),
+    encoded: headerOf(bytes),
   });
 });
 
@@ -113,7 +113,7 @@ const keepAliveFlags = {
   once: { kind: "bool", help: "renew it a single time" },
 } as const satisfies FlagTable;
 
-export const keepAlive = verb(keepAliveFlags, async ({ flags, words, ...call }) => {
+export const keepAlive = command(keepAliveFlags, async ({ flags, words, ...call }) => {
   const id = onlyLease(words, "lease keep-alive command needs lease ID as argument");
   const cluster = await call.cluster();
   const show = ({ bytes, response }: Renewal): Promise<void> => {
@@ -122,7 +122,7 @@ export const keepAlive = verb(keepAliveFlags, async ({ flags, words, ...call }) 
       ...ttlReport(response),
       simple: () => [`lease ${leaseIdText(id)} keepalived with TTL(${ttlSec})`],
       json: () => ({ ...headerJson(header), ID: id, TTL: ttlSec }),
-      answer: headerOf(bytes),
+      encoded: headerOf(bytes),
     });
   };
   if (flags.once) {
@@ -177,9 +177,9 @@ const headerJson = ({ clusterId, memberId, revision, raftTerm }: ResponseHeader)
   raft_term: raftTerm || undefined,
 });
 
-/** etcdctl's protobuf format contains only the header of these answers. */
-function headerOf(answer: Uint8Array): Answer {
-  const reader = new Reader(answer);
+/** etcdctl's protobuf format contains only the header of these responses. */
+function headerOf(encoded: Uint8Array): EncodedResponse {
+  const reader = new Reader(encoded);
   reader.tag();
   return { type: "etcdserverpb.ResponseHeader", bytes: reader.bytes() };
 }

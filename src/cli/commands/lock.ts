@@ -1,6 +1,6 @@
 // The command lock: holds a lock until it is stopped, or while a program runs.
 import { utf8Text } from "../../base/bytes.ts";
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { firstOf, showHeld } from "../holding.ts";
@@ -9,17 +9,17 @@ const lockFlags = {
   ttl: { kind: "integer", fallback: "10", help: "seconds until others get it when this one dies" },
 } as const satisfies FlagTable;
 
-export const lock = verb(lockFlags, async ({ flags, words, world, ...call }) => {
+export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => {
   const [name, program, ...args] = words;
   if (name === undefined) {
     throw badArguments("lock takes a lock name argument and an optional command to execute");
   }
   const client = await call.client();
-  const interrupted = world.interrupted();
+  const interrupted = io.interrupted();
   await using held = await client.lock(name, { ttl: flags.ttl, signal: interrupted });
   if (program !== undefined) {
     const variables = { ETCD_LOCK_KEY: utf8Text(held.key), ETCD_LOCK_REV: `${held.revision}` };
-    await world.execute([program, ...args], variables);
+    await io.execute([program, ...args], variables);
     return;
   }
   await showHeld(call, held.key);

@@ -1,7 +1,7 @@
 // The commands alarm list and disarm, defrag, compaction, and move-leader.
 import { EtcdError } from "../../base/errors.ts";
-import { ask, headerOf } from "../callMethod.ts";
-import { type Verb, verb } from "../command.ts";
+import { callMethod, headerOf } from "../callMethod.ts";
+import { type Command, command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
@@ -11,28 +11,28 @@ import { fieldLine, headerLines } from "../output/fieldLines.ts";
 const alarmTypes = ["NONE", "NOSPACE", "CORRUPT"];
 const AlarmAction = { get: 0, deactivate: 2 } as const;
 
-export const alarmList = alarmVerb("list", AlarmAction.get);
-export const alarmDisarm = alarmVerb("disarm", AlarmAction.deactivate);
+export const alarmList = alarmCommand("list", AlarmAction.get);
+export const alarmDisarm = alarmCommand("disarm", AlarmAction.deactivate);
 
-function alarmVerb(name: string, action: number): Verb {
-  return verb({}, async ({ words, ...call }) => {
+function alarmCommand(name: string, action: number): Command {
+  return command({}, async ({ words, ...call }) => {
     if (words.length > 0) throw badArguments(`alarm ${name} command accepts no arguments`);
     const cluster = await call.cluster();
     const path = "/etcdserverpb.Maintenance/Alarm";
-    const { message, answer } = await ask(cluster, path);
+    const { message, encoded } = await callMethod(cluster, path);
     const raised = message.parts("alarms").map((alarm) => ({
       memberID: alarm.id("memberID"),
       alarm: alarm.number("alarm"),
     }));
     if (action === AlarmAction.deactivate) {
-      for (const alarm of raised) await ask(cluster, path, { action, ...alarm });
+      for (const alarm of raised) await callMethod(cluster, path, { action, ...alarm });
     }
     const alarms = raised.map(({ memberID, alarm }) => ({
       id: memberID,
       type: alarmTypes[alarm] ?? `${alarm}`,
     }));
     await call.print({
-      answer,
+      encoded,
       simple: () => alarms.map(({ id, type }) => `memberID:${id} alarm:${type} `),
       fields: () => [
         ...headerLines(headerOf(message)),
@@ -51,11 +51,11 @@ const defragFlags = {
   "data-dir": { kind: "text", help: "work on this directory of a member that does not run" },
 } as const satisfies FlagTable;
 
-export const defrag = verb(defragFlags, async ({ tool, flags, world, ...call }) => {
+export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) => {
   if (flags["data-dir"] !== "") {
-    if (tool === "etcdctl") world.complain("Deprecated: Use `etcdutl defrag` instead.\n");
+    if (tool === "etcdctl") io.writeError("Deprecated: Use `etcdutl defrag` instead.\n");
     const { defragDirectory } = await import("./offlineDefrag.ts");
-    return defragDirectory(flags["data-dir"], world);
+    return defragDirectory(flags["data-dir"], io);
   }
   const cluster = await call.cluster();
   let failures = 0;
@@ -63,11 +63,11 @@ export const defrag = verb(defragFlags, async ({ tool, flags, world, ...call }) 
   for (const endpoint of await endpointsOf(cluster, flags)) {
     const member = cluster.at(endpoint);
     try {
-      await ask(member, "/etcdserverpb.Maintenance/Defragment");
-      world.write(`Finished defragmenting etcd member[${endpoint}]\n`);
+      await callMethod(member, "/etcdserverpb.Maintenance/Defragment");
+      io.write(`Finished defragmenting etcd member[${endpoint}]\n`);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      world.complain(`Failed to defragment etcd member[${endpoint}] (${error.message})`);
+      io.writeError(`Failed to defragment etcd member[${endpoint}] (${error.message})`);
       failures++;
     } finally {
       member.close();
@@ -80,18 +80,18 @@ const compactionFlags = {
   physical: { kind: "bool", help: "wait until the disk has let go of what is gone" },
 } as const satisfies FlagTable;
 
-export const compaction = verb(compactionFlags, async ({ flags, words, world, ...call }) => {
+export const compaction = command(compactionFlags, async ({ flags, words, io, ...call }) => {
   const [text] = words;
   if (text === undefined || words.length > 1) {
     throw badArguments("compaction command needs 1 argument");
   }
   const revision = numbered(() => parseInt64(text, 10), ExitCode.error);
   const { physical } = flags;
-  await ask(await call.cluster(), "/etcdserverpb.KV/Compact", { revision, physical });
-  world.write(`compacted revision ${revision}\n`);
+  await callMethod(await call.cluster(), "/etcdserverpb.KV/Compact", { revision, physical });
+  io.write(`compacted revision ${revision}\n`);
 });
 
-export const moveLeader = verb({}, async ({ words, ...call }) => {
+export const moveLeader = command({}, async ({ words, ...call }) => {
   const [text] = words;
   if (text === undefined || words.length > 1) {
     throw badArguments("move-leader command needs 1 argument");
@@ -101,12 +101,14 @@ export const moveLeader = verb({}, async ({ words, ...call }) => {
   for (const endpoint of cluster.endpoints) {
     const member = cluster.at(endpoint);
     try {
-      const { message } = await ask(member, "/etcdserverpb.Maintenance/Status");
+      const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
       const leader = message.id("leader");
       if (headerOf(message).memberId !== leader) continue;
-      const { answer } = await ask(member, "/etcdserverpb.Maintenance/MoveLeader", { targetID });
+      const { encoded } = await callMethod(member, "/etcdserverpb.Maintenance/MoveLeader", {
+        targetID,
+      });
       await call.print({
-        answer,
+        encoded,
         simple: () => [`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`],
       });
       return;

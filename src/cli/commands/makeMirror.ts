@@ -2,7 +2,7 @@
 import { joinBytes, utf8Bytes } from "../../base/bytes.ts";
 import { op } from "../../client/txn.ts";
 import type { WatchEvent } from "../../client/watchEvent.ts";
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { ProgressLine } from "../output/progressLine.ts";
@@ -33,9 +33,9 @@ const mirrorFlags = {
 } as const satisfies FlagTable;
 
 /** Interval at which the number of written keys is printed, as in etcdctl. */
-const tellMs = 30_000;
+const reportIntervalMs = 30_000;
 
-export const makeMirror = verb(mirrorFlags, async ({ flags, words, world, ...call }) => {
+export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...call }) => {
   const [endpoint] = words;
   if (endpoint === undefined || words.length > 1) {
     throw badArguments("make-mirror takes one destination argument");
@@ -63,8 +63,8 @@ export const makeMirror = verb(mirrorFlags, async ({ flags, words, world, ...cal
   const range = flags.prefix === "" ? ({ all: true } as const) : { prefix: from };
 
   let total = 0;
-  const progress = new ProgressLine(world, "mirror");
-  const timer = setInterval(() => world.isTerminal || world.write(`${total}\n`), tellMs);
+  const progress = new ProgressLine(io, "mirror");
+  const timer = setInterval(() => io.isTerminal || io.write(`${total}\n`), reportIntervalMs);
   const write = async (events: readonly WatchEvent[]): Promise<void> => {
     const most = Math.max(1, flags["max-txn-ops"]);
     for (let at = 0; at < events.length; at += most) {
@@ -78,7 +78,7 @@ export const makeMirror = verb(mirrorFlags, async ({ flags, words, world, ...cal
         .then(...ops)
         .commit();
       total += ops.length;
-      progress.say(`${total} keys written`);
+      progress.show(`${total} keys written`);
     }
   };
   try {

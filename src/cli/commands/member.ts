@@ -1,7 +1,7 @@
 // The commands member add, remove, update, promote and list.
 
-import { ask, headerOf } from "../callMethod.ts";
-import { type Verb, verb } from "../command.ts";
+import { callMethod, headerOf } from "../callMethod.ts";
+import { type Command, command } from "../command.ts";
 import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { hexId, NotANumber, parseHexId, quoted } from "../goText.ts";
@@ -19,7 +19,7 @@ const addFlags = {
   learner: { kind: "bool", help: "it does not vote until it is promoted" },
 } as const satisfies FlagTable;
 
-export const add = verb(addFlags, async ({ flags, words, ...call }) => {
+export const add = command(addFlags, async ({ flags, words, ...call }) => {
   const [name, ...more] = words;
   if (name === undefined) throw badArguments("member name not provided");
   if (more.length > 0) {
@@ -28,10 +28,14 @@ export const add = verb(addFlags, async ({ flags, words, ...call }) => {
     throw badArguments(`too many arguments${hint}`);
   }
   const peerURLs = peerUrlsOf(flags["peer-urls"]);
-  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Cluster/MemberAdd", {
-    peerURLs,
-    isLearner: flags.learner,
-  });
+  const { message, encoded } = await callMethod(
+    await call.cluster(),
+    "/etcdserverpb.Cluster/MemberAdd",
+    {
+      peerURLs,
+      isLearner: flags.learner,
+    },
+  );
   const id = message.part("member")?.id("ID") ?? 0n;
   const initial = message
     .parts("members")
@@ -41,7 +45,7 @@ export const add = verb(addFlags, async ({ flags, words, ...call }) => {
         .map((url) => `${member.id("ID") === id ? name : member.text("name")}=${url}`),
     );
   await call.print({
-    answer,
+    encoded,
     simple: () => [
       `Member ${padded(id)} added to cluster ${padded(headerOf(message).clusterId)}`,
       "",
@@ -53,27 +57,29 @@ export const add = verb(addFlags, async ({ flags, words, ...call }) => {
   });
 });
 
-export const update = verb(urlFlags, async ({ flags, words, ...call }) => {
+export const update = command(urlFlags, async ({ flags, words, ...call }) => {
   const ID = memberIdOf(words);
   const peerURLs = peerUrlsOf(flags["peer-urls"]);
   const cluster = await call.cluster();
-  const told = await ask(cluster, "/etcdserverpb.Cluster/MemberUpdate", { ID, peerURLs });
+  const result = await callMethod(cluster, "/etcdserverpb.Cluster/MemberUpdate", { ID, peerURLs });
   await call.print({
-    answer: told.answer,
-    simple: () => changed(ID, "updated in", told.message),
+    encoded: result.encoded,
+    simple: () => changed(ID, "updated in", result.message),
   });
 });
 
 export const remove = changeOf("MemberRemove", "removed from");
 export const promote = changeOf("MemberPromote", "promoted in");
 
-function changeOf(method: "MemberRemove" | "MemberPromote", verbText: string): Verb {
-  return verb({}, async ({ words, ...call }) => {
+function changeOf(method: "MemberRemove" | "MemberPromote", action: string): Command {
+  return command({}, async ({ words, ...call }) => {
     const ID = memberIdOf(words);
-    const told = await ask(await call.cluster(), `/etcdserverpb.Cluster/${method}`, { ID });
+    const result = await callMethod(await call.cluster(), `/etcdserverpb.Cluster/${method}`, {
+      ID,
+    });
     await call.print({
-      answer: told.answer,
-      simple: () => changed(ID, verbText, told.message),
+      encoded: result.encoded,
+      simple: () => changed(ID, action, result.message),
     });
   });
 }
@@ -82,12 +88,16 @@ const listFlags = {
   consistency: { kind: "text", fallback: "l", help: "l: linearizable, s: as one member knows it" },
 } as const satisfies FlagTable;
 
-export const list = verb(listFlags, async ({ flags, ...call }) => {
-  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Cluster/MemberList", {
-    linearizable: flags.consistency !== "s",
-  });
+export const list = command(listFlags, async ({ flags, ...call }) => {
+  const { message, encoded } = await callMethod(
+    await call.cluster(),
+    "/etcdserverpb.Cluster/MemberList",
+    {
+      linearizable: flags.consistency !== "s",
+    },
+  );
   await call.print({
-    answer,
+    encoded,
     ...membersReport(message),
     ...(call.globals().hex && { json: () => withHexIds(message) }),
   });
@@ -141,8 +151,8 @@ function withHexIds(message: Message): Json {
   };
 }
 
-const changed = (id: bigint, verbText: string, message: Message): readonly Line[] => [
-  `Member ${padded(id)} ${verbText} cluster ${padded(headerOf(message).clusterId)}`,
+const changed = (id: bigint, action: string, message: Message): readonly Line[] => [
+  `Member ${padded(id)} ${action} cluster ${padded(headerOf(message).clusterId)}`,
 ];
 
 const padded = (id: bigint): string => hexId(id).padStart(16);

@@ -2,8 +2,8 @@
 import { defragmentDataDir } from "../../cluster/restore/defragment.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
-import { verb } from "../command.ts";
-import type { World } from "../environment.ts";
+import { command } from "../command.ts";
+import type { CommandIo } from "../environment.ts";
 import { Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { sizeText } from "../goText.ts";
@@ -14,19 +14,19 @@ const flags = {
 } as const satisfies FlagTable;
 const mebibyte = 2 ** 20;
 
-export const offlineDefrag = verb(flags, async ({ flags: { "data-dir": dataDir }, world }) => {
+export const offlineDefrag = command(flags, async ({ flags: { "data-dir": dataDir }, io }) => {
   if (dataDir === "") throw new UsageError('required flag(s) "data-dir" not set');
-  await defragDirectory(dataDir, world);
+  await defragDirectory(dataDir, io);
 });
 
-export async function defragDirectory(dataDir: string, world: World): Promise<void> {
-  const progress = new ProgressLine(world, "defrag");
+export async function defragDirectory(dataDir: string, io: CommandIo): Promise<void> {
+  const progress = new ProgressLine(io, "defrag");
   try {
     const stores = await defragmentDataDir(dataDir, (done, total) =>
-      progress.tell(done * mebibyte, total * mebibyte),
+      progress.showBytes(done * mebibyte, total * mebibyte),
     ).finally(() => progress.end());
     for (const { name, bytesBefore, bytesAfter } of stores) {
-      world.complain(
+      io.writeError(
         `defragmented ${name}: from ${sizeText(bytesBefore)} to ${sizeText(bytesAfter)}`,
       );
     }

@@ -2,8 +2,8 @@
 
 import { rangeOf } from "../../client/requests.ts";
 import type { RevertChange } from "../../client/revert.ts";
-import { ask } from "../callMethod.ts";
-import { verb } from "../command.ts";
+import { callMethod } from "../callMethod.ts";
+import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { hexId, quoted } from "../goText.ts";
@@ -18,7 +18,7 @@ const revertFlags = {
 /** Longer values are cut in the output. */
 const shownBytesMax = 60;
 
-export const revert = verb(revertFlags, async ({ flags, line, words, world, ...call }) => {
+export const revert = command(revertFlags, async ({ flags, line, words, io, ...call }) => {
   const missing = ["prefix", "to-revision"].filter((name) => !line.said.has(name));
   if (missing.length > 0) {
     throw new UsageError(`required flag(s) ${missing.map(quoted).join(", ")} not set`);
@@ -33,17 +33,17 @@ export const revert = verb(revertFlags, async ({ flags, line, words, world, ...c
   // The typed client would wait for a cluster that does not answer. This call ends with the reason.
   const { key, rangeEnd } = rangeOf(range);
   const fields = { key, range_end: rangeEnd, revision, count_only: true };
-  await ask(await call.cluster(), "/etcdserverpb.KV/Range", fields);
+  await callMethod(await call.cluster(), "/etcdserverpb.KV/Range", fields);
 
   const client = await call.client();
-  const signal = world.interrupted();
-  const progress = new ProgressLine(world, "revert");
+  const signal = io.interrupted();
+  const progress = new ProgressLine(io, "revert");
   const counts = { put: 0, delete: 0, kept: 0 };
   const lines: string[] = [];
   const onChange = (change: RevertChange): void => {
     counts[change.kind]++;
     lines.push(lineFor(change));
-    progress.say(`${lines.length} keys`);
+    progress.show(`${lines.length} keys`);
   };
   let failure: unknown;
   try {
@@ -57,7 +57,7 @@ export const revert = verb(revertFlags, async ({ flags, line, words, world, ...c
   progress.end();
   // Printed at the end, since the process exits when the reader of its output does, as `head`.
   if (failure === undefined || lines.length > 0) {
-    world.write(`${[...lines, sumOf(counts, dryRun)].join("\n")}\n`);
+    io.write(`${[...lines, sumOf(counts, dryRun)].join("\n")}\n`);
   }
   if (failure !== undefined) throw failure;
 });

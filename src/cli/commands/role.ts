@@ -1,8 +1,8 @@
 // The commands role add, delete, get, list, grant-permission and revoke-permission.
 import { emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/requests.ts";
-import { ask, headerOf } from "../callMethod.ts";
-import { verb } from "../command.ts";
+import { callMethod, headerOf } from "../callMethod.ts";
+import { command } from "../command.ts";
 import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
@@ -16,38 +16,41 @@ const rangeFlags = {
 
 const permissionTypes: Readonly<Record<string, number>> = { READ: 0, WRITE: 1, READWRITE: 2 };
 
-export const add = verb({}, async ({ words, ...call }) => {
+export const add = command({}, async ({ words, ...call }) => {
   const name = oneOf(words, "role add command requires role name as its argument");
-  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleAdd", { name });
+  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleAdd", { name });
   await call.print({
-    answer: told.answer,
+    encoded: result.encoded,
     simple: () => [`Role ${name} created`],
-    fields: () => headerLines(headerOf(told.message)),
+    fields: () => headerLines(headerOf(result.message)),
   });
 });
 
-export const remove = verb({}, async ({ words, ...call }) => {
+export const remove = command({}, async ({ words, ...call }) => {
   const role = oneOf(words, "role delete command requires role name as its argument");
-  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleDelete", { role });
+  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleDelete", { role });
   await call.print({
-    answer: told.answer,
+    encoded: result.encoded,
     simple: () => [`Role ${role} deleted`],
-    fields: () => headerLines(headerOf(told.message)),
+    fields: () => headerLines(headerOf(result.message)),
   });
 });
 
-export const get = verb({}, async ({ words, ...call }) => {
+export const get = command({}, async ({ words, ...call }) => {
   const role = oneOf(words, "role get command requires role name as its argument");
-  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleGet", { role });
-  await call.print(roleReport(role, told));
+  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleGet", { role });
+  await call.print(roleReport(role, result));
 });
 
-export const list = verb({}, async ({ words, ...call }) => {
+export const list = command({}, async ({ words, ...call }) => {
   if (words.length > 0) throw badArguments("role list command requires no arguments");
-  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleList");
+  const { message, encoded } = await callMethod(
+    await call.cluster(),
+    "/etcdserverpb.Auth/RoleList",
+  );
   const roles = message.texts("roles");
   await call.print({
-    answer,
+    encoded,
     simple: () => roles,
     fields: () => [
       ...headerLines(headerOf(message)),
@@ -56,7 +59,7 @@ export const list = verb({}, async ({ words, ...call }) => {
   });
 });
 
-export const grantPermission = verb(rangeFlags, async ({ flags, words, ...call }) => {
+export const grantPermission = command(rangeFlags, async ({ flags, words, ...call }) => {
   const [name, type = "", ...keys] = words;
   if (name === undefined || keys.length === 0) {
     throw badArguments(
@@ -66,18 +69,18 @@ export const grantPermission = verb(rangeFlags, async ({ flags, words, ...call }
   const permType = permissionTypes[type.toUpperCase()];
   if (permType === undefined) throw badArguments(`invalid permission type: ${type}`);
   const { key, rangeEnd } = rangeOf(keys, flags);
-  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleGrantPermission", {
+  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleGrantPermission", {
     name,
     perm: { permType, key, range_end: rangeEnd },
   });
   await call.print({
-    answer: told.answer,
+    encoded: result.encoded,
     simple: () => [`Role ${name} updated`],
-    fields: () => headerLines(headerOf(told.message)),
+    fields: () => headerLines(headerOf(result.message)),
   });
 });
 
-export const revokePermission = verb(rangeFlags, async ({ flags, words, ...call }) => {
+export const revokePermission = command(rangeFlags, async ({ flags, words, ...call }) => {
   const [role, ...keys] = words;
   if (role === undefined || keys.length === 0) {
     throw badArguments(
@@ -85,7 +88,7 @@ export const revokePermission = verb(rangeFlags, async ({ flags, words, ...call 
     );
   }
   const { key, rangeEnd } = rangeOf(keys, flags);
-  const told = await ask(await call.cluster(), "/etcdserverpb.Auth/RoleRevokePermission", {
+  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleRevokePermission", {
     role,
     key,
     range_end: rangeEnd,
@@ -93,11 +96,11 @@ export const revokePermission = verb(rangeFlags, async ({ flags, words, ...call 
   const end = utf8Text(rangeEnd);
   const range = end === "\0" ? `[${keys[0]}, <open ended>` : `[${keys[0]}, ${end})`;
   await call.print({
-    answer: told.answer,
+    encoded: result.encoded,
     simple: () => [
       `Permission of ${end === "" ? `key ${keys[0]}` : `range ${range}`} is revoked from role ${role}`,
     ],
-    fields: () => headerLines(headerOf(told.message)),
+    fields: () => headerLines(headerOf(result.message)),
   });
 });
 

@@ -6,7 +6,7 @@ import { crc32c } from "../../base/crc.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { SnapshotFile, SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import type { CallStream } from "../connection.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { sizeText } from "../goText.ts";
@@ -17,7 +17,7 @@ import { ProgressLine } from "../output/progressLine.ts";
 /** Size of the hash after the database. */
 const sumBytes = 32;
 
-export const save = verb({}, async ({ line, words, world, ...call }) => {
+export const save = command({}, async ({ line, words, io, ...call }) => {
   const [path] = words;
   if (path === undefined || words.length > 1) {
     throw badArguments("snapshot save expects one argument");
@@ -35,7 +35,7 @@ export const save = verb({}, async ({ line, words, world, ...call }) => {
     const timeoutMs = line.said.has("command-timeout") ? call.globals()["command-timeout"] : 0;
     const stream = await cluster.stream("/etcdserverpb.Maintenance/Snapshot");
     const timer = timeoutMs > 0 ? setTimeout(() => stream.expire(), timeoutMs) : undefined;
-    const progress = new ProgressLine(world, "snapshot");
+    const progress = new ProgressLine(io, "snapshot");
     await receive(stream, file, progress).finally(() => {
       clearTimeout(timer);
       progress.end();
@@ -50,7 +50,7 @@ export const save = verb({}, async ({ line, words, world, ...call }) => {
   await rename(part, path).catch((error: unknown) => {
     throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);
   });
-  world.write(`Snapshot saved at ${path}\n`);
+  io.write(`Snapshot saved at ${path}\n`);
 });
 
 async function receive(
@@ -72,7 +72,7 @@ async function receive(
     hash.update(held.subarray(0, Math.max(0, held.length - sumBytes)));
     last = held.subarray(-sumBytes);
     bytes += blob.length;
-    progress.tell(bytes, bytes + message.number("remaining_bytes"));
+    progress.showBytes(bytes, bytes + message.number("remaining_bytes"));
   }
   if (!equalBytes(hash.digest(), last)) {
     throw interrupted(`sha256 checksum not found [bytes: ${bytes}]`);
@@ -83,14 +83,14 @@ const interrupted = (message: string): Failure => new Failure(message, ExitCode.
 
 /** Formats an error of the system as Go does: "open /a/b: no such file or directory". */
 export function systemText(error: unknown): string {
-  const [, why = "", call = "", path = ""] =
+  const [, reason = "", call = "", path = ""] =
     /^\w+: ([^,]+), (\w+)(?: '([^']*)')?/.exec(error instanceof Error ? error.message : "") ?? [];
-  return why === "" ? String(error) : `${call} ${path}: ${why}`;
+  return reason === "" ? String(error) : `${call} ${path}: ${reason}`;
 }
 
-export const status = verb({}, async ({ tool, words, world, ...call }) => {
+export const status = command({}, async ({ tool, words, io, ...call }) => {
   if (tool === "etcdctl") {
-    world.complain("Deprecated: Use `etcdutl snapshot status` instead.\n");
+    io.writeError("Deprecated: Use `etcdutl snapshot status` instead.\n");
   }
   const [path] = words;
   if (path === undefined || words.length > 1) {

@@ -6,7 +6,7 @@ import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
-import { type Call, verb } from "../command.ts";
+import { type Call, command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { type FlagTable, type FlagValues, UsageError } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
@@ -55,9 +55,9 @@ const flags = {
 
 type Flags = FlagValues<typeof flags>;
 
-export const restore = verb(flags, async ({ tool, words, world, flags: wanted, line }) => {
+export const restore = command(flags, async ({ tool, words, io, flags: wanted, line }) => {
   if (tool === "etcdctl") {
-    world.complain("Deprecated: Use `etcdutl snapshot restore` instead.\n");
+    io.writeError("Deprecated: Use `etcdutl snapshot restore` instead.\n");
   }
   const dataDir = wanted["data-dir"] || (tool === "etcdctl" ? `${wanted.name}.etcd` : "");
   if (dataDir === "") throw new UsageError('required flag(s) "data-dir" not set');
@@ -67,7 +67,7 @@ export const restore = verb(flags, async ({ tool, words, world, flags: wanted, l
   }
   const bumpRevision = bumpOf({ tool, flags: wanted, line });
   const walDir = wanted["wal-dir"] || undefined;
-  const progress = new ProgressLine(world, "restore");
+  const progress = new ProgressLine(io, "restore");
   try {
     const cluster = clusterOf(wanted);
     if (!isFree(dataDir)) {
@@ -83,17 +83,17 @@ export const restore = verb(flags, async ({ tool, words, world, flags: wanted, l
       walDir,
       bumpRevision,
       skipHashCheck: wanted["skip-hash-check"],
-      onProgress: (bytes, total) => progress.tell(bytes, total),
+      onProgress: (bytes, total) => progress.showBytes(bytes, total),
     });
     progress.end();
-    world.complain(`restored ${file} to ${dataDir}, at revision ${revision}`);
+    io.writeError(`restored ${file} to ${dataDir}, at revision ${revision}`);
   } catch (error) {
     progress.end();
     throw failureOf(error);
   }
 });
 
-/** etcd keeps the revision unless told otherwise. */
+/** etcd keeps the revision unless result otherwise. */
 function bumpOf({ tool, flags: said, line }: Pick<Call<typeof flags>, "tool" | "flags" | "line">) {
   const isOurs = tool === "quorlet";
   const bump = isOurs && !line.said.has("bump-revision") ? bumpDefault : said["bump-revision"];

@@ -1,15 +1,15 @@
 // The command top: shows the current state of the members, and updates it regularly.
 import { EtcdError } from "../../base/errors.ts";
 import { pause } from "../../client/connection/retry.ts";
-import { ask } from "../callMethod.ts";
+import { callMethod } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import { endpointsOf } from "../eachEndpoint.ts";
 import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { hexId } from "../goText.ts";
 import { HotPrefixes } from "../top/hotPrefixes.ts";
-import { lookAt } from "../top/member.ts";
+import { readStatus } from "../top/member.ts";
 import { Trend } from "../top/samples.ts";
 import { type Row, screenLines, sortNames, type View } from "../top/screen.ts";
 
@@ -30,7 +30,7 @@ const enter = "\x1b[?1049h\x1b[?25l";
 const leave = "\x1b[?25h\x1b[?1049l";
 const home = "\x1b[H\x1b[J";
 
-export const top = verb(topFlags, async ({ flags, world, ...call }) => {
+export const top = command(topFlags, async ({ flags, io, ...call }) => {
   let sortBy = flags.sort.toLowerCase();
   if (!sortNames.includes(sortBy)) {
     throw badArguments(`--sort must be one of ${sortNames.slice(1).join(", ")}`);
@@ -40,20 +40,20 @@ export const top = verb(topFlags, async ({ flags, world, ...call }) => {
   const client = await call.client();
   let hot = flags.prefixes ? new HotPrefixes(client) : undefined;
   const end = new AbortController();
-  const interrupted = world.interrupted();
+  const interrupted = io.interrupted();
   interrupted.addEventListener("abort", () => end.abort(), { once: true });
   let view: View | undefined;
   const draw = (): void => {
     if (view === undefined) return;
     const lines = screenLines(view, sortBy);
-    if (!world.isTerminal) world.write(`${lines.join("\n")}\n\n`);
+    if (!io.isTerminal) io.write(`${lines.join("\n")}\n\n`);
     else {
       const keys = `s sort${sortBy && ` (${sortBy})`}   p prefixes   q quit`;
-      world.write(`${home}${lines.join("\r\n")}\r\n\r\n${keys}`);
+      io.write(`${home}${lines.join("\r\n")}\r\n\r\n${keys}`);
     }
   };
-  const stopKeys = world.isTerminal
-    ? world.onKey((key) => {
+  const stopKeys = io.isTerminal
+    ? io.onKey((key) => {
         if (key === "q" || key === "\x03") end.abort();
         else if (key === "s") sortBy = sortNames[sortNames.indexOf(sortBy) + 1] ?? "";
         else if (key === "p") {
@@ -63,35 +63,39 @@ export const top = verb(topFlags, async ({ flags, world, ...call }) => {
         draw();
       })
     : undefined;
-  if (world.isTerminal) world.write(enter);
+  if (io.isTerminal) io.write(enter);
   try {
     for (let i = 0; !end.signal.aborted && (flags.count <= 0 || i < flags.count); i++) {
       if (i > 0) await pause(everyMs, end.signal);
       if (end.signal.aborted) break;
-      const rows = await lookAtAll(cluster, view?.rows ?? []);
-      view = { rows, alarms: await alarmsOf(cluster), prefixes: hot?.look() };
+      const rows = await readAllStatuses(cluster, view?.rows ?? []);
+      view = { rows, alarms: await alarmsOf(cluster), prefixes: hot?.rates() };
       draw();
     }
   } finally {
-    if (world.isTerminal) world.write(leave);
+    if (io.isTerminal) io.write(leave);
     stopKeys?.();
     hot?.close();
   }
 });
 
-async function lookAtAll(cluster: Cluster, before: readonly Row[]): Promise<readonly Row[]> {
+async function readAllStatuses(cluster: Cluster, before: readonly Row[]): Promise<readonly Row[]> {
   const known = before.length > 0 ? before.map(({ endpoint }) => endpoint) : cluster.endpoints;
   const endpoints = await endpointsOf(cluster, { cluster: true }).catch(() => known);
   return await Promise.all(
     endpoints.map(async (endpoint): Promise<Row> => {
       const member = cluster.at(endpoint);
       try {
-        const look = await lookAt(member, endpoint);
-        const last = before.find((row) => row.endpoint === endpoint)?.look;
-        return { endpoint, look, trend: new Trend({ now: look.samples, before: last?.samples }) };
+        const status = await readStatus(member, endpoint);
+        const last = before.find((row) => row.endpoint === endpoint)?.status;
+        return {
+          endpoint,
+          status,
+          trend: new Trend({ now: status.samples, before: last?.samples }),
+        };
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
-        return { endpoint, look: undefined, why: error.message };
+        return { endpoint, status: undefined, reason: error.message };
       } finally {
         member.close();
       }
@@ -101,7 +105,7 @@ async function lookAtAll(cluster: Cluster, before: readonly Row[]): Promise<read
 
 async function alarmsOf(cluster: Cluster): Promise<readonly string[]> {
   try {
-    const { message } = await ask(cluster, "/etcdserverpb.Maintenance/Alarm");
+    const { message } = await callMethod(cluster, "/etcdserverpb.Maintenance/Alarm");
     return message.parts("alarms").map((alarm) => {
       const name = alarmNames[alarm.number("alarm")] ?? "UNKNOWN";
       return `ALARM ${name} of member ${hexId(alarm.id("memberID"))}`;

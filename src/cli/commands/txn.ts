@@ -12,7 +12,7 @@ import {
   type RequestOp,
 } from "../../protocol/proto/kv.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { verb } from "../command.ts";
+import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, parseLine, UsageError, valuesOf } from "../flags/clientSyntax.ts";
 import { NotANumber, parseInt64, quoted, unquoted } from "../goText.ts";
@@ -24,14 +24,14 @@ const flags = {
   interactive: { kind: "bool", short: "i", help: "ask for each part" },
 } as const satisfies FlagTable;
 
-export const txn = verb(flags, async ({ flags, words, world, ...call }) => {
+export const txn = command(flags, async ({ flags, words, io, ...call }) => {
   if (words.length > 0) throw badArguments("txn command does not accept argument");
   const cluster = await call.cluster();
   const part = async <T>(title: string, read: (line: string) => T | Promise<T>): Promise<T[]> => {
-    if (flags.interactive) world.write(`${title}:\n`);
+    if (flags.interactive) io.write(`${title}:\n`);
     const found: T[] = [];
     for (;;) {
-      const line = await world.readLine();
+      const line = await io.readLine();
       // Refuse an incomplete input, since a part of a transaction would have a different meaning.
       if (line?.endsWith("\n") !== true) throw invalid("EOF");
       if (line.trim() === "") return found;
@@ -45,7 +45,7 @@ export const txn = verb(flags, async ({ flags, words, world, ...call }) => {
   const bytes = await cluster.call("/etcdserverpb.KV/Txn", message);
   await call.print({
     ...txnReport(parsed(decodeTxnResponse(bytes)), call.globals()),
-    answer: { type: "etcdserverpb.TxnResponse", bytes },
+    encoded: { type: "etcdserverpb.TxnResponse", bytes },
   });
 });
 

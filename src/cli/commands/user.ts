@@ -1,7 +1,7 @@
 // The commands user add, delete, get, list, passwd, grant-role and revoke-role.
-import { ask, headerOf } from "../callMethod.ts";
-import { type Verb, verb } from "../command.ts";
-import type { World } from "../environment.ts";
+import { callMethod, headerOf } from "../callMethod.ts";
+import { type Command, command } from "../command.ts";
+import type { CommandIo } from "../environment.ts";
 import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { headerLines } from "../output/fieldLines.ts";
@@ -17,7 +17,7 @@ const addFlags = {
   "no-password": { kind: "bool", help: "this user logs in by a certificate alone" },
 } as const satisfies FlagTable;
 
-export const add = verb(addFlags, async ({ flags, words, world, ...call }) => {
+export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
   const typed = oneOf(words, "user add command requires user name as its argument");
   const given = flags["new-user-password"];
   const noPassword = flags["no-password"];
@@ -26,39 +26,43 @@ export const add = verb(addFlags, async ({ flags, words, world, ...call }) => {
   if (at === 0) throw badArguments("empty user name is not allowed");
   let password = at === -1 ? given : typed.slice(at + 1);
   if (!noPassword && at === -1 && given === "") {
-    password = await readPassword(name, flags.interactive, world);
+    password = await readPassword(name, flags.interactive, io);
   }
-  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Auth/UserAdd", {
-    name,
-    password,
-    options: { no_password: noPassword },
-  });
+  const { message, encoded } = await callMethod(
+    await call.cluster(),
+    "/etcdserverpb.Auth/UserAdd",
+    {
+      name,
+      password,
+      options: { no_password: noPassword },
+    },
+  );
   await call.print({
-    answer,
+    encoded,
     simple: () => [`User ${name} created`],
     fields: () => headerLines(headerOf(message)),
   });
 });
 
-export const passwd = verb(passwordFlags, async ({ flags, words, world, ...call }) => {
+export const passwd = command(passwordFlags, async ({ flags, words, io, ...call }) => {
   const name = oneOf(words, "user passwd command requires user name as its argument");
-  const password = await readPassword(name, flags.interactive, world);
-  const { message, answer } = await ask(
+  const password = await readPassword(name, flags.interactive, io);
+  const { message, encoded } = await callMethod(
     await call.cluster(),
     "/etcdserverpb.Auth/UserChangePassword",
     { name, password },
   );
   await call.print({
-    answer,
+    encoded,
     simple: () => ["Password updated"],
     fields: () => headerLines(headerOf(message)),
   });
 });
 
-async function readPassword(name: string, isAsked: boolean, world: World): Promise<string> {
-  if (!isAsked) return /^\S*/.exec((await world.readLine())?.trimStart() ?? "")?.[0] ?? "";
+async function readPassword(name: string, isAsked: boolean, io: CommandIo): Promise<string> {
+  if (!isAsked) return /^\S*/.exec((await io.readLine())?.trimStart() ?? "")?.[0] ?? "";
   const askFor = async (prompt: string): Promise<string> => {
-    const typed = await world.askSecret(prompt);
+    const typed = await io.askSecret(prompt);
     if (typed === undefined) throw badArguments("failed to ask password: EOF");
     return typed;
   };
@@ -69,13 +73,17 @@ async function readPassword(name: string, isAsked: boolean, world: World): Promi
   return password;
 }
 
-export const remove = verb({}, async ({ words, ...call }) => {
+export const remove = command({}, async ({ words, ...call }) => {
   const name = oneOf(words, "user delete command requires user name as its argument");
-  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Auth/UserDelete", {
-    name,
-  });
+  const { message, encoded } = await callMethod(
+    await call.cluster(),
+    "/etcdserverpb.Auth/UserDelete",
+    {
+      name,
+    },
+  );
   await call.print({
-    answer,
+    encoded,
     simple: () => [`User ${name} deleted`],
     fields: () => headerLines(headerOf(message)),
   });
@@ -85,40 +93,45 @@ const getFlags = {
   detail: { kind: "bool", help: "also show what each role allows" },
 } as const satisfies FlagTable;
 
-export const get = verb(getFlags, async ({ flags, words, world, ...call }) => {
+export const get = command(getFlags, async ({ flags, words, io, ...call }) => {
   const name = oneOf(words, "user get command requires user name as its argument");
   const cluster = await call.cluster();
-  const { message, answer } = await ask(cluster, "/etcdserverpb.Auth/UserGet", { name });
+  const { message, encoded } = await callMethod(cluster, "/etcdserverpb.Auth/UserGet", { name });
   const roles = message.texts("roles");
   if (!flags.detail) {
     await call.print({
-      answer,
+      encoded,
       simple: () => [`User: ${name}`, ["Roles:", ...roles].join(" ")],
     });
     return;
   }
-  world.write(`User: ${name}\n`);
+  io.write(`User: ${name}\n`);
   for (const role of roles) {
-    world.write("\n");
-    await call.print(roleReport(role, await ask(cluster, "/etcdserverpb.Auth/RoleGet", { role })));
+    io.write("\n");
+    await call.print(
+      roleReport(role, await callMethod(cluster, "/etcdserverpb.Auth/RoleGet", { role })),
+    );
   }
 });
 
-export const list = verb({}, async ({ words, ...call }) => {
+export const list = command({}, async ({ words, ...call }) => {
   if (words.length > 0) throw badArguments("user list command requires no arguments");
-  const { message, answer } = await ask(await call.cluster(), "/etcdserverpb.Auth/UserList");
+  const { message, encoded } = await callMethod(
+    await call.cluster(),
+    "/etcdserverpb.Auth/UserList",
+  );
   const users = message.texts("users");
-  await call.print({ answer, simple: () => users });
+  await call.print({ encoded, simple: () => users });
 });
 
-export const grantRole = roleVerb({
+export const grantRole = roleCommand({
   method: "UserGrantRole",
   needs: "user grant command requires user name and role name as its argument",
   fieldsOf: (user, role) => ({ user, role }),
   textOf: (user, role) => `Role ${role} is granted to user ${user}`,
 });
 
-export const revokeRole = roleVerb({
+export const revokeRole = roleCommand({
   method: "UserRevokeRole",
   needs: "user revoke-role requires user name and role name as its argument",
   fieldsOf: (name, role) => ({ name, role }),
@@ -132,15 +145,15 @@ interface RoleChange {
   textOf(user: string, role: string): string;
 }
 
-function roleVerb({ method, needs, fieldsOf, textOf }: RoleChange): Verb {
-  return verb({}, async ({ words, ...call }) => {
+function roleCommand({ method, needs, fieldsOf, textOf }: RoleChange): Command {
+  return command({}, async ({ words, ...call }) => {
     const [user, role, ...more] = words;
     if (user === undefined || role === undefined || more.length > 0) throw badArguments(needs);
     const cluster = await call.cluster();
     const path = `/etcdserverpb.Auth/${method}`;
-    const { message, answer } = await ask(cluster, path, fieldsOf(user, role));
+    const { message, encoded } = await callMethod(cluster, path, fieldsOf(user, role));
     await call.print({
-      answer,
+      encoded,
       simple: () => [textOf(user, role)],
       fields: () => headerLines(headerOf(message)),
     });

@@ -12,7 +12,7 @@ import {
 import { decodeWatchResponse, encodeWatchRequest } from "../../protocol/proto/watchCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { Cluster } from "../cluster.ts";
-import { type Call, verb } from "../command.ts";
+import { type Call, command } from "../command.ts";
 import type { CallStream } from "../connection.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import {
@@ -25,7 +25,7 @@ import {
 import { quoted } from "../goText.ts";
 import { Message } from "../message.ts";
 import { headerLines } from "../output/fieldLines.ts";
-import { pairFields, pairLines } from "../output/keyValues.ts";
+import { keyValueFields, keyValueLines } from "../output/keyValues.ts";
 import { wordsOf } from "../words.ts";
 
 const watchFlags = {
@@ -37,24 +37,24 @@ const watchFlags = {
 } as const satisfies FlagTable;
 
 type WatchFlags = FlagValues<typeof watchFlags>;
-type Told = Pick<Call, "globals" | "print" | "world">;
+type WatchOutput = Pick<Call, "globals" | "print" | "io">;
 
 const retryMs = 100;
 
-export const watch = verb(watchFlags, async ({ flags, line, world, ...call }) => {
-  const { ETCDCTL_WATCH_KEY: key = "", ETCDCTL_WATCH_RANGE_END: end = "" } = world.environment;
+export const watch = command(watchFlags, async ({ flags, line, io, ...call }) => {
+  const { ETCDCTL_WATCH_KEY: key = "", ETCDCTL_WATCH_RANGE_END: end = "" } = io.environment;
   if (key === "" && end !== "") {
     throw badArguments(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quoted(end)}`);
   }
   const named = key === "" ? [] : [key, ...(end === "" ? [] : [end])];
-  if (flags.interactive) return await converse(named, { ...call, world });
-  const wanted = wantedOf(line, { flags, named });
-  await new Watch(await call.cluster(), wanted, { ...call, world }).run();
+  if (flags.interactive) return await runInteractive(named, { ...call, io });
+  const wanted = parseWatch(line, { flags, named });
+  await new Watch(await call.cluster(), wanted, { ...call, io }).run();
   throw new Failure("watch is canceled by the server", ExitCode.interrupted);
 });
 
 /** The settings of one watch. */
-interface Wanted {
+interface WatchSpec {
   readonly create: WatchCreateRequest;
   /** Program to run for each event; empty for none. */
   readonly program: readonly string[];
@@ -69,10 +69,10 @@ interface WatchLine {
  * @param named key and end of the range from the environment.
  * @throws {Failure}
  */
-function wantedOf(
+function parseWatch(
   { words, behindDashes }: WatchLine,
   { flags, named }: { readonly flags: WatchFlags; readonly named: readonly string[] },
-): Wanted {
+): WatchSpec {
   if (behindDashes?.length === 0) {
     throw badArguments("bad number of arguments (found separator --, but no commands)");
   }
@@ -106,17 +106,17 @@ function createOf(key: string, end: string | undefined, flags: WatchFlags): Watc
 
 class Watch {
   readonly #cluster: Cluster;
-  readonly #wanted: Wanted;
-  readonly #told: Told;
+  readonly #wanted: WatchSpec;
+  readonly #output: WatchOutput;
   /** Once a member has taken the watch. */
   #stream: CallStream | undefined;
   #isProgressWanted = false;
   #nextRevision: number;
 
-  constructor(cluster: Cluster, wanted: Wanted, told: Told) {
+  constructor(cluster: Cluster, wanted: WatchSpec, output: WatchOutput) {
     this.#cluster = cluster;
     this.#wanted = wanted;
-    this.#told = told;
+    this.#output = output;
     this.#nextRevision = wanted.create.startRevision;
   }
 
@@ -129,7 +129,7 @@ class Watch {
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         if (error.code !== StatusCode.unavailable || error.message === errNoLeader.message) {
-          this.#told.world.complain(`watch was canceled (${error.message})`);
+          this.#output.io.writeError(`watch was canceled (${error.message})`);
           return;
         }
         await pause(retryMs, undefined);
@@ -138,7 +138,7 @@ class Watch {
   }
 
   /** Requests the current revision of the watch. */
-  askProgress(): void {
+  requestProgress(): void {
     if (this.#stream === undefined) this.#isProgressWanted = true;
     else this.#stream.send(encodeWatchRequest(new Writer(), { kind: "progress" }));
   }
@@ -159,12 +159,12 @@ class Watch {
         // Record the revision, so that changes during a lost connection are printed as well.
         if (this.#nextRevision === 0) this.#nextRevision = header.revision + 1;
         this.#stream = stream;
-        if (this.#isProgressWanted) this.askProgress();
+        if (this.#isProgressWanted) this.requestProgress();
         this.#isProgressWanted = false;
         continue;
       }
-      if (canceled) this.#told.world.complain(`watch was canceled (${reasonOf(response)})`);
-      await this.#tell(response, bytes);
+      if (canceled) this.#output.io.writeError(`watch was canceled (${reasonOf(response)})`);
+      await this.#print(response, bytes);
       if (canceled) {
         stream.cancel();
         return;
@@ -173,24 +173,24 @@ class Watch {
     }
   }
 
-  async #tell(response: WatchResponse, bytes: Uint8Array): Promise<void> {
-    const { world, print, globals } = this.#told;
+  async #print(response: WatchResponse, bytes: Uint8Array): Promise<void> {
+    const { io, print, globals } = this.#output;
     const { header, events, canceled, compactRevision } = response;
-    if (events.length === 0 && !canceled) world.write(`progress notify: ${header.revision}\n`);
+    if (events.length === 0 && !canceled) io.write(`progress notify: ${header.revision}\n`);
     const style = globals();
     await print({
       simple: () =>
         events.flatMap(({ type, kv, prevKv }) => [
           nameOf(type),
-          ...(prevKv ? pairLines(prevKv, style) : []),
-          ...(kv ? pairLines(kv, style) : []),
+          ...(prevKv ? keyValueLines(prevKv, style) : []),
+          ...(kv ? keyValueLines(kv, style) : []),
         ]),
       fields: () => [
         ...headerLines(header),
         ...events.flatMap(({ type, kv, prevKv }) => [
           `"Type" : ${nameOf(type)}`,
-          ...(prevKv ? pairFields(prevKv, "Prev") : []),
-          ...(kv ? pairFields(kv) : []),
+          ...(prevKv ? keyValueFields(prevKv, "Prev") : []),
+          ...(kv ? keyValueFields(kv) : []),
         ]),
       ],
       json: () => {
@@ -203,12 +203,12 @@ class Watch {
           Created: false,
         };
       },
-      answer: { type: "etcdserverpb.WatchResponse", bytes },
+      encoded: { type: "etcdserverpb.WatchResponse", bytes },
     });
     const { program } = this.#wanted;
     if (program.length === 0) return;
     for (const { type, kv } of events) {
-      const failure = await world
+      const failure = await io
         .execute(program, {
           ETCD_WATCH_REVISION: `${header.revision}`,
           ETCD_WATCH_EVENT_TYPE: quoted(nameOf(type)),
@@ -218,7 +218,7 @@ class Watch {
         .catch((error: unknown) => error);
       if (!(failure instanceof Failure)) continue;
       const shown = program.map(quoted).join(" ");
-      world.complain(`command [${shown}] error (${failure.message})`);
+      io.writeError(`command [${shown}] error (${failure.message})`);
       throw new Failure("", ExitCode.error);
     }
   }
@@ -232,27 +232,27 @@ function reasonOf({ compactRevision, cancelReason }: WatchResponse): string {
 }
 
 /** Reads lines from the user. Each starts a watch, or requests the progress of all watches. */
-async function converse(
+async function runInteractive(
   named: readonly string[],
-  call: Told & Pick<Call, "cluster">,
+  call: WatchOutput & Pick<Call, "cluster">,
 ): Promise<void> {
-  const { world } = call;
+  const { io } = call;
   const cluster = await call.cluster();
   const watches: Watch[] = [];
   for (;;) {
-    const line = (await world.readLine())?.replace(/\n$/, "");
+    const line = (await io.readLine())?.replace(/\n$/, "");
     if (line === undefined) {
       throw new Failure("error reading watch request line: EOF", ExitCode.invalidInput);
     }
     const [first, ...args] = wordsOf(line);
     if (first === undefined) {
-      world.complain(`Invalid command: ${line} (watch and progress supported)`);
+      io.writeError(`Invalid command: ${line} (watch and progress supported)`);
     } else if (first === "progress") {
-      for (const watch of watches) watch.askProgress();
+      for (const watch of watches) watch.requestProgress();
     } else if (first !== "watch") {
-      world.complain(`Invalid command ${line} (only support watch)`);
+      io.writeError(`Invalid command ${line} (only support watch)`);
     } else if (args.length === 0 && named.length === 0) {
-      world.complain(`Invalid command ${line} (command type or key is not provided)`);
+      io.writeError(`Invalid command ${line} (command type or key is not provided)`);
     } else {
       const wanted = typedWatch(args, named);
       const watch = new Watch(cluster, wanted, call);
@@ -263,10 +263,10 @@ async function converse(
 }
 
 /** @throws {Failure} */
-function typedWatch(args: readonly string[], named: readonly string[]): Wanted {
+function typedWatch(args: readonly string[], named: readonly string[]): WatchSpec {
   try {
     const line = parseLine(args, watchFlags);
-    return wantedOf(line, { flags: valuesOf(watchFlags, line.said), named });
+    return parseWatch(line, { flags: valuesOf(watchFlags, line.said), named });
   } catch (error) {
     if (error instanceof UsageError) throw badArguments(error.message);
     throw error;

@@ -3,7 +3,7 @@ import { Message } from "../message.ts";
 import { jsonText } from "./json.ts";
 import type { Report } from "./report.ts";
 
-export function printJson({ json, answer }: Report): string | undefined {
+export function printJson({ json, encoded }: Report): string | undefined {
   if (json !== undefined) return `${jsonText(json())}\n`;
-  return answer && `${jsonText(Message.decode(answer.type, answer.bytes))}\n`;
+  return encoded && `${jsonText(Message.decode(encoded.type, encoded.bytes))}\n`;
 }

@@ -11,43 +11,43 @@ import type {
 import { fieldLine, headerLines } from "./fieldLines.ts";
 import type { Line, Report } from "./report.ts";
 
-export interface PairStyle {
+export interface KeyValueStyle {
   readonly hex: boolean;
   readonly valueOnly?: boolean;
 }
 
-export function rangeReport(response: RangeResponse, style: PairStyle): Report {
+export function rangeReport(response: RangeResponse, style: KeyValueStyle): Report {
   return {
-    simple: () => response.kvs.flatMap((pair) => pairLines(pair, style)),
+    simple: () => response.kvs.flatMap((pair) => keyValueLines(pair, style)),
     fields: () => [
       ...headerLines(response.header),
-      ...response.kvs.flatMap((pair) => pairFields(pair)),
+      ...response.kvs.flatMap((pair) => keyValueFields(pair)),
       fieldLine("More", response.more),
       fieldLine("Count", response.count),
     ],
   };
 }
 
-export function putReport({ header, prevKv }: PutResponse, style: PairStyle): Report {
+export function putReport({ header, prevKv }: PutResponse, style: KeyValueStyle): Report {
   return {
-    simple: () => ["OK", ...(prevKv ? pairLines(prevKv, style) : [])],
-    fields: () => [...headerLines(header), ...(prevKv ? pairFields(prevKv, "Prev") : [])],
+    simple: () => ["OK", ...(prevKv ? keyValueLines(prevKv, style) : [])],
+    fields: () => [...headerLines(header), ...(prevKv ? keyValueFields(prevKv, "Prev") : [])],
   };
 }
 
-export function deletedReport(response: DeleteRangeResponse, style: PairStyle): Report {
+export function deletedReport(response: DeleteRangeResponse, style: KeyValueStyle): Report {
   const { header, deleted, prevKvs } = response;
   return {
-    simple: () => [`${deleted}`, ...prevKvs.flatMap((pair) => pairLines(pair, style))],
+    simple: () => [`${deleted}`, ...prevKvs.flatMap((pair) => keyValueLines(pair, style))],
     fields: () => [
       ...headerLines(header),
       fieldLine("Deleted", deleted),
-      ...prevKvs.flatMap((pair) => pairFields(pair, "Prev")),
+      ...prevKvs.flatMap((pair) => keyValueFields(pair, "Prev")),
     ],
   };
 }
 
-export function txnReport(response: TxnResponse, style: PairStyle): Report {
+export function txnReport(response: TxnResponse, style: KeyValueStyle): Report {
   const { header, succeeded, responses } = response;
   const reports = responses.map((op) => opReport(op, style));
   return {
@@ -63,7 +63,7 @@ export function txnReport(response: TxnResponse, style: PairStyle): Report {
   };
 }
 
-function opReport(op: ResponseOp, style: PairStyle): Report {
+function opReport(op: ResponseOp, style: KeyValueStyle): Report {
   switch (op.kind) {
     case "range":
       return rangeReport(op.response, style);
@@ -78,9 +78,9 @@ function opReport(op: ResponseOp, style: PairStyle): Report {
   }
 }
 
-export function pairLines(
+export function keyValueLines(
   { key, value }: KeyValue,
-  { hex, valueOnly }: PairStyle,
+  { hex, valueOnly }: KeyValueStyle,
 ): readonly Line[] {
   const shown = hex ? [hexText(key), hexText(value)] : [key, value];
   return valueOnly === true ? shown.slice(1) : shown;
@@ -90,7 +90,7 @@ export function pairLines(
 const hexText = (bytes: Uint8Array): string =>
   Buffer.from(bytes).toString("hex").replaceAll(/../g, "\\x$&");
 
-export const pairFields = (pair: KeyValue, prefix = ""): readonly string[] => [
+export const keyValueFields = (pair: KeyValue, prefix = ""): readonly string[] => [
   fieldLine(`${prefix}Key`, pair.key),
   fieldLine(`${prefix}CreateRevision`, pair.createRevision),
   fieldLine(`${prefix}ModRevision`, pair.modRevision),

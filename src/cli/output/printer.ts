@@ -17,7 +17,7 @@ export async function printerFor(format: Format): Promise<Printer> {
     case "table":
       return (await import("./table.ts")).printTable;
     case "protobuf":
-      return ({ answer }) => answer?.bytes;
+      return ({ encoded }) => encoded?.bytes;
   }
 }
 

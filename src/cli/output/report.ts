@@ -15,15 +15,15 @@ export interface Report {
   readonly fields?: () => readonly string[];
   readonly table?: () => Table;
   /**
-   * The member's answer. The format protobuf prints it unchanged; json uses it if `json` is
+   * The member's response. The format protobuf prints it unchanged; json uses it if `json` is
    * missing.
    */
-  readonly answer?: Answer;
+  readonly encoded?: EncodedResponse;
   /** Set where etcd's client creates a structure of its own. */
   readonly json?: () => Json;
 }
 
-export interface Answer {
+export interface EncodedResponse {
   /** Full name of the message. */
   readonly type: string;
   readonly bytes: Uint8Array;

@@ -1,7 +1,7 @@
 // The permissions of a role, as printed by `role get` and `user get --detail`.
 import { equalBytes, utf8Text } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/requests.ts";
-import { headerOf, type Told } from "../callMethod.ts";
+import { headerOf, type MethodResult } from "../callMethod.ts";
 import type { Message } from "../message.ts";
 import { fieldLine, headerLines } from "./fieldLines.ts";
 import type { Report } from "./report.ts";
@@ -9,14 +9,14 @@ import type { Report } from "./report.ts";
 const permissionNames = ["READ", "WRITE", "READWRITE"];
 const zeroByte = Uint8Array.of(0);
 
-export function roleReport(role: string, { message, answer }: Told): Report {
+export function roleReport(role: string, { message, encoded }: MethodResult): Report {
   const permissions = message.parts("perm");
   const allowing = (word: string): readonly string[] =>
     permissions
       .filter((one) => permissionNames[one.number("permType")]?.includes(word))
       .map((one) => `\t${rangeText(one)}`);
   return {
-    answer,
+    encoded,
     simple: () => [
       `Role ${role}`,
       "KV Read:",

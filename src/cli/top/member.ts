@@ -1,11 +1,11 @@
-// The status of one member and the duration of its answers, from calls and a page that every etcd
+// The status of one member and the duration of its responses, from calls and a page that every etcd
 // has.
 import { EtcdError } from "../../base/errors.ts";
-import { ask, headerOf } from "../callMethod.ts";
+import { callMethod, headerOf } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { type Samples, samplesOf } from "./samples.ts";
 
-export interface MemberLook {
+export interface MemberStatus {
   readonly endpoint: string;
   readonly id: bigint;
   readonly role: "leader" | "follower" | "learner";
@@ -24,8 +24,8 @@ export interface MemberLook {
 }
 
 /** @throws {EtcdError} if the member does not answer. */
-export async function lookAt(member: Cluster, endpoint: string): Promise<MemberLook> {
-  const { message } = await ask(member, "/etcdserverpb.Maintenance/Status");
+export async function readStatus(member: Cluster, endpoint: string): Promise<MemberStatus> {
+  const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
   const read = message.flag("isLearner") ? Number.NaN : await timeRead(member);
   const page = (await member.page("/metrics")) ?? "";
   const { memberId, revision } = headerOf(message);
@@ -54,7 +54,7 @@ export async function lookAt(member: Cluster, endpoint: string): Promise<MemberL
 async function timeRead(member: Cluster): Promise<number | EtcdError> {
   const startMs = performance.now();
   try {
-    await ask(member, "/etcdserverpb.KV/Range", { key: "health", count_only: true });
+    await callMethod(member, "/etcdserverpb.KV/Range", { key: "health", count_only: true });
     return performance.now() - startMs;
   } catch (error) {
     if (error instanceof EtcdError) return error;

@@ -1,17 +1,17 @@
 // The screen of `top`: members, alarms, and the most written prefixes.
 import { durationText, hexId, quoted, sizeText } from "../goText.ts";
-import type { MemberLook } from "./member.ts";
+import type { MemberStatus } from "./member.ts";
 import type { Trend } from "./samples.ts";
 
-interface Answered {
+interface ReachableRow {
   readonly endpoint: string;
-  readonly look: MemberLook;
+  readonly status: MemberStatus;
   readonly trend: Trend;
 }
 
 export type Row =
-  | Answered
-  | { readonly endpoint: string; readonly look: undefined; readonly why: string };
+  | ReachableRow
+  | { readonly endpoint: string; readonly status: undefined; readonly reason: string };
 
 export interface View {
   readonly rows: readonly Row[];
@@ -23,15 +23,19 @@ export interface View {
 interface Column {
   readonly title: string;
   /** undefined if the rows cannot be sorted by this column. */
-  readonly order?: (row: Answered) => number;
-  text(row: Answered, indexMax: number): string;
+  readonly order?: (row: ReachableRow) => number;
+  text(row: ReachableRow, indexMax: number): string;
 }
 
 const countText = (count: number): string => count.toFixed(0);
 const msText = (sec: number): string => `${(1_000 * sec).toFixed(1)} ms`;
 
 /** A column of numbers that sorts the highest first, and shows a dash for an unknown one. */
-function numbers(title: string, numberOf: (row: Answered) => number, textOf = countText): Column {
+function numbers(
+  title: string,
+  numberOf: (row: ReachableRow) => number,
+  textOf = countText,
+): Column {
   return {
     title,
     order: (row) => -numberOf(row) || 0,
@@ -40,20 +44,20 @@ function numbers(title: string, numberOf: (row: Answered) => number, textOf = co
 }
 
 const columns: readonly Column[] = [
-  { title: "ID", text: ({ look }) => hexId(look.id) },
-  { title: "ROLE", text: ({ look }) => look.role },
-  { title: "VERSION", text: ({ look }) => look.version },
-  { title: "TERM", text: ({ look }) => `${look.term}` },
-  { title: "INDEX", text: ({ look }) => `${look.index}` },
+  { title: "ID", text: ({ status }) => hexId(status.id) },
+  { title: "ROLE", text: ({ status }) => status.role },
+  { title: "VERSION", text: ({ status }) => status.version },
+  { title: "TERM", text: ({ status }) => `${status.term}` },
+  { title: "INDEX", text: ({ status }) => `${status.index}` },
   {
     title: "LAG",
-    order: ({ look }) => look.applied,
-    text: ({ look }, indexMax) => `${Math.max(0, indexMax - look.applied)}`,
+    order: ({ status }) => status.applied,
+    text: ({ status }, indexMax) => `${Math.max(0, indexMax - status.applied)}`,
   },
   numbers("CALLS/S", ({ trend }) => trend.perSec("grpc_server_handled_total")),
-  numbers("READ", ({ look }) => look.readMs / 1_000, msText),
-  numbers("SIZE", ({ look }) => look.sizeBytes, sizeText),
-  { title: "USED", text: ({ look }) => sizeText(look.usedBytes) },
+  numbers("READ", ({ status }) => status.readMs / 1_000, msText),
+  numbers("SIZE", ({ status }) => status.sizeBytes, sizeText),
+  { title: "USED", text: ({ status }) => sizeText(status.usedBytes) },
 ];
 
 const requests = "etcd_server_request_duration_seconds";
@@ -90,24 +94,24 @@ export const sortNames: readonly string[] = [
 
 export function screenLines({ rows, alarms, prefixes }: View, sortBy: string): readonly string[] {
   const order = columns.find(({ title }) => title.toLowerCase() === sortBy)?.order;
-  const answered = rows.filter((row) => row.look !== undefined);
-  if (order !== undefined) answered.sort((a, b) => order(a) - order(b));
-  const silent = rows.filter((row) => row.look === undefined);
-  const own = answered.filter(({ look }) => look.samples.values.has(waitingCommands));
-  const errors = answered.flatMap(({ endpoint, look }) =>
-    look.errors.map((error) => `${endpoint}: ${error}`),
+  const reachable = rows.filter((row) => row.status !== undefined);
+  if (order !== undefined) reachable.sort((a, b) => order(a) - order(b));
+  const silent = rows.filter((row) => row.status === undefined);
+  const own = reachable.filter(({ status }) => status.samples.values.has(waitingCommands));
+  const errors = reachable.flatMap(({ endpoint, status }) =>
+    status.errors.map((error) => `${endpoint}: ${error}`),
   );
   return [
-    ...tableLines(columns, answered),
-    ...silent.map(({ endpoint, why }) => `${endpoint}  no answer: ${why}`),
+    ...tableLines(columns, reachable),
+    ...silent.map(({ endpoint, reason }) => `${endpoint}  no answer: ${reason}`),
     ...(own.length > 0 ? ["", ...tableLines(ownColumns, own)] : []),
     ...(alarms.length + errors.length > 0 ? ["", ...alarms, ...errors] : []),
     ...(prefixes ? ["", "WRITES/S  PREFIX", ...prefixes.map(prefixLine)] : []),
   ];
 }
 
-function tableLines(shown: readonly Column[], rows: readonly Answered[]): readonly string[] {
-  const indexMax = Math.max(0, ...rows.map(({ look }) => look.index));
+function tableLines(shown: readonly Column[], rows: readonly ReachableRow[]): readonly string[] {
+  const indexMax = Math.max(0, ...rows.map(({ status }) => status.index));
   const head = ["ENDPOINT", ...shown.map(({ title }) => title)];
   const lines = [
     head,
