@@ -1,10 +1,12 @@
 // Creates the cluster from flags and variables: endpoints, certificates and user.
+
 import type { ClientLine } from "./clientLine.ts";
 import type { ClusterSettings, Credentials } from "./cluster.ts";
 import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
 import type { CommandIo } from "./environment.ts";
 import { badArguments } from "./failure.ts";
 import { type Globals, globalFlags, variableOf } from "./globals.ts";
+import { requireUtf8 } from "./words.ts";
 
 export async function settingsOf(
   globals: Globals,
@@ -69,5 +71,5 @@ export async function credentialsOf(
   if (at !== -1) return { name: user.slice(0, at), password: user.slice(at + 1) };
   const typed = await io.askSecret("Password: ");
   if (typed === undefined) throw badArguments("no password was typed");
-  return { name: user, password: typed };
+  return { name: user, password: requireUtf8("the password", typed) };
 }

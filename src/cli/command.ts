@@ -46,6 +46,8 @@ export interface CommandRow {
   readonly example: string;
   /** Other names of the command. */
   readonly aliases?: readonly string[];
+  /** Index of the first argument that may contain any bytes. By default, all must be UTF-8. */
+  readonly binaryFrom?: number;
   load(): Promise<Command>;
 }
 

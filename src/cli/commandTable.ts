@@ -76,6 +76,7 @@ export const commands: CommandTable = {
     usage: "<key> [range_end]",
     summary: "Delete a key, or all keys of a range",
     example: "del --prefix web/",
+    binaryFrom: 0,
     load: async () => del,
   },
   "downgrade cancel": {
@@ -100,6 +101,7 @@ export const commands: CommandTable = {
     usage: "<election> [proposal]",
     summary: "Stand for an election and lead until interrupted; with -l tell who leads",
     example: "elect scheduler host-1",
+    binaryFrom: 0,
     load: async () => (await import("./commands/elect.ts")).elect,
   },
   "endpoint hashkv": {
@@ -124,6 +126,7 @@ export const commands: CommandTable = {
     usage: "<key> [range_end]",
     summary: "Read a key, or all keys of a range",
     example: "get --prefix web/ --limit=10",
+    binaryFrom: 0,
     load: async () => get,
   },
   "lease grant": {
@@ -160,6 +163,7 @@ export const commands: CommandTable = {
     usage: "<lock> [-- command arg ...]",
     summary: "Hold a lock until interrupted, or while a command runs",
     example: "lock backup -- ./backup.sh --all",
+    binaryFrom: 0,
     load: async () => (await import("./commands/lock.ts")).lock,
   },
   "make-mirror": {
@@ -208,6 +212,7 @@ export const commands: CommandTable = {
     usage: "<key> <value>",
     summary: "Write a key; without a value, what comes in on standard input",
     example: "put greeting hello",
+    binaryFrom: 0,
     load: async () => put,
   },
   revert: {
@@ -238,6 +243,7 @@ export const commands: CommandTable = {
     usage: "<role> <read|write|readwrite> <key> [range_end]",
     summary: "Allow a role to read or write keys",
     example: "role grant-permission web readwrite --prefix web/",
+    binaryFrom: 1,
     load: async () => (await role()).grantPermission,
   },
   "role list": {
@@ -250,6 +256,7 @@ export const commands: CommandTable = {
     usage: "<role> <key> [range_end]",
     summary: "Take back what a role allows",
     example: "role revoke-permission web --prefix web/",
+    binaryFrom: 1,
     load: async () => (await role()).revokePermission,
   },
   "snapshot save": {
@@ -316,6 +323,7 @@ export const commands: CommandTable = {
     usage: "<key> [range_end] [-- command arg ...]",
     summary: "Tell changes as they happen, and run a command for each",
     example: "watch --prefix web/ -- ./reload.sh",
+    binaryFrom: 0,
     load: async () => (await import("./commands/watch.ts")).watch,
   },
 };

@@ -71,7 +71,7 @@ export function parseEndpoint(endpoint: string, hasTls: boolean): Endpoint | und
   const [, scheme = hasTls ? "https" : "http", rest = ""] =
     /^(?:(https?):\/\/)?(.*)$/is.exec(endpoint) ?? [];
   const isSecure = scheme.toLowerCase() === "https";
-  const url = `${isSecure ? "https" : "http"}://${rest}`;
+  const url = `${isSecure ? "https" : "http"}://${rest.replace(/^(?=:\d+$)/, "127.0.0.1")}`;
   if (rest === "" || rest.includes("://") || !URL.canParse(url)) return undefined;
   return { endpoint, origin: new URL(url).origin, isSecure };
 }

@@ -1,5 +1,7 @@
 // Runs a program for the user. Its output goes to the output of this command.
+
 import { spawn } from "node:child_process";
+import { bytesOf, isUtf8 } from "./byteStrings.ts";
 import { Failure } from "./failure.ts";
 import { quoted } from "./goText.ts";
 
@@ -21,6 +23,30 @@ export interface ExecuteOptions {
   readonly onOutput?: (chunk: Uint8Array) => void;
 }
 
+/** Node.js can pass only UTF-8 to a program, so a shell produces any other bytes. */
+function withExactBytes(
+  command: readonly string[],
+  environment: ExecuteOptions["environment"],
+): readonly string[] {
+  const withNul = command.find((word) => word.includes("\0"));
+  if (withNul !== undefined)
+    throw new Failure(`exec: an argument must not contain a NUL byte, got ${quoted(withNul)}`);
+  const variables = Object.entries(environment)
+    .map(([name, value]) => `${name}=${value}`)
+    .filter((entry) => !isUtf8(entry));
+  if (variables.length === 0 && command.every(isUtf8)) return command;
+  const exports = variables.map((entry) => `export ${shellWord(entry)}; `).join("");
+  return ["/bin/sh", "-c", `${exports}exec ${command.map(shellWord).join(" ")}`];
+}
+
+function shellWord(word: string): string {
+  const escaped = word.replaceAll("'", "'\\''").replace(/[\udc80-\udcff]+/gu, (run) => {
+    const octal = Array.from(bytesOf(run), (byte) => `\\${byte.toString(8)}`).join("");
+    return `'"$(printf '${octal}')"'`;
+  });
+  return `'${escaped}'`;
+}
+
 /** @throws {Failure} with the program's exit code if it fails. */
 export function execute(
   [program = "", ...args]: readonly string[],
@@ -28,7 +54,8 @@ export function execute(
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     const output = onOutput ? "pipe" : "inherit";
-    const child = spawn(program, args, { env: environment, stdio: ["ignore", output, output] });
+    const [file = "", ...words] = withExactBytes([program, ...args], environment);
+    const child = spawn(file, words, { env: environment, stdio: ["ignore", output, output] });
     if (onOutput) for (const stream of [child.stdout, child.stderr]) stream?.on("data", onOutput);
     child.on("error", (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" && !program.includes("/");

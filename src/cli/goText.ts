@@ -1,5 +1,7 @@
 // Formats and parses values as Go does, since etcdctl's output contains them.
-import { asBuffer, equalBytes, utf8Bytes, utf8Text } from "../base/bytes.ts";
+
+import { utf8Bytes } from "../base/bytes.ts";
+import { bytesOf, isUtf8, stringOf } from "./byteStrings.ts";
 
 const int64Max = 2n ** 63n - 1n;
 const uint64Max = 2n ** 64n - 1n;
@@ -62,20 +64,11 @@ const escapes: Readonly<Record<string, string>> = {
 
 /** Formats a string like %q: non-printable characters and bytes that are not UTF-8 are escaped. */
 export function quoted(value: string | Uint8Array): string {
-  const bytes = typeof value === "string" ? utf8Bytes(value) : value;
-  if (isUtf8(bytes)) return `"${escapedText(asBuffer(bytes).toString("utf8"))}"`;
-  let text = "";
-  for (let at = 0; at < bytes.length; ) {
-    const length = letterBytes(bytes, at);
-    const letter = bytes.subarray(at, at + Math.max(1, length));
-    text += length === 0 ? hexEscape(letter) : escapedText(asBuffer(letter).toString("utf8"));
-    at += letter.length;
-  }
-  return `"${text}"`;
+  return `"${escapedText(typeof value === "string" ? value : stringOf(value))}"`;
 }
 
 function escapedText(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: they must be escaped.
   if (/^[^\x00-\x1f"\\\x7f-\uffff]*$/.test(text)) return text;
   return Array.from(text, escapedLetter).join("");
 }
@@ -84,24 +77,10 @@ function escapedLetter(letter: string): string {
   const known = escapes[letter];
   if (known !== undefined) return known;
   const code = letter.codePointAt(0) ?? 0;
-  if (code < 0x20 || code === 0x7f) return `\\x${hex(code, 2)}`;
+  if (code < 0x20 || code === 0x7f || !isUtf8(letter)) return `\\x${hex(code & 0xff, 2)}`;
   if (letter === " " || /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u.test(letter)) return letter;
   return code > 0xffff ? `\\U${hex(code, 8)}` : `\\u${hex(code, 4)}`;
 }
-
-/** Node's own function for this check takes a millisecond to load, for every command. */
-const isUtf8 = (bytes: Uint8Array): boolean => equalBytes(utf8Bytes(utf8Text(bytes)), bytes);
-
-/** @returns the length of the UTF-8 character at `at`; 0 if there is none. */
-function letterBytes(bytes: Uint8Array, at: number): number {
-  for (let length = 1; length <= 4 && at + length <= bytes.length; length++) {
-    if (isUtf8(bytes.subarray(at, at + length))) return length;
-  }
-  return 0;
-}
-
-const hexEscape = (bytes: Uint8Array): string =>
-  Array.from(bytes, (byte) => `\\x${hex(byte, 2)}`).join("");
 
 const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, "0");
 
@@ -110,11 +89,12 @@ const hex = (value: number, digits: number): string => value.toString(16).padSta
  * @returns undefined if Go would not accept it.
  */
 export function unquoted(text: string): Uint8Array | undefined {
-  const inner = /^"((?:[^"\\\n]|\\.)*)"$/s.exec(text)?.[1];
+  if (/^`[^`]*`$/.test(text)) return bytesOf(text.slice(1, -1));
+  const inner = /^"([^"\\\n]*(?:\\.[^"\\\n]*)*)"$/s.exec(text)?.[1];
   if (inner === undefined) return undefined;
   const parts: Uint8Array[] = [];
   const part =
-    /[^\\]+|\\(?:([abfnrtv\\"])|x([\da-f]{2})|([0-3][0-7]{2})|u([\da-f]{4})|U([\da-f]{8}))/giy;
+    /[^\\]+|\\(?:([abfnrtv\\"])|x([\da-fA-F]{2})|([0-3][0-7]{2})|u([\da-fA-F]{4})|U([\da-fA-F]{8}))/y;
   while (part.lastIndex < inner.length) {
     const found = part.exec(inner);
     if (found === null) return undefined;
@@ -124,7 +104,7 @@ export function unquoted(text: string): Uint8Array | undefined {
     if (letter !== undefined) parts.push(utf8Bytes(unescapes.get(letter) ?? letter));
     else if (byte !== undefined) parts.push(Uint8Array.of(Number.parseInt(byte, 16)));
     else if (octal !== undefined) parts.push(Uint8Array.of(Number.parseInt(octal, 8)));
-    else parts.push(utf8Bytes(whole.startsWith("\\") ? String.fromCodePoint(code) : whole));
+    else parts.push(bytesOf(whole.startsWith("\\") ? String.fromCodePoint(code) : whole));
   }
   return Buffer.concat(parts);
 }

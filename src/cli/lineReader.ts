@@ -1,5 +1,7 @@
 // Reads lines and passwords from the standard input.
+
 import type { ReadStream } from "node:tty";
+import { stringOf } from "./byteStrings.ts";
 
 const interrupt = "\x03";
 const endOfInput = "\x04";
@@ -7,9 +9,10 @@ const erasers: ReadonlySet<string> = new Set(["\x7f", "\b"]);
 
 export class LineReader {
   readonly #chunks: AsyncIterator<Uint8Array>;
-  readonly #decoder = new TextDecoder();
+  /** Unread input, one character per byte. */
   #read = "";
   #isOver = false;
+  #isFirstLine = true;
 
   constructor(input: AsyncIterable<Uint8Array>) {
     this.#chunks = input[Symbol.asyncIterator]();
@@ -25,7 +28,10 @@ export class LineReader {
       if (end > 0 || this.#isOver) {
         const line = end > 0 ? this.#read.slice(0, end) : this.#read;
         this.#read = this.#read.slice(line.length);
-        return line === "" ? undefined : line;
+        // Some editors start a file with a byte order mark.
+        const content = this.#isFirstLine ? line.replace(/^\xef\xbb\xbf/, "") : line;
+        this.#isFirstLine = false;
+        return content === "" ? undefined : decoded(content);
       }
       await this.#more();
     }
@@ -47,9 +53,11 @@ export class LineReader {
       for (;;) {
         for (const letter of this.#read) {
           this.#read = this.#read.slice(letter.length);
-          if (letter === "\r" || letter === "\n") return typed;
+          if (letter === "\r" || letter === "\n") return decoded(typed);
           if (letter === interrupt || letter === endOfInput) return undefined;
-          typed = erasers.has(letter) ? typed.slice(0, -1) : typed + letter;
+          typed = erasers.has(letter)
+            ? typed.replace(/(?:[\xc0-\xff][\x80-\xbf]+|.)$/s, "")
+            : typed + letter;
         }
         if (this.#isOver) return undefined;
         await this.#more();
@@ -62,7 +70,8 @@ export class LineReader {
   async #more(): Promise<void> {
     const { done, value } = await this.#chunks.next();
     this.#isOver = done === true;
-    this.#read +=
-      done === true ? this.#decoder.decode() : this.#decoder.decode(value, { stream: true });
+    if (done !== true) this.#read += Buffer.from(value).toString("latin1");
   }
 }
+
+const decoded = (latin1: string): string => stringOf(Buffer.from(latin1, "latin1"));

@@ -1,13 +1,23 @@
 // Runs the command in its own process, with real streams, signals and an exit code.
+
 import type { ClientLine } from "./clientLine.ts";
 import type { CommandIo } from "./environment.ts";
+import { Failure } from "./failure.ts";
 import type { LineReader } from "./lineReader.ts";
 import { StandardOutput } from "./output/standardOutput.ts";
+import { exactArguments, exactVariables } from "./processInput.ts";
 import { run } from "./run.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
   const stdout = new StandardOutput();
-  const code = await run(line, processIo(stdout));
+  let code: number;
+  try {
+    code = await run({ ...line, args: exactArguments(line.args) }, processIo(stdout));
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    process.stderr.write(`Error: ${error.message}\n`);
+    code = error.exitCode;
+  }
   stdout.flush(() => process.exit(code));
 }
 
@@ -21,7 +31,7 @@ function processIo(stdout: StandardOutput): CommandIo {
     return lines;
   };
   return {
-    environment: process.env,
+    environment: process.platform === "win32" ? process.env : exactVariables(),
     input: { [Symbol.asyncIterator]: () => process.stdin[Symbol.asyncIterator]() },
     get isTerminal() {
       return stdout.isTerminal;
@@ -42,20 +52,20 @@ function processIo(stdout: StandardOutput): CommandIo {
     },
     onKey: (listener) => {
       const { stdin } = process;
-      const tell = (typed: Buffer): void => {
+      const onData = (typed: Buffer): void => {
         for (const key of typed.toString("utf8")) listener(key);
       };
       if (stdin.isTTY) stdin.setRawMode(true);
-      stdin.on("data", tell);
+      stdin.on("data", onData);
       return () => {
-        stdin.off("data", tell);
+        stdin.off("data", onData);
         if (stdin.isTTY) stdin.setRawMode(false);
         stdin.pause();
       };
     },
     execute: async (command, variables) => {
       const { execute } = await import("./execute.ts");
-      await execute(command, { environment: { ...process.env, ...variables } });
+      await execute(command, { environment: { ...exactVariables(), ...variables } });
     },
     interrupted: () => {
       if (interruption === undefined) {

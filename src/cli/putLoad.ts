@@ -1,22 +1,27 @@
-// Puts by many callers at once, timed: what the checks of a cluster put on it.
+// Generates and measures the write load of check perf and check datascale.
 
 import { EtcdError } from "../base/errors.ts";
 import type { Client } from "../client/client.ts";
 import { pause } from "../client/connection/retry.ts";
+import { bytesOf } from "./byteStrings.ts";
 import type { Measured } from "./perfVerdict.ts";
 
 export interface PutLoad {
   readonly clients: number;
   readonly total: number;
-  /** Puts per second; missing: as fast as they are reachable. */
+  /** Puts per second; unlimited by default. */
   readonly rate?: number;
-  keyOf(place: number): string;
+  readonly prefix: string;
+  /** Length of a key, excluding the prefix. */
+  readonly keyBytes: number;
+  /** Stops the load after the pending puts. */
+  readonly signal: AbortSignal;
   readonly value: Uint8Array;
   onPut(done: number): void;
 }
 
 export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
-  const { clients, total, rate, keyOf, value, onPut } = load;
+  const { clients, total, rate, prefix, keyBytes, signal, value, onPut } = load;
   const startMs = performance.now();
   const errors: Record<string, number> = {};
   let next = 0;
@@ -25,14 +30,14 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
   let squares = 0;
   let max = 0;
   const call = async (): Promise<void> => {
-    while (next < total) {
-      const place = next++;
-      const dueMs = rate === undefined ? 0 : startMs + (place * 1_000) / rate;
+    while (next < total && !signal.aborted) {
+      const index = next++;
+      const dueMs = rate === undefined ? 0 : startMs + (index * 1_000) / rate;
       const earlyMs = dueMs - performance.now();
       if (earlyMs > 1) await pause(earlyMs, undefined);
       const sentMs = performance.now();
       try {
-        await client.put(keyOf(place), value);
+        await client.put(bytesOf(prefix + `${index}`.padEnd(keyBytes, "-")), value);
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         errors[error.message] = (errors[error.message] ?? 0) + 1;

@@ -1,4 +1,5 @@
 // Runs a command line: finds the command, parses its flags, runs it and returns the exit code.
+
 import { EtcdError } from "../base/errors.ts";
 import type { ClientLine } from "./clientLine.ts";
 import { Cluster } from "./cluster.ts";
@@ -12,6 +13,7 @@ import { type Globals, globalFlags, globalsOf } from "./globals.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
 import { commandsOf } from "./toolCommands.ts";
+import { requireUtf8 } from "./words.ts";
 
 export const helpFlag = {
   help: { kind: "bool", short: "h", help: "this text" },
@@ -36,7 +38,10 @@ export async function run({ tool, args }: ClientLine, io: CommandIo): Promise<nu
     if (line.said.get("help") === "true") {
       const { commandHelp } = await import("./help.ts");
       io.write(commandHelp(found, { tool, flags }));
-    } else await runCommand(callOf(line, { tool, io, open }));
+    } else {
+      validateEncoding(line, found.row.binaryFrom);
+      await runCommand(callOf(line, { tool, io, open }));
+    }
     return ExitCode.success;
   } catch (error) {
     if (error instanceof UsageError) {
@@ -49,6 +54,20 @@ export async function run({ tool, args }: ClientLine, io: CommandIo): Promise<nu
   } finally {
     for (const one of open) one.close();
   }
+}
+
+function validateEncoding({ said, words }: ParsedLine, binaryFrom: number | undefined): void {
+  for (const [i, word] of words.slice(0, binaryFrom).entries())
+    requireUtf8(`argument ${i + 1}`, word);
+  for (const [name, value] of said) if (!name.endsWith("prefix")) requireUtf8(`--${name}`, value);
+}
+
+function readGlobals({ said }: ParsedLine, tool: ClientLine["tool"], io: CommandIo): Globals {
+  const globals = globalsOf(said, io.environment, { isStrict: tool !== "quorlet" });
+  for (const [name, value] of Object.entries(globals)) requireUtf8(`--${name}`, `${value}`);
+  // ETCDCTL_DISCOVERY_SRV must not redirect a command that names its endpoints.
+  const isNamed = tool === "quorlet" && said.has("endpoints") && !said.has("discovery-srv");
+  return isNamed ? { ...globals, "discovery-srv": "" } : globals;
 }
 
 interface Open {
@@ -67,7 +86,7 @@ function callOf(line: ParsedLine, { tool, io, open }: Context): Omit<Call, "flag
   let cluster: Promise<Cluster> | undefined;
   let printer: Promise<Printer> | undefined;
   const settings = (): Globals => {
-    typed ??= globalsOf(line.said, io.environment, { isStrict: tool !== "quorlet" });
+    typed ??= readGlobals(line, tool, io);
     return typed;
   };
   const format = (): Format => {

@@ -1,4 +1,5 @@
 // A command of ours within the test's own process, with everything that it says.
+import { bytesOf } from "../../src/cli/byteStrings.ts";
 import { execute } from "../../src/cli/execute.ts";
 import { LineReader } from "../../src/cli/lineReader.ts";
 import { run } from "../../src/cli/run.ts";
@@ -26,7 +27,7 @@ export async function ownCtl({
   const stdout: Buffer[] = [];
   let stderr = "";
   async function* bytes(): AsyncGenerator<Uint8Array> {
-    if (input !== "") yield Buffer.from(input);
+    if (input !== "") yield bytesOf(input);
   }
   const lines = new LineReader(bytes());
   const code = await run(

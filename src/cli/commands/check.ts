@@ -1,5 +1,8 @@
-// check perf and datascale: is the cluster fast enough, and what memory do so many keys take?
+// The commands check perf and check datascale, which measure throughput and memory use.
+
 import type { Client } from "../../client/client.ts";
+import { rangeOf } from "../../client/requests.ts";
+import { bytesOf } from "../byteStrings.ts";
 import { callMethod } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { type Call, command } from "../command.ts";
@@ -55,11 +58,14 @@ export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
     rate,
     clients,
     total,
-    keyOf: (place) => flags.prefix + `${place}`.padEnd(perfBytes.key, "-"),
+    prefix: flags.prefix,
+    keyBytes: perfBytes.key,
+    signal: io.interrupted(),
     value: new Uint8Array(perfBytes.value),
     onPut: (done) => progress.show(`${done} of ${total} puts`),
   }).finally(() => progress.end());
   await cleanUp({ cluster, client, flags });
+  if (io.interrupted().aborted) throw new Failure("interrupted", ExitCode.interrupted);
   const lines = perfLines(measured, rate);
   io.write(`${lines.join("\n")}\n`);
   if (lines.at(-1) !== "PASS") throw new Failure("", ExitCode.error);
@@ -77,12 +83,14 @@ export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
   const { errors } = await putAll(client, {
     clients,
     total,
-    keyOf: (place) => flags.prefix + `${place}`.padEnd(scaleBytes.key, "-"),
+    prefix: flags.prefix,
+    keyBytes: scaleBytes.key,
+    signal: io.interrupted(),
     value: new Uint8Array(scaleBytes.value),
     onPut: (done) => progress.show(`${done} of ${total} puts`),
   }).finally(() => progress.end());
-  const after = await memoryOf(cluster, "after");
-  await cleanUp({ cluster, client, flags });
+  const after = await memoryOf(cluster, "after").finally(() => cleanUp({ cluster, client, flags }));
+  if (io.interrupted().aborted) throw new Failure("interrupted", ExitCode.interrupted);
   const failures = errorLines(errors);
   const used = ((after - before) / 2 ** 20).toFixed(2);
   const lines =
@@ -104,9 +112,14 @@ interface Opened {
 
 /** @throws {Failure} where the prefix has keys: they would be deleted. */
 async function open(call: Pick<Call, "cluster" | "client">, prefix: string): Promise<Opened> {
-  const client = await call.client();
-  const { count } = await client.getAll({ prefix }, { countOnly: true });
-  if (count === 0) return { cluster: await call.cluster(), client };
+  const cluster = await call.cluster();
+  const { key, rangeEnd } = rangeOf({ prefix: bytesOf(prefix) });
+  const { message } = await callMethod(cluster, "/etcdserverpb.KV/Range", {
+    key,
+    range_end: rangeEnd,
+    count_only: true,
+  });
+  if (message.number("count") === 0) return { cluster, client: await call.client() };
   throw new Failure(
     `prefix ${quoted(prefix)} has keys. Delete with etcdctl del --prefix ${prefix} first`,
     ExitCode.invalidInput,
@@ -118,7 +131,7 @@ async function cleanUp({
   client,
   flags,
 }: Opened & { readonly flags: FlagValues<typeof scaleFlags> }): Promise<void> {
-  const { header } = await client.delete({ prefix: flags.prefix });
+  const { header } = await client.delete({ prefix: bytesOf(flags.prefix) });
   if (flags["auto-compact"]) {
     const revision = BigInt(header.revision);
     await callMethod(cluster, "/etcdserverpb.KV/Compact", { revision, physical: true });

@@ -1,8 +1,10 @@
 // The command elect: takes part in an election and leads until it is stopped, or prints the leader.
+
 import { EtcdError } from "../../base/errors.ts";
 import { isTransient, pause } from "../../client/connection/retry.ts";
 import { parsed } from "../../client/results.ts";
 import { decodeRangeResponse } from "../../protocol/proto/decodeResponses.ts";
+import { bytesOf } from "../byteStrings.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
@@ -31,7 +33,9 @@ export const elect = command(electFlags, async ({ flags, words, io, ...call }) =
   if (flags.listen) throw badArguments("proposal given but -l is set");
   const client = await call.client();
   const signal = io.interrupted();
-  await using leadership = await client.election(name).campaign(proposal, { ttl: ttlSec, signal });
+  await using leadership = await client
+    .election(bytesOf(name))
+    .campaign(bytesOf(proposal), { ttl: ttlSec, signal });
   await showHeld(call, leadership.key);
   await firstOf(signal, leadership.lost);
   if (!signal.aborted) throw new Failure("elect: session expired");
@@ -46,7 +50,7 @@ async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "p
     const stream = await cluster.stream("/v3electionpb.Election/Observe");
     const leave = (): void => stream.cancel();
     signal.addEventListener("abort", leave, { once: true });
-    stream.send(encode("v3electionpb.LeaderRequest", { name }));
+    stream.send(encode("v3electionpb.LeaderRequest", { name: bytesOf(name) }));
     stream.halfClose();
     try {
       for (let bytes = await stream.next(); bytes !== undefined; bytes = await stream.next()) {

@@ -1,7 +1,7 @@
 // The commands put, get and del. A transaction parses its operations with the same flags.
 
 import { LeaseId } from "../../base/brand.ts";
-import { emptyBytes, utf8Bytes } from "../../base/bytes.ts";
+import { emptyBytes } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/requests.ts";
 import { parsed } from "../../client/results.ts";
 import {
@@ -22,6 +22,7 @@ import {
   SortTarget,
 } from "../../protocol/proto/kv.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
+import { bytesOf } from "../byteStrings.ts";
 import type { Cluster } from "../cluster.ts";
 import { command } from "../command.ts";
 import { badArguments, badFeature } from "../failure.ts";
@@ -193,13 +194,13 @@ export async function putRequest(
   if (ignoreValue && typed !== undefined) {
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
   }
-  let value: Uint8Array = typed === undefined ? emptyBytes : utf8Bytes(typed);
+  let value: Uint8Array = typed === undefined ? emptyBytes : bytesOf(typed);
   if (typed === undefined && !ignoreValue) {
     value = await wholeInput(input);
     if (value.length === 0) throw badArguments(needs);
   }
   return {
-    key: utf8Bytes(key),
+    key: bytesOf(key),
     value,
     lease: LeaseId(leaseIdOf(flags.lease, "bad lease ID")),
     prevKv: flags["prev-kv"],
@@ -236,7 +237,7 @@ function rangeOf(
     throw badArguments("`--prefix` and `--from-key` cannot be set at the same time, choose one");
   }
   if (!flags.prefix && !isFromKey) {
-    return { key: utf8Bytes(key), rangeEnd: end === undefined ? emptyBytes : utf8Bytes(end) };
+    return { key: bytesOf(key), rangeEnd: end === undefined ? emptyBytes : bytesOf(end) };
   }
   if (end !== undefined) {
     throw badArguments(
@@ -244,7 +245,7 @@ function rangeOf(
     );
   }
   if (key === "") return { key: zeroByte, rangeEnd: zeroByte };
-  return { key: utf8Bytes(key), rangeEnd: isFromKey ? zeroByte : prefixEnd(utf8Bytes(key)) };
+  return { key: bytesOf(key), rangeEnd: isFromKey ? zeroByte : prefixEnd(bytesOf(key)) };
 }
 
 async function wholeInput(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {

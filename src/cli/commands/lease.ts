@@ -1,6 +1,7 @@
 // The commands lease grant, revoke, timetolive, list and keep-alive.
+
 import { LeaseId } from "../../base/brand.ts";
-import { emptyBytes, utf8Text } from "../../base/bytes.ts";
+import { emptyBytes } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { parsed } from "../../client/results.ts";
 import type { LeaseTtlResponse } from "../../protocol/proto/lease.ts";
@@ -15,6 +16,7 @@ import {
 import { Reader } from "../../protocol/proto/reader.ts";
 import type { ResponseHeader } from "../../protocol/proto/responses.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
+import { stringOf } from "../byteStrings.ts";
 import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
@@ -72,7 +74,7 @@ export const timeToLive = command(timeToLiveFlags, async ({ flags, words, ...cal
   await call.print({
     simple: () => {
       if (ttlSec === -1 && grantedTtlSec === 0) return [`lease ${leaseIdText(id)} already expired`];
-      const attached = flags.keys ? `, attached keys([${keys.map(utf8Text).join(" ")}])` : "";
+      const attached = flags.keys ? `, attached keys([${keys.map(stringOf).join(" ")}])` : "";
       return [
         `lease ${leaseIdText(id)} granted with TTL(${grantedTtlSec}s), remaining(${ttlSec}s)${attached}`,
       ];

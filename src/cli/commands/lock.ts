@@ -1,5 +1,5 @@
 // The command lock: holds a lock until it is stopped, or while a program runs.
-import { utf8Text } from "../../base/bytes.ts";
+import { bytesOf, stringOf } from "../byteStrings.ts";
 import { command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
@@ -16,9 +16,9 @@ export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => 
   }
   const client = await call.client();
   const interrupted = io.interrupted();
-  await using held = await client.lock(name, { ttl: flags.ttl, signal: interrupted });
+  await using held = await client.lock(bytesOf(name), { ttl: flags.ttl, signal: interrupted });
   if (program !== undefined) {
-    const variables = { ETCD_LOCK_KEY: utf8Text(held.key), ETCD_LOCK_REV: `${held.revision}` };
+    const variables = { ETCD_LOCK_KEY: stringOf(held.key), ETCD_LOCK_REV: `${held.revision}` };
     await io.execute([program, ...args], variables);
     return;
   }

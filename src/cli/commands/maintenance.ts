@@ -1,6 +1,8 @@
 // The commands alarm list and disarm, defrag, compaction, and move-leader.
-import { EtcdError } from "../../base/errors.ts";
+
+import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
+import type { Cluster } from "../cluster.ts";
 import { type Command, command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
@@ -63,6 +65,7 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
   for (const endpoint of await endpointsOf(cluster, flags)) {
     const member = cluster.at(endpoint);
     try {
+      if (flags.cluster) await requireSameCluster(cluster, member);
       await callMethod(member, "/etcdserverpb.Maintenance/Defragment");
       io.write(`Finished defragmenting etcd member[${endpoint}]\n`);
     } catch (error) {
@@ -75,6 +78,20 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
   }
   if (failures > 0) throw new Failure("", ExitCode.error);
 });
+
+/** An advertised URL such as localhost:2379 may lead to a different cluster from this machine. */
+async function requireSameCluster(cluster: Cluster, member: Cluster): Promise<void> {
+  const idOf = async (target: Cluster): Promise<string> =>
+    hexId(
+      headerOf((await callMethod(target, "/etcdserverpb.Maintenance/Status")).message).clusterId,
+    );
+  const [expected, actual] = [await idOf(cluster), await idOf(member)];
+  if (actual === expected) return;
+  throw new EtcdError(
+    StatusCode.failedPrecondition,
+    `the advertised URL must lead to cluster ${expected}, but leads to cluster ${actual}`,
+  );
+}
 
 const compactionFlags = {
   physical: { kind: "bool", help: "wait until the disk has let go of what is gone" },

@@ -1,7 +1,9 @@
 // The command make-mirror: copies the keys of one cluster to another, and then all changes.
-import { joinBytes, utf8Bytes } from "../../base/bytes.ts";
+
+import { joinBytes } from "../../base/bytes.ts";
 import { op } from "../../client/txn.ts";
 import type { WatchEvent } from "../../client/watchEvent.ts";
+import { bytesOf } from "../byteStrings.ts";
 import { command } from "../command.ts";
 import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
@@ -48,6 +50,9 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
   const destination = await call.client({
     ...call.globals(),
     endpoints: [endpoint],
+    // These belong to the source: discovery would make it the destination as well.
+    "discovery-srv": "",
+    "auth-jwt-token": "",
     cacert: flags["dest-cacert"],
     cert: flags["dest-cert"],
     key: flags["dest-key"],
@@ -56,10 +61,10 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
     password: flags["dest-password"],
   });
   const source = await call.client();
-  const from = utf8Bytes(flags.prefix);
+  const from = bytesOf(flags.prefix);
   const to = flags["no-dest-prefix"] ? "" : flags["dest-prefix"] || flags.prefix;
   const moved = (key: Uint8Array): Uint8Array =>
-    joinBytes([utf8Bytes(to), key.subarray(from.length)]);
+    joinBytes([bytesOf(to), key.subarray(from.length)]);
   const range = flags.prefix === "" ? ({ all: true } as const) : { prefix: from };
 
   let total = 0;

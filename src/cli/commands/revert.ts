@@ -2,6 +2,7 @@
 
 import { rangeOf } from "../../client/requests.ts";
 import type { RevertChange } from "../../client/revert.ts";
+import { bytesOf } from "../byteStrings.ts";
 import { callMethod } from "../callMethod.ts";
 import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
@@ -29,7 +30,7 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
   const dryRun = flags["dry-run"];
   // Refuses other formats before anything is written.
   await call.print({ simple: () => [] });
-  const range = { prefix: flags.prefix };
+  const range = { prefix: bytesOf(flags.prefix) };
   // The typed client would wait for a cluster that does not answer. This call ends with the reason.
   const { key, rangeEnd } = rangeOf(range);
   const fields = { key, range_end: rangeEnd, revision, count_only: true };

@@ -1,6 +1,8 @@
 // The commands role add, delete, get, list, grant-permission and revoke-permission.
-import { emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+
+import { emptyBytes } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/requests.ts";
+import { bytesOf, stringOf } from "../byteStrings.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
 import { command } from "../command.ts";
 import { badArguments } from "../failure.ts";
@@ -93,7 +95,7 @@ export const revokePermission = command(rangeFlags, async ({ flags, words, ...ca
     key,
     range_end: rangeEnd,
   });
-  const end = utf8Text(rangeEnd);
+  const end = stringOf(rangeEnd);
   const range = end === "\0" ? `[${keys[0]}, <open ended>` : `[${keys[0]}, ${end})`;
   await call.print({
     encoded: result.encoded,
@@ -115,14 +117,14 @@ function rangeOf(
   }
   // An empty key means the first possible one.
   if (key === "") return { key: zeroByte, rangeEnd: prefix || isFromKey ? zeroByte : emptyBytes };
-  const bytes = utf8Bytes(key);
+  const bytes = bytesOf(key);
   if (end === undefined) {
     if (prefix) return { key: bytes, rangeEnd: prefixEnd(bytes) };
     return { key: bytes, rangeEnd: isFromKey ? zeroByte : emptyBytes };
   }
   if (prefix) throw badArguments("unexpected endkey argument with --prefix flag");
   if (isFromKey) throw badArguments("unexpected endkey argument with --from-key flag");
-  return { key: bytes, rangeEnd: utf8Bytes(end) };
+  return { key: bytes, rangeEnd: bytesOf(end) };
 }
 
 function oneOf([name, ...more]: readonly string[], needs: string): string {

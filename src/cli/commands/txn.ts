@@ -17,7 +17,7 @@ import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, parseLine, UsageError, valuesOf } from "../flags/clientSyntax.ts";
 import { NotANumber, parseInt64, quoted, unquoted } from "../goText.ts";
 import { txnReport } from "../output/keyValues.ts";
-import { wordsOf } from "../words.ts";
+import { trimSpace, wordsOf } from "../words.ts";
 import { deleteRequest, delFlags, getFlags, getRequest, putFlags, putRequest } from "./kv.ts";
 
 const flags = {
@@ -34,8 +34,8 @@ export const txn = command(flags, async ({ flags, words, io, ...call }) => {
       const line = await io.readLine();
       // Refuse an incomplete input, since a part of a transaction would have a different meaning.
       if (line?.endsWith("\n") !== true) throw invalid("EOF");
-      if (line.trim() === "") return found;
-      found.push(await read(line.trim()));
+      if (trimSpace(line) === "") return found;
+      found.push(await read(trimSpace(line)));
     }
   };
   const compare = await part("compares", compareOf);
@@ -78,8 +78,9 @@ export function compareOf(line: string): Compare {
   const [, name, rest] = /^([^(]*)\((.*)$/s.exec(line) ?? [];
   if (name === undefined || rest === undefined) throw invalid(`malformed comparison: ${line}`);
   const [, key = "", operator = "", text = ""] =
-    /^\s*("(?:[^"\\]|\\.)*")(?:\)(?:\s+([^\s"]\S*)(?:\s+("(?:[^"\\]|\\.)*"))?)?)?/s.exec(rest) ??
-    [];
+    /^\s*("[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`)(?:\)(?:\s+([^\s"]\S*)(?:\s+("[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`))?)?)?/s.exec(
+      rest,
+    ) ?? [];
   const [keyBytes, operandBytes] = [unquoted(key), unquoted(text)];
   if (keyBytes === undefined || operandBytes === undefined) {
     const got = `${name}(${quoted(keyBytes ?? emptyBytes)}) ${operator} ${quoted("")}`;
@@ -89,7 +90,7 @@ export function compareOf(line: string): Compare {
   if (target === undefined) {
     throw invalid(`malformed comparison: ${line} (unknown target ${name})`);
   }
-  const result = results[operator];
+  const result = Object.hasOwn(results, operator) ? results[operator] : undefined;
   if (result === undefined) {
     throw invalid(`malformed comparison: ${line} (unknown operator ${operator})`);
   }

@@ -1,4 +1,5 @@
 // The commands user add, delete, get, list, passwd, grant-role and revoke-role.
+
 import { callMethod, headerOf } from "../callMethod.ts";
 import { type Command, command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
@@ -6,6 +7,7 @@ import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { headerLines } from "../output/fieldLines.ts";
 import { roleReport } from "../output/roleReport.ts";
+import { requireUtf8 } from "../words.ts";
 
 const passwordFlags = {
   interactive: { kind: "bool", fallback: "true", help: "ask for the password, twice" },
@@ -59,12 +61,15 @@ export const passwd = command(passwordFlags, async ({ flags, words, io, ...call 
   });
 });
 
-async function readPassword(name: string, isAsked: boolean, io: CommandIo): Promise<string> {
-  if (!isAsked) return /^\S*/.exec((await io.readLine())?.trimStart() ?? "")?.[0] ?? "";
+async function readPassword(name: string, isInteractive: boolean, io: CommandIo): Promise<string> {
+  if (!isInteractive) {
+    const [word = ""] = /\P{White_Space}+/u.exec((await io.readLine()) ?? "") ?? [];
+    return requireUtf8("the password", word);
+  }
   const askFor = async (prompt: string): Promise<string> => {
     const typed = await io.askSecret(prompt);
     if (typed === undefined) throw badArguments("failed to ask password: EOF");
-    return typed;
+    return requireUtf8("the password", typed);
   };
   const password = await askFor(`Password of ${name}: `);
   if (password === "") throw badArguments("empty password");

@@ -1,5 +1,6 @@
 // The command watch: prints changes from any revision on, and optionally runs a program for each.
-import { emptyBytes, utf8Bytes } from "../../base/bytes.ts";
+
+import { emptyBytes } from "../../base/bytes.ts";
 import { EtcdError, errCompacted, errNoLeader, StatusCode } from "../../base/errors.ts";
 import { pause } from "../../client/connection/retry.ts";
 import { prefixEnd } from "../../client/requests.ts";
@@ -11,6 +12,7 @@ import {
 } from "../../protocol/proto/watch.ts";
 import { decodeWatchResponse, encodeWatchRequest } from "../../protocol/proto/watchCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
+import { bytesOf } from "../byteStrings.ts";
 import type { Cluster } from "../cluster.ts";
 import { type Call, command } from "../command.ts";
 import type { CallStream } from "../connection.ts";
@@ -91,9 +93,9 @@ function parseWatch(
 
 function createOf(key: string, end: string | undefined, flags: WatchFlags): WatchCreateRequest {
   const first = key === "" && flags.prefix ? "\0" : key;
-  const rangeEnd = flags.prefix ? prefixEnd(utf8Bytes(key)) : utf8Bytes(end ?? "");
+  const rangeEnd = flags.prefix ? prefixEnd(bytesOf(key)) : bytesOf(end ?? "");
   return {
-    key: utf8Bytes(first),
+    key: bytesOf(first),
     rangeEnd: rangeEnd.length === 0 ? emptyBytes : rangeEnd,
     startRevision: Math.max(0, flags.rev),
     progressNotify: flags["progress-notify"],

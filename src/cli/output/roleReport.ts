@@ -1,6 +1,8 @@
 // The permissions of a role, as printed by `role get` and `user get --detail`.
-import { equalBytes, utf8Text } from "../../base/bytes.ts";
+
+import { equalBytes } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/requests.ts";
+import { stringOf } from "../byteStrings.ts";
 import { headerOf, type MethodResult } from "../callMethod.ts";
 import type { Message } from "../message.ts";
 import { fieldLine, headerLines } from "./fieldLines.ts";
@@ -39,9 +41,9 @@ export function roleReport(role: string, { message, encoded }: MethodResult): Re
 function rangeText(permission: Message): string {
   const key = permission.bytes("key");
   const end = permission.bytes("range_end");
-  if (end.length === 0) return utf8Text(key);
+  if (end.length === 0) return stringOf(key);
   const range = equalBytes(end, zeroByte)
-    ? `[${utf8Text(key)}, <open ended>`
-    : `[${utf8Text(key)}, ${utf8Text(end)})`;
-  return equalBytes(prefixEnd(key), end) ? `${range} (prefix ${utf8Text(key)})` : range;
+    ? `[${stringOf(key)}, <open ended>`
+    : `[${stringOf(key)}, ${stringOf(end)})`;
+  return equalBytes(prefixEnd(key), end) ? `${range} (prefix ${stringOf(key)})` : range;
 }

@@ -1,6 +1,7 @@
 // Counts the writes by prefix, from the events of a watch of all keys.
-import { utf8Text } from "../../base/bytes.ts";
+
 import type { Client } from "../../client/client.ts";
+import { stringOf } from "../byteStrings.ts";
 
 const shownMax = 10;
 /** Most prefixes counted between two reads. Further ones are counted together. */
@@ -36,7 +37,7 @@ export class HotPrefixes {
   async #count(client: Client): Promise<void> {
     const { signal } = this.#end;
     for await (const { pair } of client.watch({ all: true }, { signal })) {
-      const prefix = prefixOf(utf8Text(pair.key));
+      const prefix = prefixOf(stringOf(pair.key));
       const isCounted = this.#counts.has(prefix) || this.#counts.size < countedMax;
       const name = isCounted ? prefix : others;
       this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
