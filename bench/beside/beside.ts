@@ -2,6 +2,8 @@
 
 import { type Command, Option } from "commander";
 import { Piscina } from "piscina";
+import { ProcessCluster } from "../harness/processCluster.ts";
+import { programsOf } from "../harness/programs.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { countersOf } from "../measure/counters.ts";
 import { machineFacts } from "../measure/machine.ts";
@@ -9,7 +11,7 @@ import { positionOf } from "../measure/position.ts";
 import { count, list } from "../options.ts";
 import { machineLine } from "../report/table.ts";
 import { pause } from "../scale/callers.ts";
-import { Members, type Program, programsOf, type Shape } from "../targets/members.ts";
+import { largeQuota } from "../targets/target.ts";
 import { enableUsers } from "../targets/users.ts";
 import type { HeavyCall, HeavyDone } from "./heavyCall.ts";
 import { type Amounts, Preparation, steadyPut } from "./preparation.ts";
@@ -76,15 +78,16 @@ async function run(names: readonly string[], options: Options): Promise<void> {
     await measure({ name: "given", endpoints: options.endpoints }, names, options);
     return;
   }
-  const shape: Shape = options.processes ? "processes" : "threads";
   const programs = programsOf(options.peer).slice(options.peerOnly ? 1 : 0);
-  for (const program of programs) await startAndMeasure(program, shape);
-
-  async function startAndMeasure(program: Program, members: Shape): Promise<void> {
-    const started = { count: options.members, flags: [], shape: members };
-    await using cluster = await Members.start(program, started);
-    const endpoints = cluster.all.map((at) => cluster.endpoint(at));
-    await measure({ name: program.name, endpoints }, names, options);
+  for (const program of programs) {
+    const { members, processes } = options;
+    await using cluster = await ProcessCluster.start({
+      program,
+      members,
+      threads: !processes,
+      flags: program.kind === "etcd" ? [largeQuota] : [],
+    });
+    await measure(cluster, names, options);
   }
 }
 

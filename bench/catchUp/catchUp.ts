@@ -5,10 +5,12 @@ import { join } from "node:path";
 import { noLease } from "../../src/base/brand.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
+import { ProcessCluster } from "../harness/processCluster.ts";
+import type { Program } from "../harness/programs.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { usageOf } from "../measure/usage.ts";
 import { callAll, Puts, pause } from "../scale/callers.ts";
-import { Members, type Program } from "../targets/members.ts";
+import { largeQuota } from "../targets/target.ts";
 import { Observer } from "./observer.ts";
 
 /** The log keeps all that is missing, or next to nothing of it. */
@@ -63,9 +65,12 @@ export async function catchUp(
   way: Way,
   options: CatchUpOptions,
 ): Promise<CatchUp> {
-  await using members = await Members.start(program, { count: 3, flags: wayFlags[way] });
+  await using members = await ProcessCluster.start({
+    program,
+    flags: [largeQuota, ...wayFlags[way]],
+  });
   const observers = members.all.map(
-    (at) => new Observer(members.endpoint(at), () => members.pid(at)),
+    (at) => new Observer(members.member(at).endpoint, () => members.pid(at)),
   );
   try {
     return await measure(members, observers, options);
@@ -75,27 +80,27 @@ export async function catchUp(
 }
 
 async function measure(
-  members: Members,
+  members: ProcessCluster,
   observers: readonly Observer[],
   { mib, valSize, clients, ms, warmup }: CatchUpOptions,
 ): Promise<CatchUp> {
   await until("a leader", () => observers.some(({ position }) => position?.leads === true));
   const leads = observers.findIndex(({ position }) => position?.leads === true);
   const [follows = 0, behind = 0] = members.all.filter((at) => at !== leads);
-  const caller = await GrpcConnection.open(members.endpoint(leads));
+  const caller = await GrpcConnection.open(members.member(leads).endpoint);
   const [leader, follower, before] = [leads, follows, behind].map((at) => observers[at]);
   if (!leader || !follower || !before) throw new Error("three members are needed");
   const put = smallPuts();
   await callAll([caller], { path: putPath, count: warmup, messageOf: put });
   await members.stop(behind);
   await before.end();
-  await fill(members.endpoint(leads), largePuts(mib, valSize));
+  await fill(members.member(leads).endpoint, largePuts(mib, valSize));
   const diskMibPerSec = sequentialMibPerSec(members.folder);
   const puts = new Puts(caller, { clients, put });
   await pause(ms / 4);
   const putsBefore = await rateOf(puts, () => pause(ms));
   const goal = leader.position?.applied ?? 0;
-  const late = new Observer(members.endpoint(behind), () => members.pid(behind));
+  const late = new Observer(members.member(behind).endpoint, () => members.pid(behind));
   try {
     const isThere = () => (late.position?.applied ?? 0) >= goal;
     const cpuMs = () => [leads, follows, behind].map((at) => cpuMsOf(members.pid(at)));

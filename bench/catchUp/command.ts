@@ -1,9 +1,9 @@
 // The verb `catch-up`.
 import { type Command, Option } from "commander";
+import { programsOf } from "../harness/programs.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { count } from "../options.ts";
 import { machineLine } from "../report/table.ts";
-import { programsOf } from "../targets/members.ts";
 import { type CatchUp, type CatchUpOptions, catchUp, type Way } from "./catchUp.ts";
 
 interface Options extends CatchUpOptions {

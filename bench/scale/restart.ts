@@ -4,6 +4,8 @@
 import { type Command, Option } from "commander";
 import { encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
+import { ProcessCluster } from "../harness/processCluster.ts";
+import { type Program, programsOf } from "../harness/programs.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { readOf } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
@@ -11,7 +13,7 @@ import { anonMiB, usageOf } from "../measure/usage.ts";
 import { count } from "../options.ts";
 import { machineLine } from "../report/table.ts";
 import type { BenchResult } from "../result.ts";
-import { Members, type Program, programsOf, type Shape } from "../targets/members.ts";
+import { largeQuota } from "../targets/target.ts";
 import { pause } from "./callers.ts";
 import { fillKeys } from "./fill.ts";
 
@@ -54,8 +56,12 @@ async function run(options: Options): Promise<void> {
 
 async function restarts(program: Program, options: Options): Promise<void> {
   const { keys, rounds, orderly, settle } = options;
-  const shape: Shape = options.threads ? "threads" : "processes";
-  await using members = await Members.start(program, { count: options.members, flags: [], shape });
+  const shape = options.threads && program.kind === "quorlet" ? "threads" : "processes";
+  await using members = await ProcessCluster.start({
+    ...options,
+    program,
+    flags: program.kind === "etcd" ? [largeQuota] : [],
+  });
   await fill(members, keys, options.shuffled);
   for (let round = 0; round < rounds; round++) {
     await pause(settle);
@@ -80,7 +86,11 @@ export async function* startResults(options: {
 }): AsyncGenerator<BenchResult> {
   const { keys, peer } = options;
   for (const program of programsOf(peer)) {
-    await using members = await Members.start(program, { count: 1, flags: [] });
+    await using members = await ProcessCluster.start({
+      program,
+      members: 1,
+      flags: program.kind === "etcd" ? [largeQuota] : [],
+    });
     await fill(members, keys);
     for (const signal of ["SIGKILL", "SIGTERM"] as const) {
       await pause(settleMs);
@@ -117,17 +127,23 @@ export async function* startResults(options: {
 }
 
 /** @returns for each member the time from its start to its first answer. */
-async function restart(members: Members, keys: number, signal: NodeJS.Signals): Promise<number[]> {
-  await Promise.all(members.all.map((at) => members.stop(at, signal)));
+async function restart(
+  members: ProcessCluster,
+  keys: number,
+  signal: NodeJS.Signals,
+): Promise<number[]> {
+  await (signal === "SIGKILL" ? members.kill9() : members.stop());
   const startMs = performance.now();
   for (const at of members.all) members.spawn(at);
-  return await Promise.all(members.all.map((at) => firstRead(members.endpoint(at), keys, startMs)));
+  return await Promise.all(
+    members.all.map((at) => firstRead(members.member(at).endpoint, keys, startMs)),
+  );
 }
 
-async function fill(members: Members, keys: number, shuffled = false): Promise<void> {
+async function fill(members: ProcessCluster, keys: number, shuffled = false): Promise<void> {
   const callers = await Promise.all(
     Array.from({ length: fillConnections }, (_, i) =>
-      GrpcConnection.open(members.endpoint(i % members.all.length)),
+      GrpcConnection.open(members.member(i % members.all.length).endpoint),
     ),
   );
   try {
@@ -159,7 +175,7 @@ async function firstRead(endpoint: string, keys: number, startMs: number): Promi
   throw new Error(`${endpoint} does not serve`);
 }
 
-function memoryText({ pids }: Members): string {
+function memoryText({ pids }: ProcessCluster): string {
   const anonymous = pids.reduce((sum, pid) => sum + anonMiB(pid), 0);
   return `${usageOf(pids).rssMiB.toFixed(0)} (${anonymous.toFixed(0)})`;
 }

@@ -1,16 +1,12 @@
-// A cluster in threads of this process, called through message ports.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { Cluster } from "../../src/quorlet.ts";
+import { tempDir } from "../harness/tempDir.ts";
 import { EmbeddedCaller } from "../load/embedded.ts";
 import type { BenchOptions } from "../options.ts";
 import type { Target } from "./target.ts";
 
 export async function embeddedTarget(options: BenchOptions): Promise<Target> {
   const { members, memory, dataDir, label } = options;
-  const removeDir = memory || dataDir ? undefined : mkdtempSync(join(tmpdir(), "quorlet-bench-"));
-  const folder = dataDir ?? removeDir;
+  const folder = dataDir ?? (memory ? undefined : tempDir());
   const cluster = await Cluster.start({ members, ...(folder ? { dataDir: folder } : {}) });
   return {
     name: label ?? "quorlet embedded",
@@ -18,9 +14,6 @@ export async function embeddedTarget(options: BenchOptions): Promise<Target> {
     pids: [process.pid],
     sharesProcess: true,
     embedded: () => new EmbeddedCaller(cluster.connect()),
-    [Symbol.asyncDispose]: async () => {
-      await cluster.close();
-      if (removeDir) rmSync(removeDir, { recursive: true, force: true });
-    },
+    [Symbol.asyncDispose]: () => cluster.close(),
   };
 }

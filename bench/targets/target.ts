@@ -2,6 +2,9 @@
 import type { Caller } from "../load/caller.ts";
 import { ownUsage, type ServerUsage, usageOf } from "../measure/usage.ts";
 
+/** Every server that a benchmark starts gets this flag. */
+export const largeQuota = `--quota-backend-bytes=${8 * 2 ** 30}`;
+
 export interface Target extends AsyncDisposable {
   readonly name: string;
   readonly endpoints: readonly string[];

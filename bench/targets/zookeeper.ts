@@ -1,9 +1,9 @@
 // A ZooKeeper of the same size. It gives the same promise for a write: a majority has synced it.
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { ChildServer } from "./childProcess.ts";
-import { dataFolder } from "./own.ts";
-import { freePorts } from "./ports.ts";
+import { Child } from "../harness/child.ts";
+import { freePorts } from "../harness/ports.ts";
+import { tempDir } from "../harness/tempDir.ts";
 import type { Target } from "./target.ts";
 
 /** As Debian's `libzookeeper-java` installs them. */
@@ -28,9 +28,9 @@ export async function startZooKeeper(members: number, path = "/usr/share/java"):
   const classPath = ["-cp", files.join(delimiter)];
   const ports = await freePorts(3 * members);
   const numbers = [...Array(members).keys()];
-  const folder = dataFolder({});
+  const folder = tempDir();
   const servers = numbers.map((i) => {
-    const dataDir = join(folder.path, `${i}`);
+    const dataDir = join(folder, `${i}`);
     const settings = [
       `dataDir=${dataDir}`,
       `clientPort=${ports[3 * i]}`,
@@ -47,14 +47,15 @@ export async function startZooKeeper(members: number, path = "/usr/share/java"):
     writeFileSync(join(dataDir, "myid"), `${i + 1}`);
     writeFileSync(join(dataDir, "zoo.cfg"), settings.join("\n"));
     const main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
-    return new ChildServer("java", [...classPath, main, join(dataDir, "zoo.cfg")]);
+    return new Child({ command: "java", args: [...classPath, main, join(dataDir, "zoo.cfg")] });
   });
   const close = async (): Promise<void> => {
     await Promise.all(servers.map((server) => server.stop()));
-    folder.remove();
   };
   try {
-    await Promise.all(servers.map((server) => server.ready(readyLine)));
+    await Promise.all(
+      servers.map((server) => server.line({ pattern: readyLine, timeoutMs: 60_000 })),
+    );
   } catch (error) {
     await close();
     throw error;

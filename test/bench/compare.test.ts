@@ -1,10 +1,10 @@
 // The arithmetic of the benchmark: ratios pair by pair, percentiles, verdicts, what is not to be trusted.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { compareFiles } from "../../bench/compare.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import {
   coarseBuckets,
   latencyMs,
@@ -90,19 +90,15 @@ test("a result says why it is not to be trusted", () => {
 });
 
 test("files of JSON lines are compared row by row; anything else is refused with its line", () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-compare-"));
+  const folder = tempDir();
   const file = (name: string, text: string): string => {
     writeFileSync(join(folder, name), text);
     return join(folder, name);
   };
-  try {
-    const one = file("a", `${JSON.stringify(resultOf({ perSec: 30 }))}\n`);
-    const two = file("b", `${JSON.stringify(resultOf({ name: "b", perSec: 10 }))}\n`);
-    assert.match(compareFiles(one, two).join("\n"), /put × 1 +30 +10 +3\.00×/);
-    assert.throws(() => compareFiles(one, file("c", `\n{"name":"x"}\n`)), /c:2 is no result/);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  const one = file("a", `${JSON.stringify(resultOf({ perSec: 30 }))}\n`);
+  const two = file("b", `${JSON.stringify(resultOf({ name: "b", perSec: 10 }))}\n`);
+  assert.match(compareFiles(one, two).join("\n"), /put × 1 +30 +10 +3\.00×/);
+  assert.throws(() => compareFiles(one, file("c", `\n{"name":"x"}\n`)), /c:2 is no result/);
 });
 
 test("check perf judges as etcdctl does", () => {

@@ -1,11 +1,11 @@
 // The verbs of the benchmark run with a tiny input, so that they cannot rot.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { Server } from "../support/server.ts";
 
@@ -143,22 +143,18 @@ test("the apply path is measured alone, over each store", async () => {
 test("two clusters are loaded in turn, compared in a table and drawn on a page", async () => {
   await using one = await Server.start({ members: 1 });
   await using two = await Server.start({ members: 1 });
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-page-"));
+  const folder = tempDir();
   const page = join(folder, "page.html");
   const first = ["--endpoints", one.endpoints.join(","), "--pids", one.pids.join(",")];
   const second = ["--against", two.endpoints.join(","), "--against-pids", two.pids.join(",")];
   const both = [...first, ...second, "--rounds", "2", "--label", "one", ...tiny];
-  try {
-    const text = await bench("put", ...both, "--report", page);
-    assert.match(text, /put × 6 on 3 connections\n {2}\d+ per second \(40 /);
-    assert.match(text, /put × 6 +\d+ +\d+ +[\d.]+×/);
-    assert.match(readFileSync(page, "utf8"), /one beside the other/);
-    // Who goes first changes with each round.
-    const order = [...text.matchAll(/^(one|the other): put/gm)].map(([, name]) => name);
-    assert.deepEqual(order, ["one", "the other", "the other", "one"]);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  const text = await bench("put", ...both, "--report", page);
+  assert.match(text, /put × 6 on 3 connections\n {2}\d+ per second \(40 /);
+  assert.match(text, /put × 6 +\d+ +\d+ +[\d.]+×/);
+  assert.match(readFileSync(page, "utf8"), /one beside the other/);
+  // Who goes first changes with each round.
+  const order = [...text.matchAll(/^(one|the other): put/gm)].map(([, name]) => name);
+  assert.deepEqual(order, ["one", "the other", "the other", "one"]);
 });
 
 test("an endpoint that nobody listens on is told in one line", async () => {

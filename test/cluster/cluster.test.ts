@@ -1,24 +1,16 @@
 // Whole clusters in this process, as programs and tests embed them.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import {
-  cpSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Cluster, EtcdError, type MemberNotice } from "../../src/quorlet.ts";
 import { projectRoot } from "../support/paths.ts";
 
 function temporaryDir(): Disposable & { readonly path: string } {
-  const path = mkdtempSync(join(tmpdir(), "quorlet-cluster-"));
+  const path = tempDir();
   return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }
 

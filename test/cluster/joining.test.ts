@@ -2,11 +2,11 @@
 // lags does not know of it yet.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { createServer, type Server, type ServerResponse } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { StartError } from "../../src/base/startError.ts";
 import { type MemberSeed, seedCluster, seedMembers } from "../../src/cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../src/cluster/joining.ts";
@@ -26,7 +26,7 @@ const current = JSON.stringify({ clusterId: "c", members: [member("4", newcomer)
 async function planBeside(
   answers: readonly ((response: ServerResponse) => void)[],
 ): Promise<bigint> {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-joining-"));
+  const folder = tempDir();
   const servers: Server[] = [];
   try {
     const members = [{ name: "m4", peerUrls: [newcomer] }];
@@ -102,14 +102,10 @@ async function planAgain(
   found: DataMarker,
   flags: Partial<WantedMember> = {},
 ): Promise<PlannedMember> {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-returning-"));
-  try {
-    await (await claimDataDir(dataDir, found)).release();
-    const same = { name: "n1", peerUrls: [url("n1")], members: three, token: "first" };
-    return await planMember({ ...same, dataDir, initialState: "new", ...flags });
-  } finally {
-    rmSync(dataDir, { recursive: true, force: true });
-  }
+  const dataDir = tempDir();
+  await (await claimDataDir(dataDir, found)).release();
+  const same = { name: "n1", peerUrls: [url("n1")], members: three, token: "first" };
+  return await planMember({ ...same, dataDir, initialState: "new", ...flags });
 }
 
 test("a directory in use says who the member is, whatever the flags say", async () => {

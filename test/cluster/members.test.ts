@@ -1,9 +1,8 @@
 // Members of a cluster in this process that come and go: threads, data, names, restarts.
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
 import test from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { parseMembers } from "../../src/cluster/joining.ts";
 import { Cluster, EtcdError, type MemberNotice } from "../../src/quorlet.ts";
@@ -11,9 +10,8 @@ import { memberDirectory } from "../../src/storage/directory/dataDir.ts";
 
 const namesOf = (cluster: Cluster): string => cluster.members.map(({ name }) => name).join(" ");
 
-test("from one to three and back to two, on disk, over a restart", async (t) => {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-grow-"));
-  t.after(() => rmSync(dataDir, { recursive: true, force: true }));
+test("from one to three and back to two, on disk, over a restart", async () => {
+  const dataDir = tempDir();
   const notices: MemberNotice[] = [];
   const onMember = (notice: MemberNotice): void => void notices.push(notice);
   const options = { dataDir, onMember };

@@ -1,18 +1,18 @@
 // What systemd hears of a start and an end, and by whom.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { freePorts } from "../../bench/harness/ports.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import {
   extendEverySec,
   findServiceManager,
   type RunProgram,
   ServiceManager,
 } from "../../src/cluster/serviceManager.ts";
-import { Child } from "../support/child.ts";
-import { freePorts } from "../support/memberProcesses.ts";
 import { serverEntry } from "../support/paths.ts";
 
 const timeoutMs = 60_000;
@@ -122,7 +122,7 @@ function hasPerl(): boolean {
 test("a member and a whole cluster say READY=1 once they serve, and STOPPING=1", {
   skip: (process.platform !== "linux" || !hasPerl()) && "no Linux with perl",
 }, async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-notify-"));
+  const folder = tempDir();
   const [client, peer] = await freePorts(2);
   const peerUrl = `http://127.0.0.1:${peer}`;
   const member = [

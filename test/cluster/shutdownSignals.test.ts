@@ -1,11 +1,11 @@
 // A server leaves by signal from its first moment on, also as PID 1, which has no defaults.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Cluster } from "../../src/quorlet.ts";
-import { Child } from "../support/child.ts";
 import { runnable } from "../support/paths.ts";
 
 const timeoutMs = 60_000;
@@ -37,7 +37,7 @@ test("a signal closes what there is to close, and ends the process well", async 
 });
 
 test("a start that is aborted leaves nothing behind, and may begin again", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-departure-"));
+  const folder = tempDir();
   const dataDir = join(folder, "data");
   const controller = new AbortController();
   const why = new Error("enough");

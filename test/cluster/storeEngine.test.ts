@@ -1,10 +1,10 @@
 // Which package opens the stores of a data directory: what the user says, else what the directory names.
 
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import type { ClusterOptions } from "../../src/cluster/clusterOptions.ts";
@@ -12,8 +12,7 @@ import { memberDirectory } from "../../src/storage/directory/dataDir.ts";
 import { dataVersionOf } from "../../src/storage/lmdb/lmdbPages.ts";
 import { oneEngineReason } from "../storage/storeFixture.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "quorlet-engine-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 /** Lives once, puts its name, and tells what it found, and what the directory is like while it lives and behind it. */
 async function live(

@@ -1,18 +1,15 @@
 // What a server finds around it when it starts: it serves, or says in one line what to do.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { StartError } from "../../src/quorlet.ts";
 import { checkOpenFiles, clientConnectionsMax } from "../../src/server/host/openFiles.ts";
-import { Child } from "../support/child.ts";
 import { serverEntry } from "../support/paths.ts";
 
 const timeoutMs = 60_000;
-const folder = mkdtempSync(join(tmpdir(), "quorlet-around-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 const dev = "dev --members 1 --client-ports 0 --log-level debug";
 

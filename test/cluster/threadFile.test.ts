@@ -1,14 +1,13 @@
 // A member's thread runs the bundle, unless that is older than the modules beside it.
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { threadFile } from "../../src/cluster/threadFile.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "quorlet-build-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 let builds = 0;
 
 /** A build whose files, by path, were written in these seconds. @returns what a thread runs. */

@@ -1,8 +1,8 @@
 // Flags of the process must not keep its members' threads from starting.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
 import { threadFlags } from "../../src/cluster/memberThread.ts";
-import { Child } from "../support/child.ts";
 import { runnable } from "../support/paths.ts";
 
 test("threads are given flags of profilers and source maps, and no others", () => {

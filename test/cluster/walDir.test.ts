@@ -1,13 +1,12 @@
 // A whole cluster with its logs on another disk: a folder for each member, found again without being named.
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "quorlet-wal-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 test("each member has a folder for its log below walDir, and remembers it", async () => {
   const [dataDir, walDir] = [join(folder, "data"), join(folder, "fast")];

@@ -1,14 +1,13 @@
 // Where no native package is installed or loads: memory is enough for all but data on disk.
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
-import { Child } from "../support/child.ts";
+import { test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { projectRoot, runnable } from "../support/paths.ts";
 
-const copy = mkdtempSync(join(tmpdir(), "quorlet-plain-"));
-after(() => rmSync(copy, { recursive: true, force: true }));
+const copy = tempDir();
 
 /** The server as it is, beside all packages but these. */
 const native = ["node-lmdb", "lmdb", "@node-rs", "msgpackr-extract", "@msgpackr-extract"];

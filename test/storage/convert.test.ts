@@ -2,9 +2,10 @@
 // step of it leaves a whole store, for whichever package opens it next.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, type TestContext, test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { type Log, silentLog } from "../../src/base/ports.ts";
 import { type Engine, Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
@@ -12,12 +13,10 @@ import type { EngineName } from "../../src/storage/engineNames.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { ConvertStep } from "../../src/storage/lmdb/lmdbConvert.ts";
 import { dataVersionOf } from "../../src/storage/lmdb/lmdbPages.ts";
-import { Child } from "../support/child.ts";
 import { nodeArgs } from "../support/paths.ts";
 import { homeOptions, numbered, oneEngineReason, submit } from "./storeFixture.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-convert-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 const crashing = nodeArgs(new URL("./convertChild.ts", import.meta.url));
 const both = { skip: oneEngineReason };
 const ways: readonly (readonly [from: EngineName, to: EngineName])[] = [

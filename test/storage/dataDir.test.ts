@@ -5,7 +5,8 @@ import { once } from "node:events";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import {
   claimDataDir,
@@ -16,8 +17,7 @@ import { DataDirError } from "../../src/storage/directory/dataDirError.ts";
 import { type LockKind, lockDirectory } from "../../src/storage/directory/dataDirLock.ts";
 import { nodeArgs } from "../support/paths.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-data-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 let folders = 0;
 const freshPath = (): string => path.join(folder, `${++folders}`);
 

@@ -3,20 +3,19 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import net from "node:net";
-import os from "node:os";
 import path from "node:path";
-import { after, suite, test } from "node:test";
+import { suite, test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { claimDataDir } from "../../src/storage/directory/dataDir.ts";
 import { DataDirError } from "../../src/storage/directory/dataDirError.ts";
 import { lockDirectory } from "../../src/storage/directory/dataDirLock.ts";
-import { Child } from "../support/child.ts";
 import { nodeArgs } from "../support/paths.ts";
 import { engines } from "./storeFixture.ts";
 
 const lineMsMax = 30_000;
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-lock-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 let folders = 0;
 function freshFolder(): string {
   const directory = path.join(folder, `${++folders}`);

@@ -2,16 +2,15 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { entries, entry, options, pictureOf, recordingLog } from "./logFixture.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-disk-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 let folders = 0;
 const freshPath = (): string => path.join(folder, `${++folders}`);
 

@@ -1,16 +1,14 @@
 // Two processes on one log in spite of all locks: the first one answers for nothing that the second cannot know.
 import assert from "node:assert/strict";
-import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { claimDataDir } from "../../src/storage/directory/dataDir.ts";
 import { IncarnationGuard } from "../../src/storage/directory/incarnationGuard.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-guard-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 test("a log takes and promises nothing more once another life has begun", async () => {
   const id = MemberId(1n);

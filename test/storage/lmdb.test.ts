@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, type TestContext, test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { Worker } from "node:worker_threads";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { ThreadGate } from "../../src/base/threadGate.ts";
 import { type Engine, type EngineBatch, Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
@@ -15,8 +15,7 @@ import { loadNodeLmdb } from "../../src/storage/lmdb/nodeLmdb.ts";
 import { runnable } from "../support/paths.ts";
 import { engines } from "./storeFixture.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-lmdb-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 type Open = (name: string, options?: Partial<LmdbOptions>) => LmdbEngine;
 

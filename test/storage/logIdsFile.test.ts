@@ -1,9 +1,9 @@
 // Births of peers: the first one counts, over all lives of the member that remembers it.
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { DataDirError } from "../../src/storage/directory/dataDirError.ts";
 import { birthsName, LogIdsFile } from "../../src/storage/directory/logIdsFile.ts";
@@ -11,12 +11,8 @@ import { birthsName, LogIdsFile } from "../../src/storage/directory/logIdsFile.t
 const [one, two] = [MemberId(0xffff_ffff_ffff_fff1n), MemberId(2n)];
 
 function within(act: (directory: string) => void): void {
-  const directory = mkdtempSync(join(tmpdir(), "quorlet-births-"));
-  try {
-    act(directory);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = tempDir();
+  act(directory);
 }
 
 test("what a peer told is known in every later life", () => {

@@ -1,9 +1,9 @@
 // Logs on a disk of their own: found again, moved whole, and never begun anew in place of one that is missing.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import {
   type ClaimedDataDir,
@@ -12,8 +12,7 @@ import {
 } from "../../src/storage/directory/dataDir.ts";
 import { DataDirError } from "../../src/storage/directory/dataDirError.ts";
 
-const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-log-place-"));
-after(() => fs.rmSync(root, { recursive: true, force: true }));
+const root = tempDir();
 let folders = 0;
 const freshPath = (): string => path.join(root, `${++folders}`);
 

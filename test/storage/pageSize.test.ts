@@ -2,9 +2,9 @@
 // Pi 5. It goes on with the pages that it finds, so an empty file of larger ones stands for such a machine.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Table } from "../../src/storage/engine.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
@@ -18,8 +18,7 @@ import {
 } from "../../src/storage/lmdb/lmdbPages.ts";
 import { engines, homeOptions, numbered, submit } from "./storeFixture.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-page-size-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 /** Both meta pages of a file without rows, as LMDB writes them (lmdbPages.ts has the drawing). */
 function emptyStore(pageBytes: number, form: PageForm): Buffer {

@@ -2,9 +2,8 @@
 // names the table, never by a mistake of ours, and gets no memory for lengths that cannot be.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
@@ -12,8 +11,7 @@ import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { scanLmdbFile } from "../../src/storage/lmdb/lmdbScan.ts";
 import { numbered, onEachEngine, submit } from "./storeFixture.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-pages-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 const seed = Number(process.env.QUORLET_SEED ?? 1);
 const pageBytes = 4096;
 const rounds = 3_000;

@@ -1,9 +1,8 @@
 // A store that is built anew while it is written to: the same rows, on a smaller file.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { copyRowsMax, StoreCopy } from "../../src/member/store/storeCopy.ts";
 import { type Engine, type EngineBatch, Table } from "../../src/storage/engine.ts";
@@ -13,8 +12,7 @@ import { homeOptions, numbered, onEachEngine, submit } from "./storeFixture.ts";
 
 type Done = (error: Error | undefined) => void;
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-copy-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 function rowsOf(engine: Engine): string[] {
   const rows: string[] = [];

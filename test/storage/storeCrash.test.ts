@@ -2,19 +2,17 @@
 // next start finds is the old state whole or the new one whole, and nothing is left beside it.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { type Engine, Table } from "../../src/storage/engine.ts";
 import { type BackendStep, openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { StoreMoment } from "../../src/storage/storeBackend.ts";
-import { Child } from "../support/child.ts";
 import { nodeArgs } from "../support/paths.ts";
 import { homeOptions, onEachEngine } from "./storeFixture.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-crash-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 const crashing = nodeArgs(new URL("./storeCrashChild.ts", import.meta.url));
 
 const beginning: StoreMoment = { index: LogIndex(0), term: Term(0) };

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, describe } from "node:test";
+import { describe } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { type Engine, Table } from "../../src/storage/engine.ts";
@@ -17,8 +17,7 @@ import { checkLmdbFile } from "../../src/storage/lmdb/lmdbCheck.ts";
 import { recordingLog } from "./logFixture.ts";
 import { homeOptions, numbered, onEachEngine, storeOwner, submit } from "./storeFixture.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-damage-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 let folders = 0;
 const freshDirectory = (): string => path.join(folder, `${++folders}`, "store");
 const dataOf = (directory: string): string => path.join(directory, "data.mdb");

@@ -1,13 +1,12 @@
 // Folders are synced where the system has them as files.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmdirSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmdirSync } from "node:fs";
 import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { syncDirectory, syncDirectoryAside } from "../../src/storage/syncDirectory.ts";
 
 test("a folder is synced, but on Windows, which opens none", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-sync-"));
+  const folder = tempDir();
   syncDirectory(folder);
   await syncDirectoryAside(folder);
   rmdirSync(folder);

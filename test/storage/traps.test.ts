@@ -2,10 +2,9 @@
 // acknowledged nor serves what is wrong. Other files have the details; here each trap has one test.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, MemberId } from "../../src/base/brand.ts";
 import { isPermanent } from "../../src/server/host/permanent.ts";
 import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
@@ -18,8 +17,7 @@ import { entries, entry, hardState, never, options, pictureOf } from "./logFixtu
 import { numbered, onEachEngine, submit } from "./storeFixture.ts";
 
 const first = "0000000001.log";
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-traps-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 const open = (disk: FaultyDisk, changed = {}): DiskRaftLog =>
   openRaftLog(options(disk, { mayCreate: false, ...changed }));

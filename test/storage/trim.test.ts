@@ -1,9 +1,8 @@
 // An emptied store gives its map back.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { type EngineBatch, Table } from "../../src/storage/engine.ts";
 import { defaultMapBytes, LmdbEngine, trimmedRowsMin } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { engines } from "./storeFixture.ts";
@@ -16,7 +15,7 @@ const rowOf = (key: string) => ({
 
 for (const name of engines) {
   test(`${name}: once, and never under a batch or a pin`, async (t) => {
-    const directory = mkdtempSync(join(tmpdir(), "quorlet-trim-"));
+    const directory = tempDir();
     const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes });
     t.after(() => engine.close().then(() => rmSync(directory, { recursive: true })));
     const write = (batch: EngineBatch) =>

@@ -2,9 +2,9 @@
 // tables. One bit of it may end the process, or hide a table; a start finds each.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
@@ -17,8 +17,7 @@ import { scanLmdbFile } from "../../src/storage/lmdb/lmdbScan.ts";
 import { ownerTableName, tableNames } from "../../src/storage/tables.ts";
 import { engines, homeOptions, numbered, submit } from "./storeFixture.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-bits-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 const pageBytes = 4096;
 
 // The formats of the packages differ, and so does what LMDB makes of each bit.

@@ -1,10 +1,10 @@
 // One member in a process of its own, by etcd's flags: the same port once with TLS and once without.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { Child } from "../../bench/harness/child.ts";
+import { freePorts } from "../../bench/harness/ports.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { CertificateFolder } from "./certificates.ts";
-import { Child } from "./child.ts";
-import { freePorts } from "./memberProcesses.ts";
 import { serverEntry } from "./paths.ts";
 
 const startTimeoutMs = 60_000;
@@ -39,7 +39,7 @@ export class BothDoors implements AsyncDisposable {
 
   /** @param flags besides those for addresses and certificates. */
   static async start(flags: readonly string[] = []): Promise<BothDoors> {
-    const folder = mkdtempSync(join(tmpdir(), "quorlet-doors-"));
+    const folder = tempDir();
     const files = new CertificateFolder();
     const own = files.issue("localhost");
     const [plain = 0, secure = 0, peer = 0] = await freePorts(3);

@@ -1,8 +1,8 @@
 // Certificates for tests, made by openssl in a folder of their own.
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 
 /** Reason to give when a test is skipped for want of openssl. */
 export const noOpensslReason = "no openssl on the path";
@@ -39,7 +39,7 @@ interface ListOptions {
 
 /** One issuer and what it issues. */
 export class CertificateFolder implements Disposable {
-  readonly path = mkdtempSync(join(tmpdir(), "quorlet-tls-"));
+  readonly path = tempDir();
   readonly ca: Issued = this.#pair("ca");
 
   constructor() {

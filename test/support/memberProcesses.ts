@@ -1,12 +1,12 @@
 // A cluster of one member per process, as `quorlet member` runs it: each can be killed and started again.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { Child } from "../../bench/harness/child.ts";
+import { freePorts } from "../../bench/harness/ports.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { StoreEngine } from "../../src/storage/engineNames.ts";
 import { engines } from "../storage/storeFixture.ts";
-import { Child } from "./child.ts";
 import { serverEntry } from "./paths.ts";
 
 const startTimeoutMs = 60_000;
@@ -26,7 +26,7 @@ export interface MemberFlags {
 }
 
 export class MemberProcesses implements AsyncDisposable {
-  readonly folder = mkdtempSync(join(tmpdir(), "quorlet-members-"));
+  readonly folder = tempDir();
   readonly names: string[];
   /** What opens the stores, member by member in turn. */
   readonly #engines: readonly StoreEngine[];
@@ -148,21 +148,4 @@ export class MemberProcesses implements AsyncDisposable {
   }
 }
 
-/** Ports that were free a moment ago, all bound together so that they differ. */
-export async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  const ports = await Promise.all(
-    servers.map(
-      (server) =>
-        new Promise<number>((resolve) => {
-          server.listen(0, "127.0.0.1", () => {
-            const address = server.address();
-            assert.ok(address !== null && typeof address === "object");
-            resolve(address.port);
-          });
-        }),
-    ),
-  );
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
-}
+export { freePorts };

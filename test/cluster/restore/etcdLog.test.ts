@@ -1,9 +1,9 @@
 // Logs that crashes, elections and bad disks leave.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { crc32c } from "../../../src/base/crc.ts";
 import { etcdCommandOf } from "../../../src/cluster/restore/etcdCommands.ts";
 import { EtcdLog } from "../../../src/cluster/restore/etcdLog.ts";
@@ -47,16 +47,12 @@ function fileOf(...records: readonly Written[]): Buffer {
 
 /** @param files by their first index. */
 function requestsAfter(applied: number, files: Readonly<Record<number, Buffer>>): string {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-wal-"));
+  const folder = tempDir();
   const hex = (value: number): string => value.toString(16).padStart(16, "0");
-  try {
-    for (const [i, [first, bytes]] of Object.entries(files).entries()) {
-      writeFileSync(join(folder, `${hex(i)}-${hex(Number(first))}.wal`), bytes);
-    }
-    return [...new EtcdLog(folder, applied).requests()].join(" ");
-  } finally {
-    rmSync(folder, { recursive: true });
+  for (const [i, [first, bytes]] of Object.entries(files).entries()) {
+    writeFileSync(join(folder, `${hex(i)}-${hex(Number(first))}.wal`), bytes);
   }
+  return [...new EtcdLog(folder, applied).requests()].join(" ");
 }
 
 const three = [entry(1), entry(2), entry(3)];

@@ -47,7 +47,7 @@ for (const { name, binary, reason } of releases) {
     const wanted = await contentOf(endpoint);
     await save(`${source}.late.db`, "--user=root:root");
     await assert.rejects(clusterIdFrom(source, "running"), /is in use by an etcd: stop it first/);
-    await etcd.crash();
+    await etcd.kill9();
 
     // etcd writes its database for some requests at once; an older one leaves them all to the log.
     const ofSnapshot = await clusterIdFrom(`${source}.late.db`, "snapshot");
@@ -69,7 +69,7 @@ for (const { name, binary, reason } of releases) {
     await using etcd = await Etcd.start({ binary, flags });
     using client = new UserSession(etcd.endpoints[0] ?? "");
     for (const key of ["a", "b", "c"]) await client.put(key);
-    await etcd.crash();
+    await etcd.kill9();
     const source = etcd.dataDir(0);
     const begin = (dataDir: string): Promise<number> =>
       takeOverEtcd({ source, dataDir, name: "m", members, token: "t" });

@@ -1,11 +1,11 @@
 // Members that begin with the data of an etcd, and the calls by which both are compared.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { Child } from "../../support/child.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { WireClient } from "../../support/wireClient.ts";
@@ -20,7 +20,7 @@ export interface MovedCluster extends AsyncDisposable {
 
 /** @param sources of --from-etcd, one for each member. */
 export async function moveFrom(sources: readonly string[]): Promise<MovedCluster> {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-moved-"));
+  const folder = tempDir();
   const peers = (await freePorts(sources.length)).map((port) => `http://127.0.0.1:${port}`);
   const children = sources.map((source, i) => {
     const args = [

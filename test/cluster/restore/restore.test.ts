@@ -1,17 +1,9 @@
 // What a file says is what the store of a new member holds; what cannot be used leaves nothing behind.
 import assert from "node:assert/strict";
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { toLatin1 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { encodeUser } from "../../../src/protocol/proto/authCodec.ts";
@@ -25,8 +17,7 @@ import { encodeMessage } from "../../support/messages.ts";
 import { etcdFileOf, type Row, revisionOf, writeWithSum } from "./etcdFileOf.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 7);
-const folder = mkdtempSync(join(tmpdir(), "quorlet-restore-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 let count = 0;
 const place = (): string => join(folder, `${++count}`);

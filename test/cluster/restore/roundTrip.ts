@@ -15,7 +15,7 @@ const binary = findEtcd() ?? assert.fail(noEtcdReason);
 await using source = await Etcd.start({ binary, members: 3, flags });
 await timed("fill etcd", () => fill(source.endpoints[0] ?? ""));
 const before = await agreedContent(source.endpoints);
-await source.crash();
+await source.kill9();
 
 const directories = source.endpoints.map((_, i) => source.dataDir(i));
 await using moved = await timed("move to Quorlet", () => moveFrom(directories));

@@ -2,10 +2,10 @@
 // on what it left on disk.
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import type { StoreEngine } from "../../../src/storage/engineNames.ts";
 import { engines } from "../../storage/storeFixture.ts";
 import { projectRoot } from "../../support/paths.ts";
@@ -29,7 +29,7 @@ const engineOfLife = (life: number): StoreEngine =>
   engines.at(-1 - (life % engines.length)) ?? "auto";
 
 export class ClusterHandle implements Reachable, AsyncDisposable {
-  readonly #dataDir = mkdtempSync(join(tmpdir(), "quorlet-chaos-"));
+  readonly #dataDir = tempDir();
   readonly #waiting = new Map<number, Waiting>();
   readonly #lines: string[] = [];
   #process: ChildProcess | undefined;

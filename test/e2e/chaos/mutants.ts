@@ -1,8 +1,8 @@
 // Deliberate bugs that rounds of harm to real threads must find; pauses and cuts each one that shows by
 // nothing else. Planted in a copy of the build: line by line the compiler leaves the code as it is.
-import { cp, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Violation } from "../../../src/simulator/violation.ts";
 import { allMutants } from "../../simulator/mutants/all.ts";
 import type { Mutant } from "../../simulator/mutants/mutant.ts";
@@ -66,7 +66,7 @@ export async function builtMutant(mutant: Mutant): Promise<{ file: string; text:
 /** Rounds against one mutant, until a judge finds it. */
 export async function huntOnThreads(mutant: ChaosMutant): Promise<ChaosFind> {
   const startMs = performance.now();
-  const root = await mkdtemp(join(tmpdir(), "quorlet-chaos-mutant-"));
+  const root = tempDir();
   const build = join(root, ".build");
   try {
     const { file, text } = await builtMutant(mutant);

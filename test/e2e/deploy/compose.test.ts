@@ -1,13 +1,13 @@
 // The members of compose.yml as the image starts them: its command, a link by etcd's name, and their variables.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
-import { Child } from "../../support/child.ts";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { GatewayClient } from "../../support/gatewayClient.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
 
 interface Service {
@@ -31,7 +31,7 @@ test("the members of the compose file find each other and serve", async () => {
       assert.notEqual(at, -1, `${host} is a service`);
       return `//127.0.0.1:${ports[2 * at + (port === "2379" ? 0 : 1)]}`;
     });
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-compose-"));
+  const folder = tempDir();
   const command = join(folder, "etcd");
   symlinkSync(serverEntry, command);
   const members = names.map((name) => {

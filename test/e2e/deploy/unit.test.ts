@@ -1,10 +1,10 @@
 // The unit is one that systemd takes: a key that it does not know would be passed over, with a line in the journal.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { projectRoot } from "../../support/paths.ts";
 
 const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
@@ -12,21 +12,17 @@ const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
 test("systemd finds nothing wrong with the unit", {
   skip: hasSystemd ? false : "systemd-analyze is not installed",
 }, () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-unit-"));
-  try {
-    const text = readFileSync(join(projectRoot, ".deploy/quorlet.service"), "utf8");
-    const complaints = (unit: string): readonly string[] => {
-      const file = join(folder, "quorlet.service");
-      // The program has to exist, and Quorlet need not be installed here.
-      writeFileSync(file, unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
-      const { stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", file], {
-        encoding: "utf8",
-      });
-      return stderr.split("\n").filter((line) => line.includes("quorlet.service"));
-    };
-    assert.deepEqual(complaints(text), []);
-    assert.equal(complaints(text.replace("NotifyAccess", "NotifyAcces")).length, 1);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  const folder = tempDir();
+  const text = readFileSync(join(projectRoot, ".deploy/quorlet.service"), "utf8");
+  const complaints = (unit: string): readonly string[] => {
+    const file = join(folder, "quorlet.service");
+    // The program has to exist, and Quorlet need not be installed here.
+    writeFileSync(file, unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
+    const { stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", file], {
+      encoding: "utf8",
+    });
+    return stderr.split("\n").filter((line) => line.includes("quorlet.service"));
+  };
+  assert.deepEqual(complaints(text), []);
+  assert.equal(complaints(text.replace("NotifyAccess", "NotifyAcces")).length, 1);
 });

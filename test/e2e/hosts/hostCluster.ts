@@ -1,10 +1,10 @@
 // One server on each host of a site: started, stopped, killed and stopped short one by one.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
-import { Child } from "../../support/child.ts";
+import { Child } from "../../../bench/harness/child.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { fieldsOf, listOf } from "../chaos/call.ts";
@@ -48,7 +48,7 @@ export class HostCluster implements Reachable, AsyncDisposable {
   readonly names: readonly string[];
   readonly #site: Site;
   readonly #timing: HostTiming;
-  readonly #folder = mkdtempSync(join(tmpdir(), "quorlet-hosts-"));
+  readonly #folder = tempDir();
   readonly #hosts: readonly Host[];
   /** Lives of all processes. */
   starts = 0;

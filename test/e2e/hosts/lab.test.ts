@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { suite, test } from "node:test";
-import { Child } from "../../support/child.ts";
+import { Child } from "../../../bench/harness/child.ts";
 import { Lab, noLabReason } from "./lab.ts";
 
 const waitMsMax = 30_000;

@@ -3,8 +3,8 @@
 //
 //   host 1 listens at 127.A.B.1, is called at 127.A.B.101 ---- proxy ---- host 2 calls
 import { createServer } from "node:net";
+import { freePorts } from "../../../bench/harness/ports.ts";
 import { DelayProxy, Way, type Ways } from "../../support/delayProxy.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
 import type { Site } from "./site.ts";
 
 /** Added to a host's number: where its proxy listens. */

@@ -1,12 +1,12 @@
 // Containers with one volume, as during a rolling update: each in a network of its own, all of them members of the
 // same name on the same directory. Whoever serves is killed while clients write, again and again.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { AckedLoad } from "../../support/ackedLoad.ts";
-import { Child } from "../../support/child.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { Lab, noLabReason } from "./lab.ts";
 
@@ -45,7 +45,7 @@ async function servingOf(members: readonly Child[]): Promise<number> {
 
 suite("containers with one volume", { skip: noLabReason() }, () => {
   test("one serves at a time, and nothing acknowledged is lost when they are killed in turn", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorlet-volume-"));
+    const folder = tempDir();
     const dataDir = join(folder, "data");
     await using lab = await Lab.start(containers);
     const load = new AckedLoad();

@@ -4,28 +4,25 @@ import { execFile } from "node:child_process";
 import {
   copyFileSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
-  rmSync,
   statSync,
   symlinkSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { after, before, test } from "node:test";
+import { before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { projectRoot } from "../../support/paths.ts";
 
 const run = promisify(execFile);
 const timeoutMs = 120_000;
 /** A project with the package, what that depends on, and the types of Node. */
-const project = mkdtempSync(join(tmpdir(), "quorlet-package-"));
-after(() => rmSync(project, { recursive: true, force: true }));
+const project = tempDir();
 let files: readonly string[] = [];
 
 before(async () => {
@@ -130,8 +127,7 @@ test("a run leaves bytecode for the next, which replaces it only if it is of no 
 });
 
 test("pages need one file", async () => {
-  const page = mkdtempSync(join(tmpdir(), "quorlet-page-"));
-  after(() => rmSync(page, { recursive: true, force: true }));
+  const page = tempDir();
   const file = join(page, "browser.mjs");
   copyFileSync(join(project, "node_modules/quorlet/.build/bundle/browser.js"), file);
   const { connect } = await import(pathToFileURL(file).href);

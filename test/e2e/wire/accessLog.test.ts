@@ -1,9 +1,9 @@
 // Who changed what: the lines that a member writes, through every door.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { compare, op } from "../../../src/client/txn.ts";
 import { type ServedMember, serveMember } from "../../support/servedMember.ts";
@@ -11,7 +11,7 @@ import { turnsUntil } from "../../support/turns.ts";
 import { makeUsers, User } from "../../support/user.ts";
 import { WireClient } from "../../support/wireClient.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "quorlet-access-"));
+const folder = tempDir();
 const path = join(folder, "access");
 const secret = "nobody-may-read-this";
 let member: ServedMember;

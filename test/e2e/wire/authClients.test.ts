@@ -1,13 +1,12 @@
 // Stock clients log in, are allowed and are refused as by a real etcd: the same lines from both.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, rmSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { credentials } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
@@ -20,7 +19,7 @@ import { WireClient } from "../../support/wireClient.ts";
 const binary = findEtcd();
 const noEtcd = binary ? false : noEtcdReason;
 const python = findPython();
-const folder = mkdtempSync(join(tmpdir(), "quorlet-auth-"));
+const folder = tempDir();
 const cheap = ["--bcrypt-cost", "4"];
 const commandMsMax = 120_000;
 let own: ServedMember | undefined;

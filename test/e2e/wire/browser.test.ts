@@ -1,15 +1,15 @@
 // The built client in a real browser: a page of another origin puts and watches over WebSockets, and asks
 // the JSON gateway as pages may, with TLS and without.
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join, normalize } from "node:path";
 import { test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { BothDoors } from "../../support/bothProtocols.ts";
 import { hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
-import { Child } from "../../support/child.ts";
 import { projectRoot } from "../../support/paths.ts";
 
 const browser = ["/usr/bin/chromium", "/usr/bin/chromium-browser"].find((path) => existsSync(path));
@@ -62,7 +62,7 @@ test("a page puts, watches and asks", { skip }, async () => {
   );
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const profile = mkdtempSync(join(tmpdir(), "quorlet-browser-"));
+  const profile = tempDir();
   try {
     await using both = await BothDoors.start(["--cors", origin]);
     await using strict = await BothDoors.start(["--cors", "http://other.example"]);

@@ -1,9 +1,9 @@
 // The typed client with a user and a password: it logs in, and again by itself, wherever it calls from.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CallError } from "../../../src/client/callError.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/connect.ts";
@@ -86,7 +86,7 @@ for (const { name, skip, on } of ways) {
 }
 
 test("a client with a signed token follows every change of users and roles", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-jwt-"));
+  const folder = tempDir();
   const secret = join(folder, "secret");
   writeFileSync(secret, "of this test");
   const jwt = `jwt,sign-method=HS256,priv-key=${secret}`;
@@ -113,7 +113,7 @@ test("a client with a signed token follows every change of users and roles", asy
 });
 
 test("a cluster with users starts again, and its owner adds and removes members", async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-users-"));
+  const dataDir = tempDir();
   {
     await using cluster = await Cluster.start({ members: 1, dataDir, auth });
     const wire = new WireClient(cluster.endpoints[0] ?? "");

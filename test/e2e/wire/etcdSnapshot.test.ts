@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { readBolt, statusOf } from "../../support/boltReader.ts";
 import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../../support/etcd.ts";
@@ -44,8 +44,7 @@ test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
   skip,
 }, async (t) => {
   assert.ok(etcd && etcdutl);
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-etcd-snapshot-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = tempDir();
   await using cluster = await Cluster.start({ members: 1, dataDir: join(folder, "ours") });
   const ours = new Gateway(cluster.member(0).endpoint);
   t.after(() => ours.close());
@@ -98,7 +97,7 @@ test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
 
 test("users, roles and the switch come along", { skip: noUsers }, async () => {
   assert.ok(etcd && client);
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-users-"));
+  const folder = tempDir();
   await using cluster = await Cluster.start({ members: 1, auth: { bcryptCost: 4 } });
   const wire = new WireClient(cluster.endpoints[0] ?? "");
   await makeUsers(wire);

@@ -2,7 +2,7 @@
 // both orders: beside Quorlet as beside a real etcd.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Child } from "../../support/child.ts";
+import { Child } from "../../../bench/harness/child.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { type EtcdctlBinary, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";

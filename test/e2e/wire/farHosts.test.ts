@@ -1,15 +1,15 @@
 // Members that are far from one another: what a put waits for is one round trip, not two, whether it comes
 // alone or among many.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { Child } from "../../support/child.ts";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { DelayProxy } from "../../support/delayProxy.ts";
 import { KvClient } from "../../support/kvClient.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
 import { serverEntry } from "../../support/paths.ts";
 
 const startMsMax = 60_000;
@@ -21,7 +21,7 @@ const roundTripMs = 2 * delayMs;
 const attemptsMax = 6;
 
 async function withFarHosts(run: (leader: KvClient) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-far-"));
+  const folder = tempDir();
   const ports = await freePorts(9);
   const at = (i: number, kind: number): number => ports[3 * i + kind] ?? 0;
   const ways = names.map((_, i) => ({ listenPort: at(i, 1), port: at(i, 2), delayMs }));

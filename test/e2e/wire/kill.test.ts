@@ -1,9 +1,8 @@
 // kill -9 in the middle of the load, again and again: no acknowledged write may be lost.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { engines } from "../../storage/storeFixture.ts";
 import { AckedLoad } from "../../support/ackedLoad.ts";
@@ -28,7 +27,7 @@ test("acknowledged writes outlive kill -9", async (t) => {
   t.diagnostic(`seed ${seed}, ${rounds} rounds`);
   const random = new Prng(seed);
   const load = new AckedLoad();
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-kill-"));
+  const dataDir = tempDir();
   let server = await Server.start({ dataDir, flags: flagsOf(0) });
   try {
     for (let round = 1; round <= rounds; round++) {

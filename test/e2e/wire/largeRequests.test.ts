@@ -1,9 +1,8 @@
 // A value of 50 MiB, as some programs store them, through every door and every member that allows it.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import { after, before, test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { noLease } from "../../../src/base/brand.ts";
 import { StatusCode } from "../../../src/base/errors.ts";
 import { connect } from "../../../src/client/connect.ts";
@@ -15,7 +14,7 @@ import { WireClient } from "../../support/wireClient.ts";
 
 const valueBytes = 50 << 20;
 const value = Buffer.alloc(valueBytes, "large ");
-const folder = mkdtempSync(join(tmpdir(), "quorlet-large-"));
+const folder = tempDir();
 let cluster: Cluster;
 
 before(async () => {

@@ -1,9 +1,9 @@
 // A real member with enough keys for its store to be surveyed, and for a deletion to be long.
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
 import { putOf } from "../../../bench/load/manyKeys.ts";
 import { callAll } from "../../../bench/scale/callers.ts";
@@ -15,9 +15,8 @@ import { WatchClient } from "../../support/watchClient.ts";
 
 const keys = 100_000;
 
-test("a start surveys the store, and a watcher gets a long deletion whole", async (t) => {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-many-keys-"));
-  t.after(() => rmSync(dataDir, { recursive: true }));
+test("a start surveys the store, and a watcher gets a long deletion whole", async () => {
+  const dataDir = tempDir();
   {
     await using first = await Server.start({ members: 1, dataDir });
     const filler = await GrpcConnection.open(first.endpoints[0] ?? "");

@@ -1,10 +1,8 @@
 // Every family on the page of /metrics moves in the life of a cluster: under work, and when members are
 // added, stand still and die. What stays as it is has a reason, in this file or in server/metrics/still.ts.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster, type MemberHandle, op } from "../../../src/quorlet.ts";
 import { GrpcStats } from "../../../src/server/grpc/stats.ts";
 import { writeGrpc } from "../../../src/server/metrics/grpcFamilies.ts";
@@ -108,27 +106,23 @@ class Pages {
 }
 
 test("each family moves, or there is a reason why not", async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-metrics-"));
+  const dataDir = tempDir();
   const pages = new Pages();
-  try {
-    await using cluster = await Cluster.start({ dataDir, snapshotEntries: 12, catchUpEntries: 2 });
-    await pages.look(cluster.members);
-    const leader = cluster.members.find(({ role }) => role === "leader");
-    assert.ok(leader);
-    const ask = new GatewayClient(leader.endpoint);
-    await ask.post("/v3/lease/grant", { ID: 5, TTL: 1 });
-    await everydayWork(ask);
-    await slowWatcher(pages, leader, ask);
-    cluster.faults.pause(leader.name, 400);
-    await untilMoved(pages, [leader], "etcd_server_heartbeat_send_failures_total");
-    await newMember(pages, cluster, ask);
-    await untilMoved(pages, [leader], "etcd_debugging_server_lease_expired_total");
-    await lostQuorum(pages, cluster, leader, ask);
-    ask.close();
-    await pages.look(cluster.members.filter(({ state }) => state === "serving"));
-  } finally {
-    rmSync(dataDir, { recursive: true, force: true });
-  }
+  await using cluster = await Cluster.start({ dataDir, snapshotEntries: 12, catchUpEntries: 2 });
+  await pages.look(cluster.members);
+  const leader = cluster.members.find(({ role }) => role === "leader");
+  assert.ok(leader);
+  const ask = new GatewayClient(leader.endpoint);
+  await ask.post("/v3/lease/grant", { ID: 5, TTL: 1 });
+  await everydayWork(ask);
+  await slowWatcher(pages, leader, ask);
+  cluster.faults.pause(leader.name, 400);
+  await untilMoved(pages, [leader], "etcd_server_heartbeat_send_failures_total");
+  await newMember(pages, cluster, ask);
+  await untilMoved(pages, [leader], "etcd_debugging_server_lease_expired_total");
+  await lostQuorum(pages, cluster, leader, ask);
+  ask.close();
+  await pages.look(cluster.members.filter(({ state }) => state === "serving"));
   const absent = [...readByBoards, ...Object.keys(fixed)].filter((name) => !pages.seen.has(name));
   assert.deepEqual(absent, [], "not on any page");
   const still = [...pages.seen].filter((name) => !pages.moved.has(name) && !(name in fixed));

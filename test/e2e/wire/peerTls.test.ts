@@ -1,13 +1,13 @@
 // Members in processes of their own with etcd's flags for peer TLS, and one that has no certificate.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
-import { Child } from "../../support/child.ts";
 import { KvClient } from "../../support/kvClient.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
 import { serverEntry } from "../../support/paths.ts";
 
 const skip = hasOpenssl() ? false : noOpensslReason;
@@ -15,7 +15,7 @@ const ready = { pattern: /^ready ETCDCTL_ENDPOINTS=(\S+)$/, timeoutMs: 60_000 };
 
 /** Runs one member for each list of flags. */
 async function run(t: TestContext, rows: readonly (readonly string[])[]) {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-peer-tls-"));
+  const folder = tempDir();
   const count = rows.length;
   const ports = await freePorts(3 * count);
   const peerUrl = (i: number): string => `https://127.0.0.1:${ports[i]}`;

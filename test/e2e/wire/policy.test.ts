@@ -1,13 +1,13 @@
 // What a member's flags say about changes of membership, through processes: learners that become voters by
 // themselves, changes that etcd's strict check would refuse, and the last resort when all others are lost.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Child } from "../../support/child.ts";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
 import { serverEntry } from "../../support/paths.ts";
 
 const waitMsMax = 60_000;
@@ -19,7 +19,7 @@ test("learners are promoted by themselves, lax changes made, a lone survivor for
   skip: binary === undefined && noEtcdctlReason,
 }, async () => {
   assert.ok(binary);
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-policy-"));
+  const folder = tempDir();
   const ports = await freePorts(2 * names.length);
   const children = new Map<string, Child>();
   const client = (name: string): string => `127.0.0.1:${ports[names.indexOf(name)]}`;

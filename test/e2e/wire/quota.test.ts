@@ -1,10 +1,8 @@
 // A quota of 64 MiB is filled under load, beside a real etcd: both refuse alike. After a compaction and a delete
 // Quorlet goes on by itself; etcd waits for its operator.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CallError } from "../../../src/client/callError.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/connect.ts";
@@ -51,25 +49,21 @@ async function makeRoom(client: Client): Promise<void> {
 }
 
 onEachEngine("a full store goes on when there is room again", async (storeEngine) => {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-quota-"));
-  try {
-    const quota = { bytes: quotaBytes };
-    await using cluster = await Cluster.start({ members: 1, dataDir, storeEngine, quota });
-    const client = connect(`http://${cluster.endpoints[0]}`);
-    const bytes = (await fill(client)) * value.length;
-    assert.ok(bytes > 0.8 * quotaBytes && bytes <= 1.1 * quotaBytes, `${bytes} bytes`);
-    const alarms = await client.maintenance.alarms();
-    assert.deepEqual(
-      alarms.map(({ kind }) => kind),
-      ["noSpace"],
-    );
-    await makeRoom(client);
-    while ((await client.maintenance.alarms()).length > 0);
-    assert.equal(await refusalOf(client, "after"), undefined);
-    client.close();
-  } finally {
-    rmSync(dataDir, { recursive: true, force: true });
-  }
+  const dataDir = tempDir();
+  const quota = { bytes: quotaBytes };
+  await using cluster = await Cluster.start({ members: 1, dataDir, storeEngine, quota });
+  const client = connect(`http://${cluster.endpoints[0]}`);
+  const bytes = (await fill(client)) * value.length;
+  assert.ok(bytes > 0.8 * quotaBytes && bytes <= 1.1 * quotaBytes, `${bytes} bytes`);
+  const alarms = await client.maintenance.alarms();
+  assert.deepEqual(
+    alarms.map(({ kind }) => kind),
+    ["noSpace"],
+  );
+  await makeRoom(client);
+  while ((await client.maintenance.alarms()).length > 0);
+  assert.equal(await refusalOf(client, "after"), undefined);
+  client.close();
 });
 
 test("etcd refuses alike, and waits for its operator", async (t) => {

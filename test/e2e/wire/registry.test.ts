@@ -1,17 +1,17 @@
 // Members that find each other through a registry: the keys of another cluster, of Quorlet or of etcd.
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { StartError } from "../../../src/base/startError.ts";
 import { memberId } from "../../../src/cluster/identity.ts";
 import { membersByRegistry } from "../../../src/cluster/registry.ts";
 import { Cluster, connect } from "../../../src/quorlet.ts";
-import { Child } from "../../support/child.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
 import { serverEntry } from "../../support/paths.ts";
 
 const startTimeoutMs = 60_000;
@@ -88,7 +88,7 @@ async function startThree(endpoint: string): Promise<void> {
   const registry = connect(endpoint);
   await registry.put(`${folderOf("three")}/_config/size`, "3");
   registry.close();
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-registry-"));
+  const folder = tempDir();
   const ports = await freePorts(3);
   const children = ports.map((port, i) => {
     const args = ["--name", `n${i}`, "--data-dir", join(folder, `n${i}`)];

@@ -1,14 +1,14 @@
 // `quorlet` in place of `etcd`: the command lines of a usual compose file, as three processes on three
 // addresses of this host, with TLS for clients, driven by the stock etcdctl.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
-import { Child } from "../../support/child.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
 import { serverEntry } from "../../support/paths.ts";
 
 const startTimeoutMs = 60_000;
@@ -46,7 +46,7 @@ test("a compose file of etcd runs with another binary name", {
   skip: binary === undefined && noEtcdctlReason,
 }, async () => {
   assert.ok(binary);
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-serve-"));
+  const folder = tempDir();
   const ports = await freePorts(2);
   const children = names.map((name, i) => {
     const args = composeArgs(name, ports, join(folder, name));
@@ -78,7 +78,7 @@ test("one member by variables alone, with TLS and client certificates", {
   skip: (binary === undefined && noEtcdctlReason) || (!hasOpenssl() && noOpensslReason),
 }, async () => {
   assert.ok(binary);
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-serve-"));
+  const folder = tempDir();
   using files = new CertificateFolder();
   const [own, guest] = [files.issue("localhost"), files.issue("guest")];
   const [client = 0, peer = 0, plain = 0] = await freePorts(3);

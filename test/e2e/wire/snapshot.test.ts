@@ -1,10 +1,8 @@
 // Members on real threads and files whose logs are cut: who was away, or lost its disk, is given the state
 // while writers go on, and ends up with the same.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster, type ClusterOptions, type MemberHandle } from "../../../src/quorlet.ts";
 import type { StoreEngine } from "../../../src/storage/engineNames.ts";
 import { engines, onEachEngine } from "../../storage/storeFixture.ts";
@@ -39,12 +37,8 @@ async function onDisk(
   storeEngine: StoreEngine,
   scene: (cast: Scene) => Promise<void>,
 ): Promise<void> {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-snapshot-"));
-  try {
-    await play({ dataDir, storeEngine }, scene);
-  } finally {
-    rmSync(dataDir, { recursive: true, force: true });
-  }
+  const dataDir = tempDir();
+  await play({ dataDir, storeEngine }, scene);
 }
 
 /** Writes one after the other, far beyond what the logs keep: each is an entry of its own. */

@@ -2,14 +2,14 @@
 // projects have them, written anew. Each starts Quorlet as it is, and a put is served.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
-import { Child } from "../../support/child.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
 import { serverEntry } from "../../support/paths.ts";
 
 const startTimeoutMs = 60_000;
@@ -262,8 +262,7 @@ for (const [name, start] of Object.entries(starts)) {
   test(`${name} starts Quorlet`, async (t) => {
     if (binary === undefined) return t.skip(noEtcdctlReason);
     if (start.isTls === true && certificates.folder === undefined) return t.skip(noOpensslReason);
-    const folder = mkdtempSync(join(tmpdir(), "quorlet-start-"));
-    t.after(() => rmSync(folder, { recursive: true, force: true }));
+    const folder = tempDir();
     const own = start.isTls === true ? certificates.folder?.issue("own") : undefined;
     const ports = await freePorts(4);
     const words: Readonly<Record<string, string>> = {

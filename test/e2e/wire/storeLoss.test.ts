@@ -1,9 +1,9 @@
 // Members on real threads and files whose store is lost or damaged when their log no longer reaches back
 // to the beginning: the others build it again, and one that is alone says what it still has.
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { Cluster, type ClusterOptions, type MemberHandle } from "../../../src/quorlet.ts";
 import { memberDirectory } from "../../../src/storage/directory/dataDir.ts";
@@ -22,12 +22,8 @@ const options: ClusterOptions = {
 const patienceMs = 60_000;
 
 async function withDataDir(act: (dataDir: string) => Promise<void>): Promise<void> {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-loss-"));
-  try {
-    await act(dataDir);
-  } finally {
-    rmSync(dataDir, { recursive: true, force: true });
-  }
+  const dataDir = tempDir();
+  await act(dataDir);
 }
 
 /** Each write is an entry of its own, so that logs are cut. */

@@ -6,22 +6,19 @@ import {
   constants,
   createReadStream,
   existsSync,
-  mkdtempSync,
   openSync,
   readFileSync,
   renameSync,
-  rmSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { systemClock } from "../../../src/base/system.ts";
 import { AccessFile } from "../../../src/server/host/accessFile.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "quorlet-access-"));
-after(() => rmSync(folder, { recursive: true }));
+const folder = tempDir();
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 const parts = { log: silent, clock: systemClock };
 const line = (number: number): string => `${JSON.stringify({ number, text: "x".repeat(1_000) })}\n`;

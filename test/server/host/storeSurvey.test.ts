@@ -1,9 +1,9 @@
 // States whose index was built by a survey, or from arriving rows, beside one that never stopped.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import { tmpdir } from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
@@ -18,8 +18,7 @@ import { drawCommand, smallLongDeletes as longDeletes } from "../../state/apply/
 import { command, Machine, show } from "../../state/apply/support.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);
-const folder = fs.mkdtempSync(path.join(tmpdir(), "quorlet-survey-"));
-after(() => fs.rmSync(folder, { recursive: true }));
+const folder = tempDir();
 
 function rowsOf({ disk }: Machine): TableRow[] {
   const rows: TableRow[] = [];

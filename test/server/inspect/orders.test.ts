@@ -1,16 +1,13 @@
 // What the page's orders leave in a data directory.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { inspect } from "../../../src/ui/live/inspect.ts";
 import { pageChannel } from "./pageCalls.ts";
 
-test("a directory starts again with the members that the page has left", async (t) => {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-orders-"));
-  t.after(() => rmSync(dataDir, { recursive: true, force: true }));
+test("a directory starts again with the members that the page has left", async () => {
+  const dataDir = tempDir();
   {
     await using cluster = await Cluster.start({
       members: 1,

@@ -1,12 +1,14 @@
 // Who is served the page, and what its WebSocket may do.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { WebSocket } from "ws";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { command } from "../../../src/cli/serve/command.ts";
 import { Client } from "../../../src/client/client.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
@@ -14,8 +16,6 @@ import { readersMax } from "../../../src/server/inspect/activity.ts";
 import { inspectPath } from "../../../src/server/inspect/protocol.ts";
 import { SiteRules } from "../../../src/server/inspect/siteRules.ts";
 import { inspect } from "../../../src/ui/live/inspect.ts";
-import { Child } from "../../support/child.ts";
-import { freePorts } from "../../support/memberProcesses.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
 import { pageChannel, pulseOf } from "./pageCalls.ts";
 
@@ -46,7 +46,7 @@ test("the page is off unless it is asked for, or dev listens on loopback", async
 });
 
 test("a member with etcd's flags takes no orders, and logs who gave one", async (t) => {
-  const dataDir = mkdtempSync(join(tmpdir(), "quorlet-page-"));
+  const dataDir = tempDir();
   const [clients = "", peers] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const child = new Child({
     command: process.execPath,

@@ -3,16 +3,16 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync } from "node:fs";
+import { copyFileSync, readFileSync, rmSync, statSync, utimesSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import { connect as connectPlain } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { Client, credentials } from "@grpc/grpc-js";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import type { LogFields } from "../../../src/base/ports.ts";
 import type { MethodTable, UnaryCall } from "../../../src/server/api/call.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
@@ -285,11 +285,10 @@ test("a certificate of one's own is good for the hosts it names", async (t) => {
 });
 
 test("unix sockets speak all of it, and an address may leave out HTTP/1", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-unix-"));
+  const folder = tempDir();
   const listener = openListener(t);
   const path = join(folder, "s");
   await listener.listenUnix({ path });
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
   const put = (options: RequestOptions): Promise<string> =>
     new Promise((resolve) => {
       const asked = httpRequest({ ...options, method: "POST", path: "/v3/kv/put" }, (response) => {

@@ -1,9 +1,9 @@
 // A deliberate bug: one place of the source, replaced in a private copy of the build.
 import { execFile } from "node:child_process";
-import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import type { Focus } from "../../../src/simulator/focus.ts";
 import { projectRoot } from "../../support/paths.ts";
 
@@ -68,7 +68,7 @@ export class MutantTree {
 
   /** @throws when the project is not built. */
   static async create(): Promise<MutantTree> {
-    const root = await mkdtemp(join(tmpdir(), "quorlet-mutant-"));
+    const root = tempDir();
     for (const name of folders) {
       const built = join(".build", name);
       await cp(join(projectRoot, built), join(root, built), { recursive: true, filter: isCode });

@@ -1,9 +1,8 @@
 // One suite for every engine: LMDB on real files by each package that binds it, and memory.
 import assert from "node:assert/strict";
-import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Mistake } from "../../../src/base/assert.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import {
@@ -16,8 +15,7 @@ import { LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
 import { engines } from "../storeFixture.ts";
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-engine-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 let folders = 0;
 
 const makers: readonly { readonly name: string; make(): Engine }[] = [

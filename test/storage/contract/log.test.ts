@@ -1,9 +1,8 @@
 // One suite for every log: segments on real files, segments on a disk in memory, memory alone.
 import assert from "node:assert/strict";
-import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Mistake } from "../../../src/base/assert.ts";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { FaultyDisk } from "../../../src/simulator/faultyDisk.ts";
@@ -19,8 +18,7 @@ interface Subject {
   make(): { log: RaftLog; reopen: () => RaftLog };
 }
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-log-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 let folders = 0;
 
 const subjects: readonly Subject[] = [

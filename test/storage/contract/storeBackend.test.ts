@@ -1,9 +1,8 @@
 // One suite for every store home: LMDB on real files by each package that binds it, and memory.
 import assert from "node:assert/strict";
-import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Mistake } from "../../../src/base/assert.ts";
 import { LogIndex, Term } from "../../../src/base/brand.ts";
 import { type Engine, Table, type TableRow } from "../../../src/storage/engine.ts";
@@ -27,8 +26,7 @@ const moment = (index: number, term = 1): StoreMoment => ({
   term: Term(term),
 });
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorlet-home-"));
-after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 let folders = 0;
 
 const makers: readonly { readonly name: string; make(): Made }[] = [
