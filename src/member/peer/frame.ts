@@ -34,6 +34,8 @@ export const FrameKind = {
   hash: 5,
   /** Link measurements, since protocol version 2; see member/leadership/probeFrames.ts. */
   probe: 6,
+  /** Since protocol version 2. The link consumes them (relay.ts), so `frameKind` omits them. */
+  relay: 7,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

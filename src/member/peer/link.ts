@@ -26,18 +26,13 @@ export interface PeerLink {
   sendBulk(to: MemberId, frame: Uint8Array): boolean;
   /**
    * Number of the connection that carries this peer's bulk frames. As long as it stays the same,
-   * accepted frames arrive, however long that takes. Missing: frames may be lost at any time.
+   * accepted frames arrive, however long that takes. Undefined: frames may be lost at any time.
    */
-  readonly bulkConnection?: (peer: MemberId) => number;
+  readonly bulkConnection?: (peer: MemberId) => number | undefined;
   /** Called for each frame from a peer, in order of arrival; the bytes belong to the callee. */
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
   /** Whether the peer is connected, if known. */
   connected(peer: MemberId): boolean;
-  /**
-   * Called once per lost connection when there is evidence that the peer's process has exited. This
-   * is only a hint: a proxy that restarts looks the same.
-   */
-  onGone?: ((peer: MemberId) => void) | undefined;
   /** Protocol version agreed with the peer; 0 while unknown. Missing: all peers run this release. */
   readonly versionWith?: (peer: MemberId) => number;
   /** How frames currently reach the peer. Missing: the link does not measure it. */

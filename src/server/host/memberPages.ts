@@ -72,6 +72,7 @@ export class MemberPages {
       grpc: this.stats,
       disk: this.#disk,
       link,
+      peers: () => member.members().flatMap((other) => (other.id === id ? [] : [other.id])),
       health: this.#health,
       alarms: () => member.alarms(),
       id,

@@ -5,11 +5,13 @@ import { type MemberId, noMember } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock, systemRandom } from "../../base/system.ts";
+import type { MemberEvent } from "../../member/events.ts";
 import type { LinkInfo } from "../../member/membership/memberDirectory.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
+import { RelayLink } from "../../member/peer/relay.ts";
 import { PeerTls } from "../tls/peerTls.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
-import type { PeerIdentity, PeerStanding, TurnedAway } from "../transport/handshake.ts";
+import type { Exclusion, PeerIdentity, PeerStatus } from "../transport/handshake.ts";
 import { MixedLink } from "../transport/mixed.ts";
 import { listenForPeers, type PeerAcceptor, type PeerListener } from "../transport/peerListener.ts";
 import { PortLink } from "../transport/port.ts";
@@ -32,14 +34,17 @@ export const guestsMax = 16;
 
 export interface MeshOptions {
   readonly self: PeerIdentity;
+  readonly electionTicks: number;
   /** What the member knows about another one. */
-  readonly standingOf: (id: MemberId, birth: number) => PeerStanding;
-  readonly onTurnedAway: (why: TurnedAway, peer: MemberId) => void;
+  readonly standingOf: (id: MemberId, birth: number) => PeerStatus;
+  readonly onExcluded: (why: Exclusion, peer: MemberId) => void;
   /** JSON for members that want to join. */
   readonly members: () => string;
 }
 
 export class PeerNetwork {
+  /** Receives lost connections, and evidence that a peer has exited. */
+  onEvent: ((event: MemberEvent) => void) | undefined;
   readonly #log: Log;
   /** Rate-limited, so that a caller with changing ids cannot fill the log. */
   readonly #strangers: RateLimitedLog;
@@ -48,6 +53,8 @@ export class PeerNetwork {
   #tls: PeerTls | undefined;
   #sockets: SocketLink | undefined;
   #mixed: MixedLink | undefined;
+  /** Only between processes: an injected partition between threads must not be bypassed. */
+  #relay: RelayLink | undefined;
   #members: (() => string) | undefined;
   #self: MemberId = noMember;
   /** Peers in other processes, with their addresses. */
@@ -59,11 +66,12 @@ export class PeerNetwork {
   constructor(log: Log) {
     this.#log = log;
     this.#strangers = new RateLimitedLog(log, systemClock);
+    this.#ports.onGone = (peer) => this.onEvent?.({ kind: "peerGone", peer });
   }
 
   /** The link to all peers that `attach` and `follow` have set. */
   get link(): PeerLink {
-    return this.#mixed ?? this.#ports;
+    return this.#relay ?? this.#ports;
   }
 
   /** @throws {BindError} for an address that is in use or not on this machine. */
@@ -84,7 +92,7 @@ export class PeerNetwork {
   }
 
   /** Starts to dial peers and accept their connections. Called once, before anyone uses `link`. */
-  open({ self, standingOf, onTurnedAway, members }: MeshOptions): void {
+  open({ self, electionTicks, standingOf, onExcluded, members }: MeshOptions): void {
     const sockets = new SocketLink({
       self,
       random: systemRandom,
@@ -96,12 +104,25 @@ export class PeerNetwork {
         const mayStay = standing === "stranger" && this.#admit(id, peerUrls.map(linkUrl));
         return mayStay ? "member" : standing;
       },
-      onTurnedAway,
+      onExcluded,
     });
     this.#self = self.id;
     this.#members = members;
     this.#sockets = sockets;
     this.#mixed = new MixedLink(this.#ports, sockets);
+    this.#relay = new RelayLink(this.#mixed, {
+      clock: systemClock,
+      log: this.#log,
+      timeoutTicks: electionTicks,
+      logId: self.birth ?? 0,
+      accepts: (id, logId) => standingOf(id, logId) === "member",
+    });
+    sockets.onDisconnected = (peer) => this.onEvent?.({ kind: "peerDisconnected", peer });
+    sockets.onGone = (peer) => this.onEvent?.({ kind: "peerGone", peer });
+  }
+
+  tick(): void {
+    this.#relay?.tick();
   }
 
   /** Sets the peers in other processes. Those in this process are set by `attach`. */
@@ -115,6 +136,7 @@ export class PeerNetwork {
     for (const [id, own] of this.#guests) urls.set(id, own);
     for (const id of [...this.#remotes.keys()]) if (!urls.has(id)) this.#leave(id);
     for (const [id, own] of urls) this.#dial(id, own);
+    this.#relay?.setPeers([...this.#remotes.keys()].filter((id) => !this.#guests.has(id)));
   }
 
   /** Connects a peer in this process. */

@@ -19,7 +19,7 @@ import { type BoundMethods, bindMethods } from "../api/methods.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { openHttpFrontend } from "../listener/httpFrontend.ts";
-import type { TurnedAway } from "../transport/handshake.ts";
+import type { Exclusion } from "../transport/handshake.ts";
 import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
 import { accessOf, bindClientDoor } from "./clientListeners.ts";
@@ -158,6 +158,7 @@ export class Startup {
     );
     this.#host.member = member;
     link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
+    this.#host.peers.onEvent = (event) => member.handle(event);
     return member;
   }
 
@@ -193,6 +194,7 @@ export class Startup {
     this.#loop.startTicks(this.#host.data.timing.tickMs, () => {
       // Check regularly: a member that writes nothing would otherwise continue to answer reads.
       guard?.check();
+      this.#host.peers.tick();
       member.handle({ kind: "tick" });
     });
     this.#host.stopIdleMemory = IdleMemory.watch(
@@ -232,8 +234,9 @@ export class Startup {
     if (mesh === undefined) return;
     this.#host.peers.open({
       self: { clusterId, id: MemberId(id), birth, peerUrls: mesh.urls },
+      electionTicks: this.#host.data.timing.electionTicks,
       standingOf: (peer, told) => this.#host.member?.roster.standingOf(peer, told) ?? "stranger",
-      onTurnedAway: (why, peer) => this.#onTurnedAway(why, peer),
+      onExcluded: (why, peer) => this.#onExcluded(why, peer),
       // Include members whose addition is not applied yet: one of them may be the voter that the
       // cluster needs to elect a leader.
       members: () => membersJson(clusterId, this.#host.member?.roster.links() ?? []),
@@ -247,7 +250,7 @@ export class Startup {
     if (ids.length > 0) this.#host.post({ kind: "removed", ids });
   }
 
-  #onTurnedAway(why: TurnedAway, peer: MemberId): void {
+  #onExcluded(why: Exclusion, peer: MemberId): void {
     if (why === "removed") this.#shutdown.onRemoved();
     else {
       const message = `member ${peer.toString(16)} knows this one with another data directory, and entries that it acknowledged are lost: remove this member from the cluster and add it again`;

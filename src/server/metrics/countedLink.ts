@@ -3,7 +3,7 @@
 import type { MemberId } from "../../base/brand.ts";
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { PeerLink } from "../../member/peer/link.ts";
+import type { PeerLink, PeerRoute } from "../../member/peer/link.ts";
 
 const roundTripBoundsSec = exponentialBounds(0.0001, 2, 16);
 
@@ -29,12 +29,16 @@ export class CountedLink implements PeerLink {
   readonly #options: CountedLinkOptions;
   readonly peers = new Map<MemberId, PeerCounters>();
   readonly sendLong?: (to: MemberId, frame: Uint8Array) => void;
-  readonly bulkConnection?: (peer: MemberId) => number;
+  readonly bulkConnection?: (peer: MemberId) => number | undefined;
+  readonly versionWith?: (peer: MemberId) => number;
+  readonly route?: (peer: MemberId) => PeerRoute;
 
   constructor(link: PeerLink, options: CountedLinkOptions) {
     this.#link = link;
     this.#options = options;
-    const { sendLong, bulkConnection } = link;
+    const { sendLong, bulkConnection, versionWith, route } = link;
+    if (versionWith !== undefined) this.versionWith = versionWith.bind(link);
+    if (route !== undefined) this.route = route.bind(link);
     if (bulkConnection !== undefined) this.bulkConnection = bulkConnection.bind(link);
     if (sendLong === undefined) return;
     this.sendLong = (to, frame) => {

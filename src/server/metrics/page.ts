@@ -16,6 +16,7 @@ import {
 } from "./memberFamilies.ts";
 import { readProcess, writeProcess } from "./process.ts";
 import { writeApply, writeRequests } from "./requestFamilies.ts";
+import { writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
 import { writeStill } from "./still.ts";
 import { type Labels, MetricsText } from "./text.ts";
@@ -35,6 +36,8 @@ export interface HealthNumbers {
 }
 
 export interface MetricsSources {
+  /** All other members of the cluster. */
+  readonly peers: () => readonly MemberId[];
   readonly numbers: () => MemberNumbers;
   readonly grpc: GrpcStats;
   readonly disk: DiskCounters;
@@ -78,6 +81,7 @@ export class MetricsPage {
     writeLeader(text, numbers);
     writeStill(text);
     writePeers(text, this.#sources);
+    writeRoutes(text, this.#sources.link, this.#sources.peers());
     writeAlarms(text, this.#sources.alarms());
     const receiveFailures = numbers.tally.badFrames;
     writeByPeer(text, {

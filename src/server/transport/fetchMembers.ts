@@ -2,20 +2,22 @@
 import { request as plainRequest } from "node:http";
 import { request as tlsRequest } from "node:https";
 import type { PeerTls } from "../tls/peerTls.ts";
+import { peerNames } from "./nameResolver.ts";
 import { membersPath } from "./peerListener.ts";
 
-/** Time for each peer's answer. */
-export const answerMsMax = 5_000;
-/** Most characters of an answer. */
-export const answerLengthMax = 1 << 20;
+/** Time for each peer's response. */
+const responseMsMax = 5_000;
+/** Most characters of a response. */
+const responseLengthMax = 1 << 20;
 
-/** @returns the peer's JSON; rejects if there is no valid answer. */
+/** @returns the peer's JSON; rejects if there is no valid response. */
 export function askForMembers(peerUrl: string, tls: PeerTls | undefined): Promise<string> {
   const url = `${peerUrl.replace(/^ws/, "http")}${membersPath}`;
   const ask = url.startsWith("https:") ? tlsRequest : plainRequest;
   const options = {
     agent: false,
-    signal: AbortSignal.timeout(answerMsMax),
+    lookup: peerNames.lookup,
+    signal: AbortSignal.timeout(responseMsMax),
     ...tls?.callOptions(),
   };
   return new Promise((resolve, reject) => {
@@ -25,11 +27,12 @@ export function askForMembers(peerUrl: string, tls: PeerTls | undefined): Promis
       response.on("error", reject);
       response.on("data", (part: string) => {
         text += part;
-        if (text.length > answerLengthMax) request.destroy(new Error("the answer is too long"));
+        if (text.length > responseLengthMax)
+          request.destroy(new Error(`the response exceeds ${responseLengthMax} characters`));
       });
       response.on("end", () => {
         if (response.statusCode === 200) resolve(text);
-        else reject(new Error(`${peerUrl} answers ${response.statusCode}`));
+        else reject(new Error(`${peerUrl} responded with status ${response.statusCode}`));
       });
     });
     request.on("error", reject);

@@ -1,9 +1,4 @@
-// Headers of the upgrade to a peer connection, and the reasons to refuse it.
-//
-// Of two members, the one with the lower id dials, one connection for each lane, so no negotiation
-// is needed. While it does not, the other one sends a request now and then (a knock): the dialler
-// refuses it, but learns its address, and the refusal tells why no connection exists. TLS proves
-// the identity.
+// Headers of the upgrade to a peer connection, and the reasons to reject it.
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MemberId } from "../../base/brand.ts";
 import {
@@ -27,7 +22,7 @@ const header = {
   lane: "x-quorlet-lane",
 } as const;
 /** Header that tells a refused member the reason. */
-export const refusalHeader = "x-quorlet-refused";
+export const rejectionHeader = "x-quorlet-refused";
 
 /** Most characters of a peer's own URLs, joined by commas; a longer text is ignored. */
 export const peerUrlLengthMax = 1_024;
@@ -35,8 +30,13 @@ export const peerUrlLengthMax = 1_024;
 /** The connections between two members: bulk frames never delay raft messages. */
 export type PeerLane = "main" | "bulk";
 
-/** The refusal of a knock when everything is in order. */
-export const knockAnswer = "the sender is not the one who dials";
+/** Version 1 lets only the lower ID dial. Its members compare this text, so it must not change. */
+const wrongDialler = "the sender is not the one who dials";
+export const duplicateConnection = "duplicate connection";
+
+/** Whether a rejection is part of normal operation. */
+export const isRoutine = (reason: unknown): boolean =>
+  reason === wrongDialler || reason === duplicateConnection;
 
 /** A member of a cluster. */
 export interface PeerIdentity {
@@ -51,23 +51,23 @@ export interface PeerIdentity {
 }
 
 /** What this member knows about another one. */
-export type PeerStanding =
+export type PeerStatus =
   | "member"
   | "removed"
   /** A member whose log is not the one it began with: it lost what it acknowledged. */
   | "reborn"
   | "stranger";
 
-/** Why a member has no place in the cluster any more. */
-export type TurnedAway = Extract<PeerStanding, "removed" | "reborn">;
+/** Why a member is permanently excluded from the cluster. */
+export type Exclusion = Extract<PeerStatus, "removed" | "reborn">;
 
-export interface HandshakeRefusal {
+export interface HandshakeRejection {
   readonly kind: "refused";
   readonly status: 400 | 403 | 404 | 409 | 410 | 412;
   readonly why: string;
 }
 
-export type HandshakeVerdict =
+export type HandshakeResult =
   | {
       readonly kind: "accepted";
       readonly from: MemberId;
@@ -75,10 +75,7 @@ export type HandshakeVerdict =
       /** Protocol version: the highest that both support. */
       readonly version: number;
     }
-  | HandshakeRefusal;
-
-/** Whether `self` is the one of the two that opens the connection. */
-export const dials = (self: MemberId, peer: MemberId): boolean => self < peer;
+  | HandshakeRejection;
 
 export function handshakeHeaders(
   self: PeerIdentity,
@@ -101,30 +98,34 @@ export function handshakeHeaders(
 export function checkHandshake(
   request: { readonly url?: string | undefined; readonly headers: IncomingHttpHeaders },
   self: PeerIdentity,
-  standingOf: StandingOf,
-): HandshakeVerdict {
+  standingOf: PeerStatusOf,
+): HandshakeResult {
   const { url, headers } = request;
   if (url !== peerPath) return refused(404, "no such path");
   if (headers.origin !== undefined) return refused(403, "browsers may not join the mesh");
-  const fault = judgeServer(headers, self);
+  const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault;
   const from = memberIdOf(headers[header.from]);
   if (from === undefined) return refused(400, "the sender's id is missing or malformed");
+  if (from === self.id)
+    return refused(403, "the sender is not a member: it has the ID of this one");
   const standing = standingOf(from, { birth: birthIn(headers), peerUrls: peerUrlsIn(headers) });
   if (standing === "removed") return refused(410, "the sender was removed from the cluster");
-  if (standing === "reborn") return refused(409, "the sender lost the data that it began with");
+  if (standing === "reborn")
+    return refused(409, "the sender lost the data directory with which it joined");
   if (standing === "stranger") return refused(403, "the sender is not a member");
-  if (!dials(from, self.id)) return refused(403, knockAnswer);
+  const version = versionWith(headers, self) ?? 0;
+  if (version === 1 && from > self.id) return refused(403, wrongDialler);
   const lane = laneIn(headers);
   if (lane === undefined) return refused(400, "unknown lane");
-  return { kind: "accepted", from, lane, version: versionWith(headers, self) ?? 0 };
+  return { kind: "accepted", from, lane, version };
 }
 
 /** @param told what the member says about itself. */
-export type StandingOf = (
+export type PeerStatusOf = (
   id: MemberId,
   told: { readonly birth: number; readonly peerUrls: readonly string[] },
-) => PeerStanding;
+) => PeerStatus;
 
 /** 0 if the header is missing or malformed. */
 function birthIn(headers: IncomingHttpHeaders): number {
@@ -162,17 +163,20 @@ function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
  * Reads from a refusal by a member of our own cluster whether this member has lost its place.
  * @returns undefined for any other answer.
  */
-export function turnedAway(
+export function exclusionIn(
   { statusCode, headers }: Pick<IncomingMessage, "statusCode" | "headers">,
   self: PeerIdentity,
-): TurnedAway | undefined {
+): Exclusion | undefined {
   if (headers[header.cluster] !== self.clusterId.toString(16)) return undefined;
   if (statusCode === 410) return "removed";
   return statusCode === 409 ? "reborn" : undefined;
 }
 
 /** Header lines by which the acceptor of a request identifies itself. */
-export function answerLines(self: PeerIdentity, request: IncomingHttpHeaders): readonly string[] {
+export function responseHeaders(
+  self: PeerIdentity,
+  request: IncomingHttpHeaders,
+): readonly string[] {
   const from = memberIdOf(request[header.from]);
   if (from === undefined) return [];
   return Object.entries(handshakeHeaders(self, from)).map(([name, value]) => `${name}: ${value}`);
@@ -182,33 +186,36 @@ export function answerLines(self: PeerIdentity, request: IncomingHttpHeaders): r
  * The dialler's side: checks that the expected member answered.
  * @returns the fault, if there is one.
  */
-export function answerFault(
+export function checkResponse(
   headers: IncomingHttpHeaders,
   self: PeerIdentity,
-  { peer, standingOf }: { readonly peer: MemberId; readonly standingOf: StandingOf },
+  { peer, standingOf }: { readonly peer: MemberId; readonly standingOf: PeerStatusOf },
 ): string | undefined {
-  const fault = judgeServer(headers, self);
+  const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault.why;
-  if (memberIdOf(headers[header.from]) !== peer) return "another member answered";
+  if (memberIdOf(headers[header.from]) !== peer) return "another member responded";
   const standing = standingOf(peer, { birth: birthIn(headers), peerUrls: [] });
-  return standing === "reborn" ? "the peer lost the data that it began with" : undefined;
+  return standing === "reborn"
+    ? "the peer lost the data directory with which it joined"
+    : undefined;
 }
 
-function judgeServer(
+function checkCommonHeaders(
   headers: IncomingHttpHeaders,
   self: PeerIdentity,
-): HandshakeRefusal | undefined {
+): HandshakeRejection | undefined {
   const { versions = ownVersions } = self;
   const theirs = parseVersions(headers[header.protocol]);
   if (theirs === undefined) return refused(400, "unknown protocol version");
   if (commonVersion(versions, theirs) === undefined) {
     const [own, other] = [versionsText(versions), versionsText(theirs)];
-    return refused(400, `unknown protocol version: ${other}, this member speaks ${own}`);
+    return refused(400, `unknown protocol version: ${other}, this member supports ${own}`);
   }
   if (headers[header.cluster] !== self.clusterId.toString(16)) {
-    return refused(412, "the cluster id is another one");
+    return refused(412, "cluster ID mismatch");
   }
-  if (memberIdOf(headers[header.to]) !== self.id) return refused(412, "meant for another member");
+  if (memberIdOf(headers[header.to]) !== self.id)
+    return refused(412, "the request is addressed to another member");
   return undefined;
 }
 
@@ -217,7 +224,7 @@ function memberIdOf(text: string | readonly string[] | undefined): MemberId | un
   return MemberId(BigInt(`0x${text}`));
 }
 
-const refused = (status: HandshakeRefusal["status"], why: string): HandshakeRefusal => ({
+const refused = (status: HandshakeRejection["status"], why: string): HandshakeRejection => ({
   kind: "refused",
   status,
   why,

@@ -1,7 +1,7 @@
 // PeerLink for a member with peers in its own process (ports) and in others (sockets).
 import type { MessagePort } from "node:worker_threads";
 import type { MemberId } from "../../base/brand.ts";
-import type { LinkCounters, PeerLink } from "../../member/peer/link.ts";
+import { type LinkCounters, type PeerLink, peerProtocolVersion } from "../../member/peer/link.ts";
 import type { PortLink } from "./port.ts";
 import type { SocketLink } from "./socket.ts";
 
@@ -76,6 +76,10 @@ export class MixedLink implements PeerLink {
 
   connected(peer: MemberId): boolean {
     return this.#linkTo(peer).connected(peer);
+  }
+
+  versionWith(peer: MemberId): number {
+    return this.#remote.has(peer) ? this.#sockets.versionWith(peer) : peerProtocolVersion;
   }
 
   close(): void {

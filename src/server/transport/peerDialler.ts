@@ -6,16 +6,18 @@ import type { MemberId } from "../../base/brand.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
-  answerFault,
+  checkResponse,
+  type Exclusion,
+  exclusionIn,
   handshakeHeaders,
+  isRoutine,
   type PeerIdentity,
   type PeerLane,
+  type PeerStatusOf,
   peerPath,
-  refusalHeader,
-  type StandingOf,
-  type TurnedAway,
-  turnedAway,
+  rejectionHeader,
 } from "./handshake.ts";
+import { peerNames } from "./nameResolver.ts";
 
 export interface DialTarget {
   readonly self: PeerIdentity;
@@ -25,16 +27,19 @@ export interface DialTarget {
   readonly random: Random;
   readonly log: Log;
   readonly tls: PeerTls | undefined;
-  readonly standingOf: StandingOf;
-  /** The peer says that this member has no place in the cluster any more. */
-  readonly onTurnedAway: (why: TurnedAway) => void;
+  readonly standingOf: PeerStatusOf;
+  /** The peer reports that this member is permanently excluded. */
+  readonly onExcluded: (why: Exclusion) => void;
 }
 
 export interface DialOptions {
   readonly lane: PeerLane;
-  /** If false, no retry happens until `dial` is called. */
+  /** If false, dialling stops until it is requested again. */
   readonly isWanted: () => boolean;
-  readonly onOpen: OnOpen;
+  /** Takes ownership of an open connection. */
+  readonly onOpen: (socket: WebSocket, response: IncomingMessage) => void;
+  /** Every address of the peer has refused the connection (ECONNREFUSED). */
+  readonly onRefused: () => void;
 }
 
 export interface DialLimits {
@@ -44,16 +49,14 @@ export interface DialLimits {
   readonly redialMsMax: number;
 }
 
-/**
- * Receives an open connection, to be passed to `onLost` later, and the HTTP answer that opened it.
- */
-export type OnOpen = (socket: WebSocket, answer: IncomingMessage) => void;
-
 export class PeerDialler {
   readonly #target: DialTarget;
   readonly #limits: DialLimits;
   readonly #options: DialOptions;
+  /** The attempt in progress. */
   #socket: WebSocket | undefined;
+  /** Consecutive attempts that ended with ECONNREFUSED. */
+  #refusals = 0;
   #redialTimer: NodeJS.Timeout | undefined;
   #failures = 0;
   /** Index of the address to try next, or of the last one that worked. */
@@ -70,9 +73,9 @@ export class PeerDialler {
 
   /** Does nothing if there is a connection or an attempt. */
   dial(): void {
-    if (this.#closed || this.#socket !== undefined) return;
+    if (this.#closed || this.#socket !== undefined || !this.#options.isWanted()) return;
     clearTimeout(this.#redialTimer);
-    const { self, peer, addresses, tls, standingOf, onTurnedAway } = this.#target;
+    const { self, peer, addresses, tls, standingOf, onExcluded } = this.#target;
     const address = addresses[this.#at % addresses.length] ?? "";
     const socket = new WebSocket(`${address.replace(/^http/, "ws")}${peerPath}`, {
       headers: handshakeHeaders(self, peer, this.#options.lane),
@@ -81,38 +84,49 @@ export class PeerDialler {
       maxPayload: this.#limits.frameBytesMax,
       perMessageDeflate: false,
       generateMask: zeroMask,
+      ...{ lookup: peerNames.lookup },
       ...tls?.callOptions(),
     });
     this.#socket = socket;
     let reason: string | undefined;
+    let isExpected = false;
     let answer: IncomingMessage | undefined;
     socket.on("upgrade", (response) => {
       answer = response;
-      reason = answerFault(response.headers, self, { peer, standingOf });
+      reason = checkResponse(response.headers, self, { peer, standingOf });
       if (reason !== undefined) socket.terminate();
     });
     socket.on("unexpected-response", (_request, response) => {
-      reason = refusalOf(response);
+      reason = rejectionOf(response);
+      isExpected = isRoutine(response.headers[rejectionHeader]);
       socket.terminate();
-      const verdict = turnedAway(response, self);
-      if (verdict !== undefined) onTurnedAway(verdict);
+      const verdict = exclusionIn(response, self);
+      if (verdict !== undefined) onExcluded(verdict);
     });
-    const onError = (error: Error): void =>
-      this.#onFailure(socket, { address, why: reason ?? error.message });
+    const onError = (error: Error): void => {
+      this.#socket = undefined;
+      if (this.#closed || !this.#options.isWanted()) return;
+      // A name with several addresses fails with one error for each.
+      const causes: readonly Error[] = error instanceof AggregateError ? error.errors : [error];
+      if (!isExpected)
+        this.#onFailure(address, reason ?? causes.map(({ message }) => message).join("; "));
+      this.#refusals = isRefused(causes) ? this.#refusals + 1 : 0;
+      if (this.#refusals >= addresses.length) this.#options.onRefused();
+      this.dialLater();
+    };
     socket.on("error", onError);
     socket.on("open", () => {
       socket.off("error", onError);
-      this.#failures = 0;
-      this.#reasons.clear();
+      this.#socket = undefined;
       if (answer !== undefined) this.#options.onOpen(socket, answer);
     });
   }
 
-  /** Call it when an open connection has ended. */
-  onLost(socket: WebSocket): void {
-    if (socket !== this.#socket) return;
-    this.#socket = undefined;
-    this.#redialLater();
+  /** Resets the backoff once a connection has opened, in either direction. */
+  onConnected(): void {
+    this.#failures = 0;
+    this.#refusals = 0;
+    this.#reasons.clear();
   }
 
   close(): void {
@@ -121,11 +135,8 @@ export class PeerDialler {
     this.#socket?.terminate();
   }
 
-  #onFailure(socket: WebSocket, { address, why }: { address: string; why: string }): void {
-    if (socket !== this.#socket) return;
-    this.#socket = undefined;
+  #onFailure(address: string, why: string): void {
     this.#at++;
-    if (this.#closed) return;
     const { log, peer } = this.#target;
     const { lane } = this.#options;
     // Log each address once for each reason, not once for each attempt: a peer may be down for
@@ -139,20 +150,25 @@ export class PeerDialler {
       failures: this.#failures,
     });
     this.#reasons.set(address, why);
-    this.#redialLater();
   }
 
-  #redialLater(): void {
+  /** Dials after the next backoff interval. */
+  dialLater(): void {
     if (this.#closed) return;
+    clearTimeout(this.#redialTimer);
     const { redialMsMin, redialMsMax } = this.#limits;
     const delayMs = Math.min(redialMsMax, redialMsMin * 2 ** Math.min(this.#failures, 30));
     this.#failures++;
     const half = Math.floor(delayMs / 2);
     const jitterMs = this.#target.random.integer(half + 1);
-    this.#redialTimer = setTimeout(() => {
-      if (this.#options.isWanted()) this.dial();
-    }, delayMs - jitterMs);
+    this.#redialTimer = setTimeout(() => this.dial(), delayMs - jitterMs);
   }
+}
+
+/** An address that timed out may belong to a running peer, whatever the others report. */
+function isRefused(causes: readonly NodeJS.ErrnoException[]): boolean {
+  const codes = causes.map(({ code }) => code);
+  return codes.includes("ECONNREFUSED") && !codes.includes("ETIMEDOUT");
 }
 
 // Masks protect proxies from plain text that an attacker chose in a browser; members have neither
@@ -161,7 +177,7 @@ function zeroMask(mask: Buffer): void {
   mask.fill(0);
 }
 
-function refusalOf(response: IncomingMessage): string {
-  const why = response.headers[refusalHeader];
+function rejectionOf(response: IncomingMessage): string {
+  const why = response.headers[rejectionHeader];
   return `refused with ${response.statusCode}: ${typeof why === "string" ? why : "no reason given"}`;
 }

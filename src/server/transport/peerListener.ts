@@ -49,7 +49,7 @@ export async function listenForPeers(
   const { tls, host, port: wantedPort, reusePort = false } = options;
   const server = serverOf(tls, async (request, response) => {
     const why = await tls?.addressFault(request.socket);
-    if (why === undefined) answer(link, request, response);
+    if (why === undefined) respond(link, request, response);
     else response.writeHead(403, { connection: "close" }).end(why);
   });
   server.maxConnections = peerConnectionsMax;
@@ -71,12 +71,12 @@ export async function listenForPeers(
   return { port, close: () => closed(server) };
 }
 
-function answer(link: PeerAcceptor, request: IncomingMessage, response: ServerResponse): void {
+function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerResponse): void {
   response.setHeader("connection", "close");
-  const isQuestion = request.method === "GET" && request.url === membersPath;
+  const isMemberList = request.method === "GET" && request.url === membersPath;
   // Refuse pages in browsers.
-  if (!isQuestion || request.headers.origin !== undefined) {
-    response.writeHead(426).end();
+  if (!isMemberList || request.headers.origin !== undefined) {
+    response.writeHead(426, { upgrade: "websocket", connection: "Upgrade, close" }).end();
     return;
   }
   const members = link.members?.();

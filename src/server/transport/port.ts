@@ -7,7 +7,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
-import type { LinkCounters, PeerLink } from "../../member/peer/link.ts";
+import type { LinkCounters, PeerLink, PeerRoute } from "../../member/peer/link.ts";
 import { postBytes } from "../../protocol/batch/postBytes.ts";
 
 export interface PortLinkLimits {
@@ -30,6 +30,7 @@ export const frameOverheadBytes = 256;
 
 export class PortLink implements PeerLink {
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
+  onGone: ((peer: MemberId) => void) | undefined;
   readonly #limits: PortLinkLimits;
   readonly #ports = new Map<MemberId, PeerPort>();
   /** Peers to which frames are dropped: an injected fault. */
@@ -56,7 +57,10 @@ export class PortLink implements PeerLink {
       this.#badFrames++;
     });
     port.on("close", () => {
-      if (this.#ports.get(peer) === peerPort) this.#ports.delete(peer);
+      if (this.#ports.get(peer) !== peerPort) return;
+      this.#ports.delete(peer);
+      // Nothing crosses an injected partition, not even the news of an exit.
+      if (!this.#muted.has(peer)) this.onGone?.(peer);
     });
   }
 
@@ -88,6 +92,11 @@ export class PortLink implements PeerLink {
 
   connected(peer: MemberId): boolean {
     return this.#ports.has(peer);
+  }
+
+  route(peer: MemberId): PeerRoute {
+    const isUp = this.#ports.has(peer) && !this.#muted.has(peer);
+    return { state: isUp ? "direct" : "down", roundTripMs: undefined };
   }
 
   close(): void {

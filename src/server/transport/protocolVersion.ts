@@ -1,8 +1,9 @@
-// Versions of the peer protocol; docs/wire.md describes them.
+// Versions of the peer protocol (docs/internals/peer-protocol.md).
 //
 // Each side names the range that it supports, and both choose the highest version in common.
 // Members of two releases with overlapping ranges therefore run side by side during a rolling
 // upgrade.
+import { peerProtocolVersion } from "../../member/peer/link.ts";
 
 export interface ProtocolVersions {
   readonly min: number;
@@ -10,7 +11,7 @@ export interface ProtocolVersions {
 }
 
 /** Supported by this release. */
-export const ownVersions: ProtocolVersions = { min: 1, max: 1 };
+export const ownVersions: ProtocolVersions = { min: 1, max: peerProtocolVersion };
 
 /** As in the header: "1-3", or "1" for a single version. */
 export const versionsText = ({ min, max }: ProtocolVersions): string =>

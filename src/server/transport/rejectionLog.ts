@@ -12,22 +12,22 @@ export interface Refused {
 
 export class RejectionLog {
   readonly #log: Log;
-  readonly #seldom: RateLimitedLog;
+  readonly #rateLimited: RateLimitedLog;
 
   constructor(log: Log, clock: Clock = steadyClock) {
     this.#log = log;
-    this.#seldom = new RateLimitedLog(log, clock);
+    this.#rateLimited = new RateLimitedLog(log, clock);
   }
 
   /** @param expected whether this refusal is part of normal operation. */
   note({ who, why }: Refused, expected: boolean): void {
     const message = "refused a peer connection";
     if (expected) this.#log.debug(message, { who, why });
-    else this.#seldom.warn(`${who} ${why}`, message, { who, why });
+    else this.#rateLimited.warn(`${who} ${why}`, message, { who, why });
   }
 
   /** The sender was accepted: log its next refusal again. */
   forget(who: string): void {
-    this.#seldom.forget(`${who} `);
+    this.#rateLimited.forget(`${who} `);
   }
 }

@@ -48,7 +48,7 @@ test("a voter with another log is known although nobody remembers the first in m
   const asThree = (birth: number) => handshakeHeaders({ clusterId, id: three.id, birth }, one.id);
   // Alone of three: nothing can be committed, so no birth is in any log.
   const start = () => cluster.spawn({ name: "m1", dataDir: cluster.dataDir("m1"), token });
-  const known = three.id < one.id ? 101 : 403;
+  const known = 101;
   const url = cluster.peerUrl(0);
   const first = start();
   assert.equal(await introduce(url, asThree(7)), known, "its first log");

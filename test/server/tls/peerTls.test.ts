@@ -55,7 +55,8 @@ async function open(t: TestContext, { caller, called }: Ends): Promise<Opened> {
     const made = new SocketLink({
       self: { clusterId: 9n, id },
       random: new Prng(Number(id)),
-      log,
+      // Member 2 also dials, in vain: only what its TLS layer logs is of interest.
+      log: id === one ? log : silentLog,
       limits: { redialMsMin: 1, redialMsMax: 4 },
       ...(tls && { tls }),
     });

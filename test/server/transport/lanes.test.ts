@@ -10,7 +10,6 @@ import { Prng } from "../../../src/base/prng.ts";
 import { seldomKindsMax, seldomMs } from "../../../src/base/rateLimitedLog.ts";
 import { handshakeHeaders } from "../../../src/server/transport/handshake.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
-import { Prober } from "../../../src/server/transport/prober.ts";
 import type { ProtocolVersions } from "../../../src/server/transport/protocolVersion.ts";
 import { RejectionLog } from "../../../src/server/transport/rejectionLog.ts";
 import { SocketLink } from "../../../src/server/transport/socket.ts";
@@ -19,6 +18,7 @@ import { turnsUntil } from "../../support/turns.ts";
 const clusterId = 0xabcn;
 const one = MemberId(1n);
 const two = MemberId(2n);
+const nowhere = "http://127.0.0.1:1";
 
 interface Told {
   readonly versions?: ProtocolVersions;
@@ -29,6 +29,7 @@ interface Told {
 interface Standing {
   readonly link: SocketLink;
   readonly url: string;
+  stopListening(): void;
 }
 
 async function member(t: TestContext, id: MemberId, told: Told = {}): Promise<Standing> {
@@ -44,7 +45,11 @@ async function member(t: TestContext, id: MemberId, told: Told = {}): Promise<St
     link.close();
     return listener.close();
   });
-  return { link, url: `http://127.0.0.1:${listener.port}` };
+  return {
+    link,
+    url: `http://127.0.0.1:${listener.port}`,
+    stopListening: () => void listener.close(),
+  };
 }
 
 interface Line {
@@ -128,7 +133,7 @@ test("long frames keep their order, and a heartbeat overtakes them", async (t) =
   assert.deepEqual(got, [7, 1, longBytes, 2, longBytes, 3]);
 });
 
-test("bulk goes both ways over the connection that the lower id opened", async (t) => {
+test("bulk goes both ways over one connection", async (t) => {
   const [low, high] = [await member(t, one), await member(t, two)];
   const got: string[] = [];
   low.link.onFrame = (from, frame) => got.push(`1 from ${from}: ${frame}`);
@@ -154,38 +159,77 @@ test("a bulk connection that breaks is opened again, and the main one lives on",
   await turnsUntil(() => link.sendBulk(two, Uint8Array.of(1)), "and used");
 });
 
-test("both dial at once, in either order: one connection for each lane, the same for both", async (t) => {
+test("when both peers dial at once, no frame is lost or duplicated", async (t) => {
   for (const lowFirst of [true, false]) {
     const [low, high] = [await member(t, one), await member(t, two)];
-    const heard: string[] = [];
-    low.link.onFrame = () => heard.push("low");
-    high.link.onFrame = () => heard.push("high");
-    const target = { peer: one, addresses: [low.url], random: new Prng(5), log: silentLog };
-    // The higher id's way of dialling, as often as it can.
-    const knocker = new Prober(
-      {
-        ...target,
-        self: { clusterId, id: two },
-        tls: undefined,
-        standingOf: () => "member" as const,
-        onTurnedAway: () => assert.fail("turned away"),
-      },
-      () => false,
-      1,
-    );
-    t.after(() => knocker.close());
-    const calls = [() => low.link.setPeer(two, high.url), () => high.link.setPeer(one, low.url)];
-    for (const call of lowFirst ? calls : calls.toReversed()) call();
-    const refused = (): number => low.link.counters.refusedHandshakes;
-    await turnsUntil(() => low.link.connected(two) && high.link.connected(one), "they meet");
-    const before = refused();
-    await turnsUntil(() => refused() > before + 2, "the other one dials on");
-    assert.ok(low.link.connected(two) && high.link.connected(one), "and that changes nothing");
-    low.link.send(two, Uint8Array.of(1));
-    high.link.send(one, Uint8Array.of(1));
-    await turnsUntil(() => heard.length === 2, "frames arrive");
-    assert.deepEqual(new Set(heard), new Set(["low", "high"]), "each once");
-    knocker.close();
+    const sides = [
+      { link: low.link, peer: two, url: high.url, sent: 0, received: [] as number[] },
+      { link: high.link, peer: one, url: low.url, sent: 0, received: [] as number[] },
+    ];
+    let disconnects = 0;
+    for (const { link, peer, url, received } of lowFirst ? sides : sides.toReversed()) {
+      link.onFrame = (_from, frame) => received.push(...frame);
+      link.onDisconnected = () => disconnects++;
+      link.setPeer(peer, url);
+    }
+    const count = 200;
+    await turnsUntil(() => {
+      for (const side of sides) {
+        const { link, peer } = side;
+        if (side.sent < count && link.connected(peer)) link.send(peer, Uint8Array.of(side.sent++));
+      }
+      return sides.every(({ received }) => received.length >= count);
+    }, "all frames arrive");
+    for (const { received } of sides)
+      assert.deepEqual([received.length, new Set(received).size], [count, count]);
+    assert.equal(disconnects, 0);
+  }
+});
+
+test("a member that cannot be dialled opens both connections, whatever its ID", async (t) => {
+  for (const [hiddenId, openId] of [
+    [one, two],
+    [two, one],
+  ] as const) {
+    const [hidden, open] = [await member(t, hiddenId), await member(t, openId)];
+    const received: number[] = [];
+    hidden.link.onFrame = (_from, frame) => received.push(...frame);
+    open.link.setPeer(hiddenId, nowhere);
+    hidden.link.setPeer(openId, open.url);
+    await turnsUntil(() => open.link.sendBulk(hiddenId, Uint8Array.of(1)), "bulk connection");
+    open.link.send(hiddenId, Uint8Array.of(2));
+    await turnsUntil(() => received.length === 2, "both frames");
+    assert.deepEqual(received.toSorted(), [1, 2]);
+  }
+});
+
+test("a peer is reported as gone only after a lost connection and a refused reconnect", async (t) => {
+  for (const [ownId, peerId] of [
+    [one, two],
+    [two, one],
+  ] as const) {
+    const lines: Line[] = [];
+    const [own, peer] = [await member(t, ownId, { log: noting(lines) }), await member(t, peerId)];
+    const gone: MemberId[] = [];
+    own.link.onGone = (id) => gone.push(id);
+    // More attempts than fit into the grace period.
+    const manyAttempts = (): Promise<void> => {
+      lines.length = 0;
+      return turnsUntil(() => lines.length > 100, "more attempts");
+    };
+    own.link.setPeer(peerId, nowhere);
+    await manyAttempts();
+    assert.equal(gone.length, 0, "it was never connected");
+    own.link.setPeer(peerId, nowhere, peer.url);
+    peer.link.setPeer(ownId, own.url);
+    await turnsUntil(() => own.link.connected(peerId), "connected");
+    peer.link.close();
+    await manyAttempts();
+    assert.equal(gone.length, 0, "one of its addresses still listens");
+    peer.stopListening();
+    await turnsUntil(() => gone.length > 0, "the report");
+    await manyAttempts();
+    assert.deepEqual(gone, [peerId]);
   }
 });
 
@@ -207,14 +251,13 @@ test("an older and a newer release speak the highest version that both know", as
 
 test("trap: a peer of an unknown version is refused, once in the log of both", async (t) => {
   const rows = [
-    { low: { min: 1, max: 1 }, high: { min: 2, max: 3 }, says: /: 1, this member speaks 2-3$/ },
-    { low: { min: 5, max: 6 }, high: { min: 2, max: 3 }, says: /: 5-6, this member speaks 2-3$/ },
+    { low: { min: 1, max: 1 }, high: { min: 2, max: 3 }, says: /: 1, this member supports 2-3$/ },
+    { low: { min: 5, max: 6 }, high: { min: 2, max: 3 }, says: /: 5-6, this member supports 2-3$/ },
   ];
   for (const { low, high, says } of rows) {
     const lines = { low: [] as Line[], high: [] as Line[] };
     const a = await member(t, one, { versions: low, log: noting(lines.low) });
     const b = await member(t, two, { versions: high, log: noting(lines.high) });
-    b.link.setPeer(one, a.url);
     a.link.setPeer(two, b.url);
     await turnsUntil(() => lines.low.length > 3 && lines.high.length > 3, "it tries on");
     for (const said of [lines.low, lines.high]) {
@@ -227,30 +270,14 @@ test("trap: a peer of an unknown version is refused, once in the log of both", a
   }
 });
 
-test("bad peer: whoever only waits to be called learns that it is a stranger", async (t) => {
+test("bad peer: a member with the higher ID logs once that it is in another cluster", async (t) => {
   const { url } = await member(t, one);
   const lines: Line[] = [];
-  const target = { peer: one, addresses: [url], random: new Prng(5), log: noting(lines) };
-  let asked = 0;
-  const knocker = new Prober(
-    {
-      ...target,
-      self: { clusterId: 5n, id: two },
-      tls: undefined,
-      standingOf: () => "member" as const,
-      onTurnedAway: () => assert.fail("turned away"),
-    },
-    () => {
-      asked++;
-      return false;
-    },
-    1,
-  );
-  t.after(() => knocker.close());
-  await turnsUntil(() => lines.length > 0, "it says so");
-  const before = asked;
-  await turnsUntil(() => asked > before + 20, "it goes on");
-  assert.deepEqual(lines, [{ level: "warn", why: "412: the cluster id is another one" }]);
+  const { link } = await member(t, two, { clusterId: 5n, log: noting(lines) });
+  link.setPeer(one, url);
+  await turnsUntil(() => lines.length > 5, "it retries");
+  const warnings = lines.filter(({ level }) => level === "warn").map(({ why }) => why);
+  assert.deepEqual(warnings, ["refused with 412: cluster ID mismatch"]);
 });
 
 test("bad peer: refusals are loud once for each sender and reason in an interval, whoever comes", () => {

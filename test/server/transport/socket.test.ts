@@ -9,12 +9,11 @@ import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import {
   handshakeHeaders,
-  type PeerStanding,
+  type PeerStatus,
   peerPath,
   peerUrlLengthMax,
 } from "../../../src/server/transport/handshake.ts";
 import { listenForPeers, membersPath } from "../../../src/server/transport/peerListener.ts";
-import { Prober } from "../../../src/server/transport/prober.ts";
 import { SocketLink, type SocketLinkLimits } from "../../../src/server/transport/socket.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
@@ -85,12 +84,16 @@ test("strangers are refused with a reason", async (t) => {
     { path: "/", headers: goodHeaders, status: 404, why: /path/ },
     { headers: { ...goodHeaders, origin: "http://evil" }, status: 403, why: /browsers/ },
     { headers: {}, status: 400, why: /protocol version/ },
-    { headers: { ...goodHeaders, "x-quorlet-protocol": "2" }, status: 400, why: /protocol/ },
-    { headers: from(1n, two, 0xabdn), status: 412, why: /cluster id/ },
+    { headers: { ...goodHeaders, "x-quorlet-protocol": "99" }, status: 400, why: /protocol/ },
+    { headers: from(1n, two, 0xabdn), status: 412, why: /cluster ID/ },
     { headers: from(1n, three), status: 412, why: /another member/ },
     { headers: from(9n), status: 403, why: /not a member/ },
     { headers: from(0n), status: 403, why: /not a member/ },
-    { headers: from(3n), status: 403, why: /not the one who dials/ },
+    {
+      headers: { ...from(3n), "x-quorlet-protocol": "1" },
+      status: 403,
+      why: /not the one who dials/,
+    },
     { headers: from(2n), status: 403, why: /not a member/ },
     { headers: { ...goodHeaders, "x-quorlet-from": "-1" }, status: 400, why: /malformed/ },
     {
@@ -109,8 +112,8 @@ test("strangers are refused with a reason", async (t) => {
   assert.equal(link.connected(one), false);
 });
 
-test("bad peer: a removed member is told so, by whoever it dials or knocks at", async (t) => {
-  const standings = new Map<MemberId, PeerStanding>([
+test("bad peer: a removed member learns of its removal from any peer that it dials", async (t) => {
+  const standings = new Map<MemberId, PeerStatus>([
     [one, "removed"],
     [three, "reborn"],
   ]);
@@ -137,29 +140,22 @@ test("bad peer: a removed member is told so, by whoever it dials or knocks at", 
     random: new Prng(2),
     log: silentLog,
     limits: brisk,
-    onTurnedAway: (why, peer) => told.push(`1 ${why} by ${peer}`),
+    onExcluded: (why, peer) => told.push(`1 ${why} by ${peer}`),
   });
   t.after(() => link.close());
   link.setPeer(two, `http://127.0.0.1:${listener.port}`);
   await turnsUntil(() => told.length > 0, "the one that dials");
   assert.equal(told[0], "1 removed by 2");
   assert.equal(seen[0], "1 7 http://me:1");
-  const knocker = new Prober(
-    {
-      self: { clusterId, id: three },
-      peer: two,
-      random: new Prng(3),
-      log: silentLog,
-      addresses: [`ws://127.0.0.1:${listener.port}`],
-      tls: undefined,
-      standingOf: () => "member",
-      onTurnedAway: (why) => told.push(`3 ${why}`),
-    },
-    () => false,
-    5,
-  );
-  t.after(() => knocker.close());
-  await turnsUntil(() => told.includes("3 reborn"), "the one that waits to be dialled");
+  const higher = new SocketLink({
+    self: { clusterId, id: three },
+    random: new Prng(3),
+    log: silentLog,
+    onExcluded: (why) => told.push(`3 ${why}`),
+  });
+  t.after(() => higher.close());
+  higher.setPeer(two, `ws://127.0.0.1:${listener.port}`);
+  await turnsUntil(() => told.includes("3 reborn"), "the member with the higher ID");
 });
 
 test("every address of a peer is dialled in turn, and each says once why it fails", async (t) => {
@@ -244,7 +240,8 @@ test("who is about to join may ask for the members, a page in a browser may not"
   assert.equal(await (await fetch(url)).text(), members);
   assert.equal((await fetch(url, { headers: { origin: "http://evil" } })).status, 426);
   assert.equal((await fetch(url, { method: "POST" })).status, 426);
-  assert.equal((await fetch(`${url}/else`)).status, 426);
+  const other = await fetch(`${url}/else`);
+  assert.deepEqual([other.status, other.headers.get("upgrade")], [426, "websocket"]);
 });
 
 test("a removed member loses its connection and is refused", async (t) => {
@@ -342,8 +339,8 @@ test("a dialler hears why it was refused and keeps trying", async (t) => {
 
 test("an answer of somebody else is not believed", async (t) => {
   const rows = [
-    { headers: handshakeHeaders({ clusterId, id: three }, one), why: /another member answered/ },
-    { headers: handshakeHeaders({ clusterId: 1n, id: two }, one), why: /cluster id/ },
+    { headers: handshakeHeaders({ clusterId, id: three }, one), why: /another member responded/ },
+    { headers: handshakeHeaders({ clusterId: 1n, id: two }, one), why: /cluster ID/ },
     { headers: handshakeHeaders({ clusterId, id: two }, three), why: /another member/ },
     { headers: {}, why: /protocol version/ },
   ];

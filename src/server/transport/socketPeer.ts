@@ -1,0 +1,188 @@
+// The two WebSocket connections to one peer. Both members dial a connection that is missing; if both
+// succeed, both keep the one that the lower ID dialled.
+import type { Socket } from "node:net";
+import type { WebSocket } from "ws";
+import { type PeerLane, versionWith } from "./handshake.ts";
+import { type DialLimits, type DialTarget, PeerDialler } from "./peerDialler.ts";
+
+export interface PeerLimits extends DialLimits {
+  /** A connection is closed after this many pings without a byte from the peer. */
+  readonly silentBeatsMax: number;
+  /**
+   * Time for a peer that refuses connections to dial this member before it is reported as gone. It
+   * does so if only the proxy in front of it has stopped.
+   */
+  readonly goneAfterMs: number;
+}
+
+interface PeerEvents {
+  onMessage(socket: WebSocket, data: Buffer, isBinary: boolean): void;
+  onError(error: Error): void;
+  onDisconnected(): void;
+  onGone(): void;
+}
+
+interface Connection {
+  readonly socket: WebSocket;
+  /** Its `bytesRead` shows that the peer is alive even before a long frame is complete. */
+  readonly stream: Socket;
+  readonly isOutgoing: boolean;
+  readonly version: number;
+}
+
+interface Lane {
+  readonly dialler: PeerDialler;
+  connection: Connection | undefined;
+  /** A duplicate that is only read until it closes, so that no frame is lost. */
+  retired: WebSocket | undefined;
+  /** Identifies the connection; 0 before the first. */
+  number: number;
+  bytesRead: number;
+  silentBeats: number;
+}
+
+let connectionCount = 0;
+
+export class SocketPeer {
+  readonly main: Lane;
+  readonly bulk: Lane;
+  /** Protocol version of the latest connection; 0 before the first. */
+  version = 0;
+  readonly #hasLowerId: boolean;
+  readonly #limits: PeerLimits;
+  readonly #events: PeerEvents;
+  /** Set from the loss of the main connection until the peer is back or reported as gone. */
+  #isSuspect = false;
+  #goneTimer: NodeJS.Timeout | undefined;
+
+  constructor(target: DialTarget, limits: PeerLimits, events: PeerEvents) {
+    this.#hasLowerId = target.self.id < target.peer;
+    this.#limits = limits;
+    this.#events = events;
+    this.main = this.#newLane("main", target);
+    this.bulk = this.#newLane("bulk", target);
+  }
+
+  /** Whether an incoming connection would lose against the current one. */
+  rejectsIncoming(name: PeerLane): boolean {
+    const { connection } = this[name];
+    if (!this.#hasLowerId || connection?.isOutgoing !== true) return false;
+    // If the peer dials because it has restarted, its host resets the old connection now.
+    connection.socket.ping();
+    return true;
+  }
+
+  /** Takes ownership of an open connection. */
+  adopt(name: PeerLane, connection: Connection): void {
+    const lane = this[name];
+    const older = lane.connection;
+    this.#listen(lane, connection);
+    // The side that dialled has abandoned its older connection.
+    if (older?.isOutgoing === connection.isOutgoing) older.socket.terminate();
+    else if (older !== undefined) {
+      const wins = connection.isOutgoing === this.#hasLowerId;
+      this.#retire(lane, (wins ? older : connection).socket);
+      if (!wins) return;
+    }
+    lane.connection = connection;
+    lane.number = ++connectionCount;
+    lane.silentBeats = 0;
+    lane.dialler.onConnected();
+    this.version = connection.version;
+    if (lane !== this.main) return;
+    this.#endSuspicion();
+    if (connection.isOutgoing) this.bulk.dialler.dial();
+    else this.bulk.dialler.dialLater();
+  }
+
+  /** Pings the peer, and closes connections that have been silent for too long. */
+  heartbeat(): void {
+    for (const lane of [this.main, this.bulk]) {
+      if (lane.connection === undefined) continue;
+      const { socket, stream } = lane.connection;
+      if (stream.bytesRead !== lane.bytesRead) lane.silentBeats = 0;
+      lane.bytesRead = stream.bytesRead;
+      if (lane.silentBeats++ >= this.#limits.silentBeatsMax) socket.terminate();
+      else socket.ping();
+    }
+  }
+
+  /** @param how "close" still delivers the frames that were sent. */
+  close(how: "close" | "terminate"): void {
+    this.#endSuspicion();
+    for (const lane of [this.main, this.bulk]) {
+      lane.dialler.close();
+      lane.retired?.terminate();
+      lane.connection?.socket[how]();
+      lane.retired = undefined;
+      lane.connection = undefined;
+    }
+  }
+
+  #newLane(name: PeerLane, target: DialTarget): Lane {
+    const dialler = new PeerDialler(target, this.#limits, {
+      lane: name,
+      isWanted: () =>
+        this[name].connection === undefined &&
+        (name === "main" || this.main.connection !== undefined),
+      onOpen: (socket, { headers, socket: stream }) => {
+        const version = versionWith(headers, target.self) ?? 0;
+        this.adopt(name, { socket, stream, version, isOutgoing: true });
+      },
+      onRefused: () => this.#onRefused(),
+    });
+    return {
+      dialler,
+      connection: undefined,
+      retired: undefined,
+      number: 0,
+      bytesRead: 0,
+      silentBeats: 0,
+    };
+  }
+
+  #listen(lane: Lane, connection: Connection): void {
+    const { socket } = connection;
+    const openedMs = performance.now();
+    socket.on("message", (data: Buffer, isBinary: boolean) => {
+      if (lane.connection === connection || lane.retired === socket) {
+        this.#events.onMessage(socket, data, isBinary);
+      }
+    });
+    socket.on("error", (error) => this.#events.onError(error));
+    socket.on("close", () => {
+      if (lane.retired === socket) lane.retired = undefined;
+      if (lane.connection !== connection) return;
+      lane.connection = undefined;
+      this.#events.onDisconnected();
+      if (lane === this.main) this.#isSuspect = true;
+      // A peer that closes every connection immediately must not cause a busy loop.
+      const wasStable = performance.now() - openedMs > this.#limits.redialMsMin;
+      if (lane === this.main && wasStable) lane.dialler.dial();
+      else lane.dialler.dialLater();
+    });
+  }
+
+  #retire(lane: Lane, socket: WebSocket): void {
+    lane.retired?.terminate();
+    lane.retired = socket;
+    // The lower ID is the last to see its own connection open, so both sides have switched by now.
+    if (this.#hasLowerId) socket.close();
+  }
+
+  #onRefused(): void {
+    if (!this.#isSuspect) return;
+    this.#goneTimer ??= setTimeout(() => {
+      this.#goneTimer = undefined;
+      if (this.bulk.connection !== undefined) return;
+      this.#isSuspect = false;
+      this.#events.onGone();
+    }, this.#limits.goneAfterMs);
+  }
+
+  #endSuspicion(): void {
+    this.#isSuspect = false;
+    clearTimeout(this.#goneTimer);
+    this.#goneTimer = undefined;
+  }
+}

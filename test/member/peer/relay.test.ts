@@ -1,0 +1,98 @@
+// Relaying between members over a network that delivers frames immediately.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemberId } from "../../../src/base/brand.ts";
+import { silentLog } from "../../../src/base/ports.ts";
+import { FrameKind } from "../../../src/member/peer/frame.ts";
+import { RelayLink } from "../../../src/member/peer/relay.ts";
+
+const timeoutTicks = 10;
+const idOf = (n: number): MemberId => MemberId(BigInt(n));
+
+function network(count: number, { old = 0, lostData = 0 } = {}) {
+  const ids = Array.from({ length: count }, (_, i) => idOf(i + 1));
+  /** Directions that drop frames silently, such as "1>2". */
+  const dropped = new Set<string>();
+  const received: string[] = [];
+  const link = (n: number | bigint): RelayLink => links[Number(n) - 1] ?? assert.fail();
+  const links = ids.map((id) => {
+    const send = (to: MemberId, frame: Uint8Array): boolean => {
+      assert.ok(to !== idOf(old) || frame[1] !== FrameKind.relay, "version 1 gets no relay frames");
+      if (!dropped.has(`${id}>${to}`)) link(to).receive(id, frame);
+      return true;
+    };
+    const relay = new RelayLink(
+      {
+        send,
+        sendLong: send,
+        sendBulk: send,
+        onFrame: undefined,
+        bulkConnection: () => 1,
+        connected: () => true,
+        close: () => {},
+        versionWith: (peer) => ([id, peer].includes(idOf(old)) ? 1 : 2),
+      },
+      {
+        clock: { nowMs: () => 0 },
+        log: silentLog,
+        timeoutTicks,
+        logId: id === idOf(lostData) ? 99 : Number(id),
+        accepts: (peer, logId) => logId === Number(peer),
+      },
+    );
+    relay.setPeers(ids.filter((other) => other !== id));
+    relay.onFrame = (from, frame) => received.push(`${from}>${id}: ${frame}`);
+    return relay;
+  });
+  /** @returns the route from member 1 to member 2. */
+  const routeAfter = (ticks: number): string => {
+    for (let i = 0; i < ticks; i++) for (const each of links) each.tick();
+    return link(1).route(idOf(2)).state;
+  };
+  return { link, dropped, received, routeAfter };
+}
+
+test("all kinds of frames are relayed when one or both directions fail", () => {
+  for (const directions of [["1>2"], ["2>1"], ["1>2", "2>1"]]) {
+    const { link, dropped, received, routeAfter } = network(3);
+    assert.equal(routeAfter(30), "direct");
+    for (const direction of directions) dropped.add(direction);
+    assert.equal(routeAfter(15), "relayed");
+    link(1).send(idOf(2), Uint8Array.of(1));
+    link(2).sendLong?.(idOf(1), Uint8Array.of(2));
+    assert.ok(link(1).sendBulk(idOf(2), Uint8Array.of(3)));
+    assert.deepEqual(received, ["1>2: 1", "2>1: 2", "1>2: 3"]);
+    assert.equal(link(1).bulkConnection(idOf(2)), undefined, "a relay may drop chunks");
+    dropped.clear();
+    assert.equal(routeAfter(5), "relayed", "the direct link must first stay up");
+    assert.equal(routeAfter(timeoutTicks), "direct");
+  }
+});
+
+test("a relay that fails is replaced, but never by two hops", () => {
+  const { link, dropped, received, routeAfter } = network(4);
+  dropped.add("1>2");
+  assert.equal(routeAfter(15), "relayed");
+  dropped.add("3>2");
+  assert.equal(routeAfter(15), "relayed");
+  link(1).send(idOf(2), Uint8Array.of(1));
+  dropped.add("1>4");
+  assert.equal(routeAfter(60), "down");
+  link(1).send(idOf(2), Uint8Array.of(2));
+  assert.deepEqual(received, ["1>2: 1"]);
+});
+
+test("nothing is relayed with protocol version 1, or for a member that lost its data", () => {
+  for (const options of [{ old: 2 }, { old: 3 }, { lostData: 1 }, { lostData: 2 }]) {
+    const { dropped, routeAfter } = network(3, options);
+    dropped.add("1>2");
+    assert.notEqual(routeAfter(60), "relayed", JSON.stringify(options));
+  }
+});
+
+test("malformed relay frames are passed to the member, which counts them", () => {
+  const { link, received } = network(3);
+  const bodies = [[], [0], [1, 2], [2, 0], [3, ...new Array(30).fill(255)], [9]];
+  for (const body of bodies) link(1).receive(idOf(2), Uint8Array.of(1, FrameKind.relay, ...body));
+  assert.equal(received.length, bodies.length);
+});
