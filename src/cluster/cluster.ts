@@ -390,16 +390,18 @@ export class Cluster implements AsyncDisposable {
     this.#waiters.wake();
   }
 
-  async #boot(supervisor: Supervisor): Promise<void> {
-    if (this.#home === undefined) return;
+  /** @returns whether the member's thread was started. */
+  async #boot(supervisor: Supervisor): Promise<boolean> {
+    if (this.#home === undefined) return false;
     try {
-      supervisor.start(await this.#home.boot(supervisor.id), {
+      return await supervisor.boot(this.#home, () => ({
         clientUrls: [this.#urlOf(supervisor)],
         members: this.#memberInfos(),
         begunWith: this.#seeds.get(supervisor.id)?.joined === true ? [] : this.#begunWith(),
-      });
+      }));
     } catch (error) {
       supervisor.giveUp(error);
+      return false;
     }
   }
 
@@ -490,7 +492,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   async #rejoin(supervisor: Supervisor): Promise<void> {
-    await this.#boot(supervisor);
+    if (!(await this.#boot(supervisor))) return;
     this.faults.onBound(supervisor);
     this.#mesh.redraw(supervisor.id);
     this.#clients.attach(supervisor);

@@ -164,15 +164,11 @@ export class Supervisor {
       return undefined;
     });
     if (boot === undefined || !isCurrent()) return false;
-    this.start(boot, parameters());
-    return true;
-  }
-
-  start(boot: Boot, life: StartedIncarnation): void {
     this.#boot = boot;
     this.#doing = "opens its data";
     const { incarnation, birth, folders, mayCreate } = boot;
-    this.post({ kind: "start", incarnation, birth, folders, mayCreate, ...life });
+    this.post({ kind: "start", incarnation, birth, folders, mayCreate, ...parameters() });
+    return true;
   }
 
   /** Sends a message. If the member is down it is dropped; the next start repeats what matters. */
