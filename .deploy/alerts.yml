@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: name this file under `rule_files`. The job that scrapes the members is taken to have
+# Alert rules for Prometheus: list this file under `rule_files`. The job that scrapes the members must have
 # "quorlet" or "etcd" in its name; only QuorletMemberDown depends on it.
 groups:
   - name: quorlet
@@ -9,8 +9,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "The cluster serves as long as a majority runs. Start the member again, or replace it."
+          summary: "{{ $labels.instance }} is unreachable"
+          description: "The cluster stays available while a majority of members is up. Restart or replace the member."
 
       - alert: QuorletNoLeader
         expr: etcd_server_has_leader == 0
@@ -18,16 +18,16 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} knows no leader"
-          description: "It takes no writes and no linearizable reads. Look whether a majority runs and is connected."
+          summary: "{{ $labels.instance }} has no leader"
+          description: "Writes and linearizable reads fail on this member. Check for quorum loss or a network partition."
 
       - alert: QuorletManyLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total[15m]) > 3
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} saw {{ $value | humanize }} changes of leader in 15 minutes"
-          description: "Each one holds up writes. Slow disks, busy processors and lossy networks cause them."
+          summary: "{{ $labels.instance }} saw {{ $value | humanize }} leader changes in 15 minutes"
+          description: "Each election delays writes. Check for slow disks, CPU saturation and packet loss."
 
       - alert: QuorletPeerDisconnected
         expr: etcd_network_active_peers == 0
@@ -36,37 +36,37 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is not connected to member {{ $labels.Remote }}"
-          description: "If both run, look at the network between their peer ports and at their certificates."
+          description: "If both members are up, check the network between their peer ports and their certificates."
 
-      # A write is answered after a majority has synced its log.
+      # A write is acknowledged after a majority has synced its log.
       - alert: QuorletSlowLogSync
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "One sync of the log in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          description: "Writes wait for it. Give the log a quicker disk, or one of its own with --wal-dir."
+          summary: "99th percentile WAL fsync latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
+          description: "Every write waits for an fsync. Move the WAL to a faster or dedicated disk with --wal-dir."
 
-      # The store is written behind the answers, so it may take longer than the log.
+      # The store commits after writes are acknowledged, so its threshold is higher.
       - alert: QuorletSlowStore
         expr: histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m])) > 2
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "One write to the store in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          description: "The disk does not keep up with what is written, and writes will have to wait for it."
+          summary: "99th percentile store commit latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
+          description: "The disk cannot sustain the write throughput, so writes will be delayed."
 
-      # A single change of leader may fail many commands at once; it is over before ten minutes have passed.
+      # One failover can fail many proposals at once; the ten-minute delay filters out such bursts.
       - alert: QuorletFailedProposals
         expr: rate(etcd_server_proposals_failed_total[5m]) > 0.1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value | humanize }} commands a second fail on {{ $labels.instance }}"
-          description: "They time out or find no leader. Look at the leader, the network and the disks."
+          summary: "{{ $value | humanize }} proposals per second are failing on {{ $labels.instance }}"
+          description: "Proposals time out, or there is no leader. Check the leader, the network and the disks."
 
       - alert: QuorletQuotaReachedSoon
         expr: quorlet_quota_reached_seconds < 3600
@@ -74,8 +74,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} reaches its quota in {{ $value | humanizeDuration }}"
-          description: "Then writes are refused. Compact or delete, or raise --quota-backend-bytes."
+          summary: "{{ $labels.instance }} will reach its quota in {{ $value | humanizeDuration }}"
+          description: "Writes are rejected at the quota. Delete keys and compact the history, or raise --quota-backend-bytes."
 
       - alert: QuorletQuotaNearlyUsed
         expr: quorlet_quota_used_bytes / etcd_server_quota_backend_bytes > 0.9
@@ -84,13 +84,13 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota"
-          description: "At 100 % writes are refused. Compact or delete, or raise --quota-backend-bytes."
+          description: "Writes are rejected at the quota. Delete keys and compact the history, or raise --quota-backend-bytes."
 
-      # Every member reports the alarms of all.
+      # Every member reports the alarms of the whole cluster.
       - alert: QuorletAlarm
         expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1
         labels:
           severity: critical
         annotations:
           summary: "Member {{ $labels.server_id }} raised the alarm {{ $labels.alarm_type }}"
-          description: "NOSPACE refuses what takes space and ends by itself when there is room; CORRUPT refuses all writes."
+          description: "NOSPACE rejects writes that need space, and by default clears once space is freed. CORRUPT rejects all writes."

@@ -1,5 +1,5 @@
-# Three members on one machine, to try them: docker compose --file .deploy/compose.yml up
-# In production each member has a host of its own.
+# Three members on one machine, for evaluation: docker compose --file .deploy/compose.yml up
+# In production run each member on a separate host.
 name: quorlet
 
 x-member: &member
@@ -9,7 +9,7 @@ x-member: &member
     dockerfile: .deploy/Dockerfile
   user: "10001:10001"
   restart: unless-stopped
-  # A member hands its leadership over before it leaves.
+  # Allows time for leadership transfer during shutdown.
   stop_grace_period: 30s
 
 x-environment: &environment
