@@ -1,16 +1,11 @@
 // Suggests words for the end of an incomplete command line.
-import type { ClientLine } from "./clientLine.ts";
+import { type ClientLine, clientLine } from "./clientLine.ts";
 import { findCommand, nextWords } from "./findCommand.ts";
-import type { Flag, FlagTable } from "./flags/clientSyntax.ts";
+import type { Flag, FlagTable } from "./flags/flag.ts";
 import { globalFlags } from "./globals.ts";
-import { formats } from "./output/report.ts";
+import { devFlags, serverFlags } from "./serve/flags.ts";
+import { serverCommands } from "./serve/help.ts";
 import { commandsOf } from "./toolCommands.ts";
-
-/** Commands that only the name `quorlet` has, besides commands. */
-const serverWords: Readonly<Record<string, string>> = {
-  bench: "Put load on a cluster and measure it",
-  dev: "Run a whole cluster, to try it and to develop with it",
-};
 
 /**
  * @param words the last one is incomplete.
@@ -24,34 +19,44 @@ export async function completions(
   const before = words.slice(0, -1);
   const table = commandsOf(tool);
   const found = findCommand(table, before);
-  if (/^(-w|--write-out)$/.test(before.at(-1) ?? "")) return startingWith(typed, formats);
-  if (typed.startsWith("--write-out=")) {
-    return startingWith(
-      typed,
-      formats.map((format) => `--write-out=${format}`),
-    );
+  const own = found.kind === "command" ? (await found.row.load()).flags : {};
+  const flags = Object.entries<Flag>(
+    (tool === "quorlet" && serverFlagsFor(before)) || { ...own, ...globalFlags },
+  );
+  for (const [name, { kind, short, choices = [] }] of flags) {
+    // Without choices, the shell offers files.
+    const isValue = before.at(-1) === `--${name}` || (short && before.at(-1) === `-${short}`);
+    if (isValue && kind !== "bool") return startingWith(typed, choices);
+    if (typed.startsWith(`--${name}=`)) {
+      return startingWith(
+        typed,
+        choices.map((choice) => `--${name}=${choice}`),
+      );
+    }
   }
-  // The shell offers files for other values.
-  if (typed.includes("=")) return [];
   if (typed.startsWith("-")) {
-    const own = found.kind === "command" ? (await found.row.load()).flags : {};
-    return startingWith(typed, flagWords({ ...own, ...globalFlags }));
+    const names = flags.map(
+      ([name, { kind, help }]) => `--${name}${kind === "bool" ? "" : "="}\t${help}`,
+    );
+    return startingWith(typed, names);
   }
   if (found.kind === "command" || found.unknown !== undefined) return [];
   const next = [...nextWords(table, found.group).keys()].map((name) => {
     const word = name.split(" ").at(-1) ?? "";
     return table[name] === undefined ? word : `${word}\t${table[name].summary}`;
   });
-  const servers = Object.entries(serverWords).map(([word, text]) => `${word}\t${text}`);
+  const servers = Object.entries(serverCommands).map(([word, text]) => `${word}\t${text}`);
   const isFirst = tool === "quorlet" && found.group === "";
   return startingWith(typed, [...next, ...(isFirst ? servers : [])].sort());
 }
 
+/** @returns undefined if the words begin a client command. */
+function serverFlagsFor(words: readonly string[]): FlagTable | undefined {
+  const [first] = words;
+  if (first === undefined) return { ...serverFlags, ...globalFlags };
+  if (first === "dev") return devFlags;
+  return /^(-|serve$)/.test(first) && !clientLine(["", "", ...words]) ? serverFlags : undefined;
+}
+
 const startingWith = (typed: string, words: readonly string[]): readonly string[] =>
   words.filter((word) => word.startsWith(typed));
-
-const flagWords = (flags: FlagTable): readonly string[] =>
-  Object.entries(flags).map(
-    ([name, { kind, help }]: readonly [string, Flag]) =>
-      `--${name}${kind === "bool" ? "" : "="}\t${help}`,
-  );

@@ -2,59 +2,34 @@
 import { Failure } from "./failure.ts";
 import { type FlagTable, type FlagValues, mistakeIn, valuesOf } from "./flags/clientSyntax.ts";
 import { quoted } from "./goText.ts";
+import { formats } from "./output/report.ts";
 
 export const globalFlags = {
-  "auth-jwt-token": { kind: "text", help: "token to send instead of a user and a password" },
-  cacert: { kind: "text", help: "file with the authorities that servers are checked by" },
-  cert: { kind: "text", help: "file with this client's certificate" },
-  "command-timeout": { kind: "duration", fallback: "5s", help: "longest wait for an answer" },
-  debug: { kind: "bool", help: "tell the settings that are used" },
-  "dial-timeout": { kind: "duration", fallback: "2s", help: "longest wait for a user's token" },
-  "discovery-srv": {
-    kind: "text",
-    short: "d",
-    help: "domain whose SRV records name the endpoints",
-  },
-  "discovery-srv-name": { kind: "text", help: "suffix of the service in these records" },
-  endpoints: {
-    kind: "list",
-    fallback: "127.0.0.1:2379",
-    help: "members, with commas between them",
-  },
-  hex: { kind: "bool", help: "print keys and values as hexadecimal bytes" },
-  "insecure-discovery": {
-    kind: "bool",
-    fallback: "true",
-    help: "take SRV records without TLS, too",
-  },
-  "insecure-skip-tls-verify": {
-    kind: "bool",
-    help: "take any certificate of a server: for tests only",
-  },
-  "insecure-transport": {
-    kind: "bool",
-    fallback: "true",
-    help: "no TLS where an endpoint does not say",
-  },
-  "keepalive-time": {
-    kind: "duration",
-    fallback: "2s",
-    help: "silence after which a server is asked",
-  },
-  "keepalive-timeout": {
-    kind: "duration",
-    fallback: "6s",
-    help: "silence after which it is given up",
-  },
-  key: { kind: "text", help: "file with the key of this client's certificate" },
-  password: { kind: "text", help: "password of the user; --user has none then" },
-  user: { kind: "text", help: "name, or name:password; without one it is asked for" },
+  endpoints: { kind: "list", fallback: "127.0.0.1:2379", help: "comma-separated member addresses" },
   "write-out": {
     kind: "text",
     short: "w",
     fallback: "simple",
-    help: "form of the output: fields, json, protobuf, simple or table",
+    choices: formats,
+    help: "output format",
   },
+  hex: { kind: "bool", help: "print keys and values in hexadecimal" },
+  debug: { kind: "bool", help: "print the effective settings" },
+  user: { kind: "text", help: "NAME or NAME:PASSWORD; prompts if no password is given" },
+  password: { kind: "text", help: "password; --user must then contain only the name" },
+  "auth-jwt-token": { kind: "text", help: "JWT to use instead of a user name and password" },
+  cacert: { kind: "text", help: "CA file for verifying server certificates" },
+  cert: { kind: "text", help: "client certificate file" },
+  key: { kind: "text", help: "private key file for --cert" },
+  "insecure-skip-tls-verify": { kind: "bool", help: "do not verify server certificates" },
+  "insecure-transport": { kind: "bool", fallback: "true", help: "allow connections without TLS" },
+  "command-timeout": { kind: "duration", fallback: "5s", help: "request timeout" },
+  "dial-timeout": { kind: "duration", fallback: "2s", help: "timeout for connecting and login" },
+  "keepalive-time": { kind: "duration", fallback: "2s", help: "idle time before a ping is sent" },
+  "keepalive-timeout": { kind: "duration", fallback: "6s", help: "timeout for a ping response" },
+  "discovery-srv": { kind: "text", short: "d", help: "domain whose SRV records list endpoints" },
+  "discovery-srv-name": { kind: "text", help: "suffix of the service name in the SRV records" },
+  "insecure-discovery": { kind: "bool", fallback: "true", help: "accept non-TLS SRV endpoints" },
 } as const satisfies FlagTable;
 
 export type Globals = FlagValues<typeof globalFlags>;

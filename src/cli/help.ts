@@ -5,7 +5,9 @@ import type { CommandTable } from "./command.ts";
 import type { CommandIo } from "./environment.ts";
 import { ExitCode } from "./failure.ts";
 import { type FoundCommand, findCommand, type NoCommand, nextWords } from "./findCommand.ts";
-import type { Flag, FlagTable, UsageError } from "./flags/clientSyntax.ts";
+import type { UsageError } from "./flags/clientSyntax.ts";
+import { type FlagTable, nearestFlag } from "./flags/flag.ts";
+import { flagSection, twoColumns, wrap } from "./flags/helpLayout.ts";
 import { globalFlags } from "./globals.ts";
 import { quoted } from "./goText.ts";
 import { commandsOf, groups } from "./toolCommands.ts";
@@ -76,53 +78,27 @@ export function printUsageError(
     return;
   }
   const typed = /^unknown flag: --(.+)$/s.exec(message)?.[1];
-  const near = typed === undefined ? undefined : nearFlag(typed, { ...globalFlags, ...flags });
+  const near = typed === undefined ? undefined : nearestFlag(typed, { ...globalFlags, ...flags });
   const isOfProgram = found.row.usage.includes("[-- command") && near === undefined;
   const dashes = isOfProgram ? "; write -- before a command with flags of its own" : "";
   const hint = near === undefined ? dashes : `; did you mean --${near}?`;
   io.writeError(`Error: ${message}${hint}\nRun '${tool} ${found.name} --help' for its flags.`);
 }
 
-function nearFlag(typed: string, flags: FlagTable): string | undefined {
-  const [nearest] = Object.keys(flags)
-    .map((name) => ({ name, edits: editsBetween(typed, name, 3) }))
-    .filter(({ edits }) => edits < 3)
-    .sort((a, b) => a.edits - b.edits);
-  return nearest?.name;
-}
-
 export function commandHelp(
   { name, row }: Pick<FoundCommand, "name" | "row">,
   { tool, flags }: { readonly tool: Tool; readonly flags: FlagTable },
 ): string {
-  const own = Object.keys(flags).length === 0 ? [] : ["Flags:", ...flagRows(flags), ""];
   return [
-    `${row.summary}.`,
-    "",
-    `  ${tool} ${[name, row.usage, "[flags]"].filter((part) => part !== "").join(" ")}`,
-    "",
-    "Example:",
-    `  ${tool} ${row.example}`,
-    "",
-    ...own,
-    "Flags of all commands, each with a variable such as ETCDCTL_ENDPOINTS:",
-    ...flagRows(globalFlags),
-    "",
+    `${wrap(`${row.summary}.`)}\n`,
+    `Usage:\n  ${wrap([tool, name, row.usage, "[flags]"].filter(Boolean).join(" "), 4)}\n`,
+    `Example:\n  ${tool} ${row.example}\n`,
+    ...(Object.keys(flags).length === 0 ? [] : [flagSection("Flags", flags)]),
+    flagSection(
+      "Global flags (also environment variables, such as ETCDCTL_ENDPOINTS)",
+      globalFlags,
+    ),
   ].join("\n");
-}
-
-function flagRows(flags: FlagTable): readonly string[] {
-  const rows = Object.entries(flags).map(
-    ([name, flag]) => [headOf(name, flag), flag.help] as const,
-  );
-  const width = Math.max(...rows.map(([head]) => head.length));
-  return rows.map(([head, help]) => `  ${head.padEnd(width)}  ${help}`);
-}
-
-function headOf(name: string, { kind, short, fallback }: Flag): string {
-  const letter = short === undefined ? "    " : `-${short}, `;
-  if (kind === "bool") return `${letter}--${name}${fallback === "true" ? "=true" : ""}`;
-  return `${letter}--${name}=${fallback ?? (kind === "text" || kind === "list" ? "…" : "0")}`;
 }
 
 /** The list of all commands, or of those in a group. */
@@ -131,14 +107,9 @@ export function listText(group: string, tool: Tool): string {
   const names = Object.keys(commands)
     .filter((name) => group === "" || name.startsWith(`${group} `))
     .sort();
-  const width = Math.max(...names.map((name) => name.length));
-  const title = groups[group] ?? "Talk to a cluster of Quorlet or etcd";
   return [
-    `${title}:`,
-    "",
-    ...names.map((name) => `  ${name.padEnd(width)}  ${commands[name]?.summary}`),
-    "",
-    `${tool}${group === "" ? "" : ` ${group}`} COMMAND --help has the flags of each, and an example.`,
-    "",
+    `${groups[group] ?? "Client commands for a Quorlet or etcd cluster"}:\n`,
+    twoColumns(names.map((name) => [name, commands[name]?.summary ?? ""])),
+    `Run '${`${tool} ${group}`.trim()} COMMAND --help' for flags and an example.\n`,
   ].join("\n");
 }

@@ -2,20 +2,9 @@
 import { parseDuration } from "../../base/duration.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import { NotANumber, parseInt64, quoted } from "../goText.ts";
+import type { Flag, FlagTable } from "./flag.ts";
 
-/** `list` contains values separated by commas. */
-export type FlagKind = "bool" | "text" | "integer" | "duration" | "list";
-
-export interface Flag {
-  readonly kind: FlagKind;
-  readonly help: string;
-  /** A single letter. */
-  readonly short?: string;
-  /** As the user would write it. Default: false, 0 or empty. */
-  readonly fallback?: string;
-}
-
-export type FlagTable = Readonly<Record<string, Flag>>;
+export type { FlagTable };
 
 interface Values {
   readonly bool: boolean;
@@ -68,7 +57,7 @@ function readLong(arg: string, left: string[], { said, table }: Reading): void {
   if (flag === undefined) throw usage(`unknown flag: --${name}`);
   const text = value ?? (flag.kind === "bool" ? "true" : left.shift());
   if (text === undefined) throw usage(`flag needs an argument: --${name}`);
-  say(said, { name, flag, text });
+  setFlag(said, { name, flag, text });
 }
 
 /**
@@ -84,27 +73,27 @@ function readShorts(arg: string, left: string[], { said, table }: Reading): void
     }
     const rest = letters.slice(1);
     if (rest.startsWith("=")) {
-      say(said, { name, flag, text: rest.slice(1) });
+      setFlag(said, { name, flag, text: rest.slice(1) });
       return;
     }
-    if (flag.kind === "bool") say(said, { name, flag, text: "true" });
+    if (flag.kind === "bool") setFlag(said, { name, flag, text: "true" });
     else {
       const text = rest === "" ? left.shift() : rest;
       if (text === undefined) throw usage(`flag needs an argument: '${letter}' in -${letters}`);
-      say(said, { name, flag, text });
+      setFlag(said, { name, flag, text });
       return;
     }
     letters = rest;
   }
 }
 
-interface SaidFlag {
+interface FlagArgument {
   readonly name: string;
   readonly flag: Flag;
   readonly text: string;
 }
 
-function say(said: Map<string, string>, { name, flag, text }: SaidFlag): void {
+function setFlag(said: Map<string, string>, { name, flag, text }: FlagArgument): void {
   const why = mistakeIn(flag, text);
   if (why !== undefined) {
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
@@ -157,7 +146,7 @@ export function valuesOf<Table extends FlagTable>(
   return Object.fromEntries(rows) as FlagValues<Table>;
 }
 
-function typedValue({ kind, fallback = "" }: Flag, said: string | undefined): Values[FlagKind] {
+function typedValue({ kind, fallback = "" }: Flag, said: string | undefined): Values[Flag["kind"]] {
   const text = said ?? fallback;
   switch (kind) {
     case "bool":

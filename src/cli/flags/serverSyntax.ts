@@ -1,47 +1,47 @@
 // Parses a command line by the rules of Go's package flag.
 import { ConfigError } from "../serve/configError.ts";
-import { type EtcdFlag, flagNamed, nearestFlag } from "../serve/etcdFlags.ts";
+import { nearestFlag } from "./flag.ts";
+import { resolveFlag, type ServerFlagTable } from "./serverFlag.ts";
 import { parseBool } from "./values.ts";
 
 /**
  * Accepts `--name=value` and `--name value` with one or two dashes. A bool needs no value.
  *
- * @param named finds the flags that are allowed here.
  * @returns the values by flag name.
  * @throws {ConfigError} with etcd's messages and exit codes.
  */
 export function parseLine(
   args: readonly string[],
-  named: (name: string) => Pick<EtcdFlag, "name" | "kind"> | undefined = flagNamed,
+  flags: ServerFlagTable,
 ): ReadonlyMap<string, string> {
-  const said = new Map<string, string>();
+  const given = new Map<string, string>();
   for (let i = 0; i < args.length; i++) {
     const arg = args[i] ?? "";
     // Two dashes end the flags. No arguments may follow them.
     if (arg === "--" && i === args.length - 1) break;
     const [, name, value] = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(arg) ?? [];
     if (name === undefined) throw notAFlag(arg, args[i - 1]);
-    const flag = named(name);
-    if (flag === undefined) throw unknown(name);
+    const key = resolveFlag(name, flags);
+    if (key === undefined) throw unknown(name, flags);
     let text = value ?? "true";
-    if (value === undefined && flag.kind !== "bool") {
+    if (value === undefined && flags[key]?.kind !== "bool") {
       i++;
-      text = argumentOf(name, args[i]);
+      text = argumentOf(name, args[i], flags);
     }
     // If a flag is repeated, its last value that is not empty is used.
-    if (text !== "" || !said.has(flag.name)) said.set(flag.name, text);
+    if (text !== "" || !given.has(key)) given.set(key, text);
   }
-  return said;
+  return given;
 }
 
 /**
  * Refuses a value that looks like a flag: the real value was forgotten, or a variable in a script
  * is empty.
  */
-function argumentOf(name: string, next: string | undefined): string {
+function argumentOf(name: string, next: string | undefined, flags: ServerFlagTable): string {
   const [, other] = /^--?([^-=][^=]*)/.exec(next ?? "") ?? [];
   if (next === undefined) throw usageError(`flag needs an argument: --${name}`);
-  if (other !== undefined && flagNamed(other) !== undefined) {
+  if (other !== undefined && resolveFlag(other, flags) !== undefined) {
     throw usageError(`flag needs an argument: --${name}, which is followed by ${next}`);
   }
   return next;
@@ -54,8 +54,8 @@ function notAFlag(arg: string, before: string | undefined): ConfigError {
   return new ConfigError(`'${arg}' is not a valid flag${hint}`);
 }
 
-const unknown = (name: string): ConfigError => {
-  const near = nearestFlag(name);
+const unknown = (name: string, flags: ServerFlagTable): ConfigError => {
+  const near = nearestFlag(name.replace(/^experimental-/, ""), flags);
   const hint = near === undefined ? "" : `; did you mean --${near}?`;
   return usageError(`flag provided but not defined: --${name}${hint}`);
 };

@@ -1,6 +1,6 @@
 // Parses the values of settings: Go's numbers and bools, and YAML's spellings of them.
 import { parseDuration } from "../../base/duration.ts";
-import type { EtcdFlag } from "../serve/etcdFlags.ts";
+import type { ServerFlag } from "./serverFlag.ts";
 
 const switches: Readonly<Record<string, boolean>> = {
   true: true,
@@ -38,15 +38,16 @@ export function partsOf(text: string): readonly string[] {
 }
 
 /** Whether a text means the flag's default, however it is written: "FALSE", "0s", "2h0m0s". */
-export function meansDefault({ kind, fallback }: EtcdFlag, text: string): boolean {
+export function meansDefault({ kind, fallback }: ServerFlag, text: string): boolean {
   if (text === fallback) return true;
   switch (kind) {
     case "bool":
       return parseBool(text) === parseBool(fallback);
-    case "int":
+    case "integer":
       return parseInteger(text) === parseInteger(fallback);
     case "duration":
       return parseDuration(text) === parseDuration(fallback);
+    case "list":
     case "text": {
       // The retention has the type text, but "0" and "0s" are equal.
       const duration = parseDuration(fallback);

@@ -6,39 +6,37 @@ import type { AuthSettings, JwtSettings } from "../../server/host/authSettings.t
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
-const costRange = { min: 4, max: 31 };
-const ttlSecMax = 2 ** 31;
 const jwtTtlDefault = "5m";
 
 /** @throws {ConfigError} */
 export function authSettings(settings: Settings): AuthSettings {
   const [kind = "", ...options] = settings.text("auth-token").split(",");
-  const tokenTtlSec = settings.integer("auth-token-ttl", { min: 0, max: ttlSecMax });
+  const tokenTtlSec = settings.integer("auth-token-ttl");
   const common = {
-    bcryptCost: settings.integer("bcrypt-cost", costRange),
+    bcryptCost: settings.integer("bcrypt-cost"),
     // 0 means etcd's default.
     ...(tokenTtlSec > 0 && { tokenTtlSec }),
   };
   if (kind === "jwt") return { ...common, jwt: jwtSettings(options) };
   if (kind === "simple" || kind === "") return common;
-  throw settings.refusal("auth-token", "simple, or jwt with its options");
+  throw settings.invalid("auth-token", "simple, or jwt with its options");
 }
 
 function jwtSettings(options: readonly string[]): JwtSettings {
-  const said = new Map(options.map(pairOf));
-  const unknown = [...said.keys()].find((name) => !optionNames.has(name));
-  if (unknown !== undefined) throw refusal(`has no option ${unknown}`);
-  const method = said.get("sign-method") ?? "";
-  if (!isMethod(method)) throw refusal(`needs sign-method, one of ${jwtMethods.join(", ")}`);
-  const [publicKeyFile, privateKeyFile] = [said.get("pub-key"), said.get("priv-key")];
+  const given = new Map(options.map(pairOf));
+  const unknown = [...given.keys()].find((name) => !optionNames.has(name));
+  if (unknown !== undefined) throw invalid(`has no option ${unknown}`);
+  const method = given.get("sign-method") ?? "";
+  if (!isMethod(method)) throw invalid(`needs sign-method, one of ${jwtMethods.join(", ")}`);
+  const [publicKeyFile, privateKeyFile] = [given.get("pub-key"), given.get("priv-key")];
   const isSecret = method.startsWith("HS");
   if (privateKeyFile === undefined && (isSecret || publicKeyFile === undefined)) {
-    throw refusal(
+    throw invalid(
       isSecret ? "needs priv-key, the file with the secret" : "needs priv-key or pub-key",
     );
   }
-  const ttlMs = parseDuration(said.get("ttl") ?? jwtTtlDefault);
-  if (ttlMs === undefined || ttlMs < 1000) throw refusal("needs a ttl of one second or more");
+  const ttlMs = parseDuration(given.get("ttl") ?? jwtTtlDefault);
+  if (ttlMs === undefined || ttlMs < 1000) throw invalid("needs a ttl of one second or more");
   return {
     method,
     ttlSec: Math.floor(ttlMs / 1000),
@@ -51,10 +49,10 @@ const optionNames: ReadonlySet<string> = new Set(["sign-method", "pub-key", "pri
 
 function pairOf(option: string): readonly [string, string] {
   const at = option.indexOf("=");
-  if (at < 1) throw refusal(`has "${option}", which must be name=value`);
+  if (at < 1) throw invalid(`has "${option}", which must be name=value`);
   return [option.slice(0, at).trim(), option.slice(at + 1).trim()];
 }
 
-const refusal = (what: string): ConfigError => new ConfigError(`--auth-token: jwt ${what}`);
+const invalid = (what: string): ConfigError => new ConfigError(`--auth-token: jwt ${what}`);
 
 const isMethod = (name: string): name is JwtMethod => jwtMethods.some((known) => known === name);

@@ -1,10 +1,10 @@
 // etcd's flags for clients: addresses, TLS, origins and host names.
 import { canReusePort } from "../../base/system.ts";
-import { type UiMode, uiModes } from "../../base/uiMode.ts";
 import type { Address } from "../../server/host/address.ts";
 import type { ClientListeners } from "../../server/host/control.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
+import { corsOf } from "./sharedOptions.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
 import { parseServerUrl, type ServerUrl } from "./urls.ts";
 
@@ -40,7 +40,7 @@ export function clientListeners(settings: Settings): ClientSettings {
   const tls = tlsOf(settings, listening);
   const main = listening.find(({ at, serves: what }) => !("path" in at) && what !== "metrics");
   if (main === undefined || "path" in main.at) {
-    throw new ConfigError("--listen-client-urls names no URL with host and port");
+    throw new ConfigError("--listen-client-urls must contain a URL with host and port");
   }
   return {
     listen: main.at,
@@ -51,26 +51,20 @@ export function clientListeners(settings: Settings): ClientSettings {
       more: listening
         .filter((one) => one !== main)
         .map(({ at, secure, serves: what }) => ({ at, secure, serves: what })),
-      ...(settings.isChanged("cors") && { cors: settings.list("cors") }),
+      ...corsOf(settings),
       ...(settings.isChanged("host-whitelist") && {
         hostWhitelist: settings.list("host-whitelist"),
       }),
       ...(settings.isChanged("enable-grpc-gateway") && { json: false }),
-      ...(settings.bool("socket-reuse-port") && { reusePort: judgeReuse(settings) }),
-      ...(settings.isChanged("ui") && { ui: uiModeOf(settings) }),
+      ...(settings.bool("socket-reuse-port") && { reusePort: checkReusePort(settings) }),
+      ...(settings.isChanged("ui") && { ui: settings.choice("ui") }),
       ...streamsOf(settings),
       ...keepAliveOf(settings),
     },
   };
 }
 
-function uiModeOf(settings: Settings): UiMode {
-  const mode = uiModes.find((name) => name === settings.text("ui"));
-  if (mode === undefined) throw settings.refusal("ui", `one of ${uiModes.join(", ")}`);
-  return mode;
-}
-
-function judgeReuse(settings: Settings): boolean {
+function checkReusePort(settings: Settings): boolean {
   if (!canReusePort) settings.warnings.push("--socket-reuse-port needs Node 22.12 or later");
   return canReusePort;
 }
@@ -78,7 +72,7 @@ function judgeReuse(settings: Settings): boolean {
 function streamsOf(settings: Settings): Pick<ClientListeners, "streamsMax"> {
   const flag = "max-concurrent-streams";
   if (!settings.isChanged(flag)) return {};
-  return { streamsMax: settings.integer(flag, { min: 1, max: 2 ** 32 - 1 }) };
+  return { streamsMax: settings.integer(flag) };
 }
 
 /** As in etcd, a value of 0 for either flag disables both. */
@@ -111,7 +105,7 @@ function tlsOf(settings: Settings, listening: readonly Listening[]): ClientListe
   const certFile = settings.text("cert-file");
   const keyFile = settings.text("key-file");
   if ((certFile === "") !== (keyFile === "")) {
-    throw new ConfigError("--cert-file and --key-file belong together");
+    throw new ConfigError("--cert-file and --key-file must be set together");
   }
   if (certFile === "") {
     if (settings.bool("auto-tls")) return { auto: true, ...ownValidity(settings), ...limits };
@@ -136,14 +130,12 @@ function tlsOf(settings: Settings, listening: readonly Listening[]): ClientListe
 function warnOfPlain(settings: Settings, listening: readonly Listening[]): void {
   const hasCertificate = ["cert-file", "key-file", "auto-tls"].some((it) => settings.isChanged(it));
   const rule = clientRules.find((flag) => settings.isChanged(flag));
-  const passedOver = [
+  const effects = [
     ...(hasCertificate ? ["it is served without the certificate"] : []),
     ...(rule === undefined ? [] : [`--${rule} has no effect there`]),
   ];
-  if (passedOver.length === 0) return;
+  if (effects.length === 0) return;
   for (const { text } of listening.filter(({ secure }) => !secure)) {
-    settings.warnings.push(
-      `the scheme of client URL ${text} is HTTP: ${passedOver.join(", and ")}`,
-    );
+    settings.warnings.push(`the scheme of client URL ${text} is HTTP: ${effects.join(", and ")}`);
   }
 }

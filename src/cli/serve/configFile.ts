@@ -1,14 +1,16 @@
 // etcd's configuration file: YAML whose keys are the names of the flags, some of them in groups.
 import { type Document, parseDocument, YAMLError } from "yaml";
 import { decodeText } from "../../base/text.ts";
+import { nearestFlag } from "../flags/flag.ts";
+import { resolveFlag } from "../flags/serverFlag.ts";
 import { parseInteger } from "../flags/values.ts";
 import { ConfigError } from "./configError.ts";
-import { type EtcdFlag, flagNamed, nearestFlag } from "./etcdFlags.ts";
+import { serverFlags } from "./flags.ts";
 
 /** The settings in a file. */
 export interface FileSettings {
   /** In the order of the file. */
-  readonly said: readonly FileSetting[];
+  readonly given: readonly FileSetting[];
   readonly warnings: readonly string[];
 }
 
@@ -61,38 +63,39 @@ const otherKeys: Readonly<Record<string, string>> = {
 
 /** @throws {ConfigError} with the name of the file. */
 export function readConfigFile(path: string, readFile: (path: string) => Uint8Array): FileSettings {
-  const said: FileSetting[] = [];
+  const given: FileSetting[] = [];
   const warnings: string[] = [];
-  const say = (key: string, flag: EtcdFlag | undefined, value: unknown): void => {
+  const add = (key: string, name: string, value: unknown): void => {
+    const flag = resolveFlag(name, serverFlags);
     if (flag !== undefined) {
-      said.push({ flag: flag.name, key, text: textOf({ path, key, flag, value }) });
+      given.push({ flag, key, text: textOf({ path, key, flag, value }) });
     } else warnings.push(`${path}: ${key} is not a setting and is ignored${hintFor(key)}`);
   };
   const document = parseYaml(path, readFile);
   for (const error of document.errors) {
-    warnings.push(`${path}: line ${lineOf(error)}: ${slips[error.code]}`);
+    warnings.push(`${path}: line ${lineOf(error)}: ${tolerated[error.code]}`);
   }
   const root: unknown = document.toJS();
   if (isNothing(root)) {
     warnings.push(`${path} is empty, so every setting has its default`);
-    return { said, warnings };
+    return { given, warnings };
   }
   if (!isRecord(root)) throw new ConfigError(`${path}: it must be a map of settings`);
   for (const [written, value] of Object.entries(root)) {
     const key = written.toLowerCase();
-    const group = groups[key];
-    if (group === undefined) say(written, flagNamed(otherKeys[key] ?? key), value);
+    const group = own(groups, key);
+    if (group === undefined) add(written, own(otherKeys, key) ?? key, value);
     else if (isRecord(value)) {
       for (const [inner, innerValue] of Object.entries(value)) {
-        say(`${key}.${inner}`, flagNamed(group[inner.toLowerCase()] ?? ""), innerValue);
+        add(`${key}.${inner}`, own(group, inner.toLowerCase()) ?? "", innerValue);
       }
     } else if (!isNothing(value)) throw new ConfigError(`${path}: ${key} must be a map`);
   }
-  return { said, warnings };
+  return { given, warnings };
 }
 
 /** Errors that etcd's parser ignores, with their warnings. */
-const slips: Partial<Record<YAMLError["code"], string>> = {
+const tolerated: Partial<Record<YAMLError["code"], string>> = {
   DUPLICATE_KEY: "a key is repeated; its last value is used",
   MULTIPLE_DOCS: "a new document starts here; it is ignored",
 };
@@ -102,7 +105,7 @@ function parseYaml(path: string, readFile: (path: string) => Uint8Array): Docume
   try {
     const text = plainText(decodeText(readFile(path)));
     const document = parseDocument(text, { schema: "failsafe", merge: true });
-    const error = document.errors.find(({ code }) => slips[code] === undefined);
+    const error = document.errors.find(({ code }) => tolerated[code] === undefined);
     if (error !== undefined) throw error;
     return document;
   } catch (error) {
@@ -126,7 +129,7 @@ const lineOf = ({ linePos }: YAMLError): number => linePos?.[0].line ?? 1;
 interface Entry {
   readonly path: string;
   readonly key: string;
-  readonly flag: EtcdFlag;
+  readonly flag: string;
   readonly value: unknown;
 }
 
@@ -135,14 +138,17 @@ function textOf({ path, key, flag, value }: Entry): string {
   if (Array.isArray(value)) return value.map(String).join(",");
   if (typeof value !== "string") throw new ConfigError(`${path}: ${key} must be one value`);
   // A duration without a unit is in nanoseconds, as in Go.
-  const nanoseconds = flag.kind === "duration" ? parseInteger(value) : undefined;
+  const nanoseconds = serverFlags[flag]?.kind === "duration" ? parseInteger(value) : undefined;
   return nanoseconds === undefined ? value : `${nanoseconds}ns`;
 }
 
 function hintFor(key: string): string {
-  const near = nearestFlag(key.toLowerCase());
+  const near = nearestFlag(key.toLowerCase(), serverFlags);
   return near === undefined ? "" : `; did you mean ${near}?`;
 }
+
+const own = <T>(table: Readonly<Record<string, T>>, key: string): T | undefined =>
+  Object.hasOwn(table, key) ? table[key] : undefined;
 
 const isNothing = (value: unknown): boolean =>
   value === null || (typeof value === "string" && /^(~|null|)$/i.test(value));

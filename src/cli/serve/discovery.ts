@@ -50,7 +50,7 @@ function tlsOf(settings: Settings): RegistryAddress["tls"] {
   const certFile = file("discovery-cert");
   const keyFile = file("discovery-key");
   if ((certFile === undefined) !== (keyFile === undefined)) {
-    throw new ConfigError("--discovery-cert and --discovery-key belong together");
+    throw new ConfigError("--discovery-cert and --discovery-key must be set together");
   }
   const isVerified = !settings.bool("discovery-insecure-skip-tls-verify");
   const isWanted = !settings.bool("discovery-insecure-transport") || !isVerified;
@@ -60,11 +60,11 @@ function tlsOf(settings: Settings): RegistryAddress["tls"] {
 
 /** The user flag may contain the password after a colon. */
 function credentialsOf(settings: Settings): RegistryAddress["credentials"] {
-  const said = settings.text("discovery-user");
-  if (said === "") return undefined;
+  const given = settings.text("discovery-user");
+  if (given === "") return undefined;
   const password = settings.text("discovery-password");
-  if (password !== "") return { user: said, password };
-  const colon = said.indexOf(":");
+  if (password !== "") return { user: given, password };
+  const colon = given.indexOf(":");
   if (colon < 0) throw new ConfigError("--discovery-password is required with --discovery-user");
-  return { user: said.slice(0, colon), password: said.slice(colon + 1) };
+  return { user: given.slice(0, colon), password: given.slice(colon + 1) };
 }

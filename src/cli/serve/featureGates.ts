@@ -8,13 +8,13 @@ import type { Settings } from "./settings.ts";
 const gates: Readonly<Record<string, "served" | string>> = {
   InitialCorruptCheck: "served",
   CompactHashCheck: "served",
-  StopGRPCServiceOnDefrag: "members serve during a defragmentation",
-  TxnModeWriteWithSharedBuffer: "transactions copy no buffers",
+  StopGRPCServiceOnDefrag: "members keep serving during defragmentation",
+  TxnModeWriteWithSharedBuffer: "transactions do not copy buffers",
   LeaseCheckpoint: "it is always on",
   LeaseCheckpointPersist: "it is always on",
-  SetMemberLocalAddr: "calls to members leave by the address that the system chooses",
+  SetMemberLocalAddr: "the operating system chooses the source address",
   FastLeaseKeepAlive: "it is always on",
-  PriorityRequest: "leases end in time whatever waits",
+  PriorityRequest: "lease expiry always has priority",
   AllAlpha: "served",
   AllBeta: "served",
 };
@@ -25,24 +25,24 @@ const gates: Readonly<Record<string, "served" | string>> = {
  */
 export function featureGates(settings: Settings): ReadonlyMap<string, boolean> {
   const flag = "feature-gates";
-  const said = new Map<string, boolean>();
+  const given = new Map<string, boolean>();
   for (const part of settings.list(flag)) {
     const [, name = "", value] = /^([^=]*)(?:=(.*))?$/.exec(part) ?? [];
     const use = Object.hasOwn(gates, name) ? gates[name] : undefined;
     if (use === undefined) throw new ConfigError(`unrecognized feature gate: ${name}`);
     if (value === undefined) throw new ConfigError(`missing bool value for ${name}`);
     const isOn = parseBool(value);
-    if (isOn === undefined) throw settings.refusal(flag, `true or false for ${name}`);
-    said.set(name, isOn);
+    if (isOn === undefined) throw settings.invalid(flag, `true or false for ${name}`);
+    given.set(name, isOn);
     if (use !== "served") {
-      settings.warnings.push(`${settings.placeOf(flag)}: ${name} changes nothing: ${use}`);
+      settings.warnings.push(`${settings.sourceOf(flag)}: ${name} is ignored: ${use}`);
     }
   }
   // Both checks are in the stage alpha.
-  if (said.get("AllAlpha") === true) {
+  if (given.get("AllAlpha") === true) {
     for (const name of ["InitialCorruptCheck", "CompactHashCheck"]) {
-      if (!said.has(name)) said.set(name, true);
+      if (!given.has(name)) given.set(name, true);
     }
   }
-  return said;
+  return given;
 }

@@ -1,54 +1,54 @@
-// `quorlet --help`: first the commands, then all server flags in etcd's groups.
-import { type EtcdFlag, flagNamed } from "./etcdFlags.ts";
-import { type FlagGroup, flagGroups } from "./flagGroups.ts";
+// The help of `quorlet` and `quorlet dev`.
+import { flagSection, twoColumns } from "../flags/helpLayout.ts";
+import { devFlags, memberAliasFlags, serverFlagGroups } from "./flags.ts";
 
-const commands = `Quorlet keeps keys and values in a cluster that speaks etcd's v3 API.
-
-  quorlet dev
-    Run a whole cluster in this process, to try it and to develop with it; quorlet dev --help has its options.
-  quorlet [flags]
-    Run one member of a cluster. The flags are etcd's, and so are the variables: ETCD_DATA_DIR is --data-dir.
-  quorlet --config-file FILE
-    Run one member as a YAML file says; its keys are the names of the flags. Other flags and variables do not count.
-  quorlet bench
-    Put load on a cluster and measure it; quorlet bench --help has its options.
-  quorlet check perf
-    Tell whether a running cluster is fast enough, as etcdctl check perf does.
-  quorlet put | get | watch | lock | member list | ...
-    Talk to a running cluster, of Quorlet or etcd, as etcdctl does; quorlet ctl --help lists all verbs.
-  quorlet top
-    Show the members of a cluster as they are now.
-  quorlet --version
-    Tell the versions of Quorlet and of the API.
-`;
+/** The commands that are not in the client's command table. */
+export const serverCommands = {
+  dev: "Run a local multi-member cluster for development and testing",
+  serve: "Run one member of a cluster; the word serve is optional",
+  bench: "Measure throughput and latency",
+};
 
 export function helpText(): string {
-  const groups = flagGroups.map(({ title, flags }) =>
-    groupText(title, flags, ({ use }) => use !== "moot"),
-  );
-  const all: FlagGroup["flags"] = Object.assign({}, ...flagGroups.map(({ flags }) => flags));
-  const moot = groupText(
-    "Passed over with a warning, for the reason given",
-    all,
-    ({ use }) => use === "moot",
-  );
-  return [commands, ...groups, moot].filter((text) => text !== "").join("\n");
+  const commands = twoColumns([
+    ...Object.entries(serverCommands),
+    ["put, get, ...", "Send requests to a Quorlet or etcd cluster, like etcdctl"],
+    ["top", "Monitor the members of a cluster"],
+    ["check perf", "Check whether a running cluster is fast enough"],
+  ]);
+  const sections = Object.entries({
+    ...serverFlagGroups,
+    "Only for quorlet member, an alias of serve": memberAliasFlags,
+  }).map(([title, flags]) => flagSection(title, flags));
+  return `Quorlet is a distributed key-value store compatible with etcd's v3 API.
+
+Usage: quorlet COMMAND [flags]
+
+${commands}
+Start with 'quorlet dev'. 'quorlet ctl --help' lists all client commands,
+'quorlet COMMAND --help' describes one, and 'quorlet --version' prints versions.
+
+The flags of serve follow. As in etcd, each has an environment variable
+(--data-dir is ETCD_DATA_DIR). A LIST is comma-separated, and a DURATION looks
+like 500ms or 1h30m. To disable a boolean flag, write --FLAG=false.
+
+${sections.join("\n")}`;
 }
 
-/** @returns "" if the group has no such flag. */
-function groupText(
-  title: string,
-  flags: FlagGroup["flags"],
-  isWanted: (flag: EtcdFlag) => boolean,
-): string {
-  const texts = Object.entries(flags).flatMap(([name, text]) => {
-    const flag = flagNamed(name);
-    return flag !== undefined && isWanted(flag) ? [flagText(flag, text)] : [];
-  });
-  return texts.length === 0 ? "" : `${title}:\n${texts.join("")}`;
-}
+export const devHelpText = (): string =>
+  `${serverCommands.dev}.\n\nUsage: quorlet dev [flags]\n\n${flagSection("Flags", devFlags)}`;
 
-function flagText({ name, fallback, use }: EtcdFlag, text: string): string {
-  const missing = use === "missing" ? " Not supported yet: only the default is accepted." : "";
-  return `  --${name} '${fallback}'\n    ${text}${missing}\n`;
-}
+/** The command that the user must type: npm does not add it to the shell's path. */
+export const ownName = (environment: NodeJS.ProcessEnv): string =>
+  environment.npm_command === undefined ? "quorlet" : "npx quorlet";
+
+/** Printed if there are no arguments. */
+export const firstSteps = (
+  quorlet: string,
+): string => `No command was given. To start three members on this machine:
+
+  ${quorlet} dev
+
+Then, in another terminal: ${quorlet} put greeting hello
+For all commands: ${quorlet} --help
+`;

@@ -29,29 +29,22 @@ export function logOutputs(settings: Settings): LogOutputs {
   if (rotation !== undefined && targets.filter((target) => "path" in target).length !== 1) {
     throw new ConfigError("--log-outputs requires a single file path with --enable-log-rotation");
   }
-  return { targets, format: formatOf(settings) };
-}
-
-function formatOf(settings: Settings): LogOutputs["format"] {
-  const format = settings.text("log-format");
-  if (format === "json") return "json";
-  if (format === "console") return "text";
-  throw settings.refusal("log-format", "json or console");
+  return { targets, format: settings.choice("log-format") === "json" ? "json" : "text" };
 }
 
 function rotationOf(settings: Settings): LogRotation {
   const flag = "log-rotation-config-json";
-  const said = parseRecord(settings.text(flag));
-  if (said === undefined) throw settings.refusal(flag, "a JSON object");
+  const given = parseRecord(settings.text(flag));
+  if (given === undefined) throw settings.invalid(flag, "a JSON object");
   const number = (name: string): number => {
-    const value = said[name] ?? 0;
+    const value = given[name] ?? 0;
     if (typeof value === "number" && Number.isInteger(value) && value >= 0) return value;
-    throw settings.refusal(flag, `JSON whose ${name} is a whole number`);
+    throw settings.invalid(flag, `JSON whose ${name} is a whole number`);
   };
   const isOn = (name: string): boolean => {
-    const value = said[name] ?? false;
+    const value = given[name] ?? false;
     if (typeof value === "boolean") return value;
-    throw settings.refusal(flag, `JSON whose ${name} is true or false`);
+    throw settings.invalid(flag, `JSON whose ${name} is true or false`);
   };
   return {
     maxsize: number("maxsize") || maxsizeUsual,

@@ -1,9 +1,6 @@
 // `quorlet member`, the older name of the server, with a few options and defaults of its own.
 import { parseLine, usageError } from "../flags/serverSyntax.ts";
-import { flagNamed } from "./etcdFlags.ts";
-
-/** Options that no server flag has. */
-const ownOptions = ["listen-peer", "listen-client", "advertise-client-url"];
+import { memberAliasFlags, serverFlags } from "./flags.ts";
 
 /**
  * Converts the arguments to flags of the server.
@@ -11,27 +8,25 @@ const ownOptions = ["listen-peer", "listen-client", "advertise-client-url"];
  * @param args the arguments after the word `member`.
  * @throws {ConfigError} if they are invalid.
  */
-export function serverFlags(args: readonly string[]): readonly string[] {
-  const said = parseLine(args, (name) =>
-    ownOptions.includes(name) ? { name, kind: "text" } : flagNamed(name),
-  );
+export function serverArguments(args: readonly string[]): readonly string[] {
+  const given = parseLine(args, { ...serverFlags, ...memberAliasFlags });
   for (const needed of ["name", "data-dir", "initial-cluster"]) {
-    if (!said.get(needed)) throw usageError(`quorlet member needs --${needed}`);
+    if (!given.get(needed)) throw usageError(`quorlet member needs --${needed}`);
   }
-  const cluster = said.get("initial-cluster") ?? "";
-  const peerUrl = urlOf(cluster, said.get("name") ?? "");
-  const listenPeer = said.get("listen-peer");
-  const clientUrl = `http://${said.get("listen-client") ?? "127.0.0.1:2379"}`;
+  const cluster = given.get("initial-cluster") ?? "";
+  const peerUrl = urlOf(cluster, given.get("name") ?? "");
+  const listenPeer = given.get("listen-peer");
+  const clientUrl = `http://${given.get("listen-client") ?? memberAliasFlags["listen-client"].fallback}`;
   const flags = new Map([
     ["initial-cluster-token", "quorlet-cluster"],
     ["log-level", "warn"],
     ["initial-advertise-peer-urls", peerUrl],
     ["listen-peer-urls", listenPeer === undefined ? peerUrl : `ws://${listenPeer}`],
     ["listen-client-urls", clientUrl],
-    ["advertise-client-urls", said.get("advertise-client-url") ?? clientUrl],
-    ...said,
+    ["advertise-client-urls", given.get("advertise-client-url") ?? clientUrl],
+    ...given,
   ]);
-  for (const name of ownOptions) flags.delete(name);
+  for (const name of Object.keys(memberAliasFlags)) flags.delete(name);
   return [...flags].map(([name, text]) => `--${name}=${text}`);
 }
 

@@ -41,13 +41,13 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
     );
   }
   warnOfPlain(settings, listen);
-  const said = Object.entries(found).filter(([, value]) => value !== undefined);
+  const given = Object.entries(found).filter(([, value]) => value !== undefined);
   // A member that listens without TLS may still call others with TLS, for example if they are
   // behind proxies.
-  const isNeeded = said.length > 0 || /\b(https|wss):/.test(settings.text("initial-cluster"));
+  const isNeeded = given.length > 0 || /\b(https|wss):/.test(settings.text("initial-cluster"));
   if (!isNeeded) return undefined;
   const fromAnywhere = settings.bool("peer-skip-client-san-verification");
-  return { ...Object.fromEntries(said), ...(fromAnywhere && { fromAnywhere }), ...limits };
+  return { ...Object.fromEntries(given), ...(fromAnywhere && { fromAnywhere }), ...limits };
 }
 
 /**

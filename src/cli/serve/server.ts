@@ -11,7 +11,7 @@ import { silentLog } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
 import { tuneThreads } from "../../base/system.ts";
 import { Cluster } from "../../cluster/cluster.ts";
-import type { MemberNotice } from "../../cluster/clusterOptions.ts";
+import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { isWhole } from "../../cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
 import { membersByRegistry } from "../../cluster/registry.ts";
@@ -26,42 +26,21 @@ import { requestLogReopen } from "../../server/logging/reopen.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
-import {
-  asksHelp,
-  asksVersion,
-  command,
-  type DevConfig,
-  type ServerCommand,
-  serverCommand,
-} from "./command.ts";
+import { asksHelp, asksVersion, type ServerCommand, serverCommand } from "./command.ts";
 import { ConfigError } from "./configError.ts";
-import { firstSteps, ownName } from "./firstSteps.ts";
-import { helpText } from "./help.ts";
+import { type DevConfig, devConfig } from "./dev.ts";
+import { devHelpText, firstSteps, helpText, ownName } from "./help.ts";
 import { type ServeConfig, serveConfig } from "./serve.ts";
 import type { ServerUrl } from "./urls.ts";
 
-async function runDev(config: DevConfig): Promise<void> {
-  const { members, host, clientPorts, watchProgressMs, leaseReads, logLevel, dataDir } = config;
+async function runDev({ warnings, ...config }: DevConfig): Promise<void> {
+  for (const warning of warnings) printError(warning);
   const { manager, departure } = asServer();
   const starting = Cluster.start({
-    ...(config.isCountSaid && { members }),
-    host,
-    clientPorts,
-    requests: config.requests,
-    ...(config.autoCompaction && { autoCompaction: config.autoCompaction }),
-    watchProgressMs,
-    leaseReads,
-    warmUp: config.warmUp,
-    storeEngine: config.storeEngine,
-    logLevel,
-    logFormat: "text",
-    ui: config.ui,
+    ...config,
     onMember: report,
     onWaiting: (awaited) => manager?.starting(awaited),
     signal: departure.signal,
-    ...(dataDir === undefined ? {} : { dataDir }),
-    ...(config.walDir && { walDir: config.walDir }),
-    ...(config.cors && { cors: config.cors }),
   });
   departure.closes(async () => {
     const cluster = await starting.catch(() => undefined);
@@ -69,7 +48,7 @@ async function runDev(config: DevConfig): Promise<void> {
   });
   try {
     const cluster = await starting;
-    greet(cluster, config);
+    printCluster(cluster, config);
     manager?.ready(`serves clients at ${cluster.endpoints.join()}`);
   } catch (error) {
     if (!departure.signal.aborted) throw error;
@@ -78,52 +57,21 @@ async function runDev(config: DevConfig): Promise<void> {
 
 async function runServe(command: ServerCommand): Promise<void> {
   const config = serveConfig({ ...command, readFile: (path) => readFileSync(path), isInUse });
-  for (const warning of config.warnings) complain(warning);
+  for (const warning of config.warnings) printError(warning);
   const server = asServer();
-  const { name, dataDir, timing, watchProgressMs, logLevel } = config;
   const token = config.discovery.registry?.token ?? config.token;
-  const { snapshotEntries, catchUpEntries, learnersMax, promoteLearners } = config;
-  const { forceNewCluster: forceAlone, leaseReads } = config;
   const peerUrls = texts(config.advertisePeerUrls);
   const members = await firstMembers(config, server);
   if (members === undefined) return;
   await takeOver(config, { members, token, manager: server.manager });
-  const { initialState, clients, metrics, advertiseClientUrls: clientUrls } = config;
+  const { clients } = config;
   await runSolo(server, {
-    ...(await plan({
-      name,
-      peerUrls,
-      members,
-      token,
-      dataDir,
-      initialState,
-      ...tlsForCalls(config),
-    })),
-    dataDir,
-    timing,
-    watchProgressMs,
-    leaseReads,
-    warmUp: config.warmUp,
-    logLevel,
-    logFormat: config.log.format,
+    ...config,
+    ...(await plan({ ...config, peerUrls, members, token, ...tlsForCalls(config) })),
     ...logFeeds(config),
-    forceAlone,
-    snapshotEntries,
-    catchUpEntries,
-    metrics,
-    clientUrls,
-    requests: config.requests,
-    auth: config.auth,
-    accessLog: config.accessLog,
-    ...(config.autoCompaction && { autoCompaction: config.autoCompaction }),
-    quota: config.quota,
-    slowMs: config.slowMs,
-    dataChecks: config.dataChecks,
-    ...(config.walDir && { walDir: config.walDir }),
-    storeEngine: config.storeEngine,
-    changePolicy: { strict: config.strictReconfigCheck, learnersMax, promoteLearners },
+    logFormat: config.log.format,
+    clientUrls: config.advertiseClientUrls,
     listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
-    ...(config.peerTls === undefined ? {} : { peerTls: config.peerTls }),
     listenClient: clients.listen,
     door: clients.door,
   });
@@ -195,7 +143,7 @@ function logFeeds({ log, logLevel }: ServeConfig): Pick<SoloOptions, "newLogFeed
 
 async function plan(wanted: WantedMember): Promise<PlannedMember> {
   const planned = await planMember(wanted);
-  if (planned.warning !== undefined) complain(planned.warning);
+  if (planned.warning !== undefined) printError(planned.warning);
   return planned;
 }
 
@@ -233,7 +181,7 @@ function asServer(): Server {
     throw new StartError(why, { cause: error });
   }
   process.on("SIGUSR1", requestLogReopen);
-  const manager = findServiceManager(process.env, { complain });
+  const manager = findServiceManager(process.env, { complain: printError });
   return { manager, departure: new Departure(manager) };
 }
 
@@ -262,7 +210,7 @@ async function runSolo({ manager, departure }: Server, options: SoloOptions): Pr
   departure.closes(() => member.close());
   try {
     await member.start();
-    welcome(member, options);
+    printMember(member, options);
     const timer = setTimeout(() => manager?.ready(awaited(options)), leaderWaitMsMax);
     await member.leaderKnown().finally(() => clearTimeout(timer));
     say(`ready ETCDCTL_ENDPOINTS=${member.clientUrls.join().replaceAll("http://", "")}`);
@@ -278,7 +226,7 @@ async function runBench(args: readonly string[]): Promise<void> {
   await runBenchCommand(args);
 }
 
-function welcome({ clientUrls }: SoloMember, options: SoloOptions): void {
+function printMember({ clientUrls }: SoloMember, options: SoloOptions): void {
   const { self, dataDir } = options;
   const { name, id, peerUrls } = self;
   say(
@@ -302,7 +250,7 @@ function awaited({ self, seed, forceAlone }: SoloOptions): string {
   return `Waits for a leader: ${Math.floor(voters / 2) + 1} of ${voters} members must run.`;
 }
 
-function greet(cluster: Cluster, { dataDir, ui }: DevConfig): void {
+function printCluster(cluster: Cluster, { dataDir, ui }: ClusterOptions): void {
   const rows = cluster.members.map(({ name, id, endpoint, role }) => [
     name,
     id.toString(16),
@@ -322,8 +270,8 @@ function greet(cluster: Cluster, { dataDir, ui }: DevConfig): void {
 
 function report({ name, kind, why }: MemberNotice): void {
   if (kind === "serving") say(`member ${name} serves again`);
-  else if (kind === "removed") complain(`member ${name} is no member any more: ${why}`);
-  else complain(`member ${name} ${kind === "down" ? "is down" : "stays down"}: ${why}`);
+  else if (kind === "removed") printError(`member ${name} is no member any more: ${why}`);
+  else printError(`member ${name} ${kind === "down" ? "is down" : "stays down"}: ${why}`);
 }
 
 function table(rows: readonly (readonly string[])[]): string {
@@ -347,7 +295,7 @@ function say(text: string): void {
   process.stdout.write(`${printable(text)}\n`);
 }
 
-function complain(text: string): void {
+function printError(text: string): void {
   process.stderr.write(`quorlet: ${printable(text)}\n`);
 }
 
@@ -364,28 +312,34 @@ export async function runServer(args: readonly string[]): Promise<void> {
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
   tuneThreads();
+  const isDev = args[0] === "dev";
   try {
     if (asksVersion(args)) printVersions();
-    else if (asksHelp(args)) process.stdout.write(helpText());
-    else await obey(args);
+    else if (asksHelp(args)) process.stdout.write(isDev ? devHelpText() : helpText());
+    else await dispatch(args);
   } catch (error) {
     if (
       error instanceof StartError ||
       error instanceof ConfigError ||
       error instanceof DataDirError
     ) {
-      complain(error.message);
-      process.exit(error instanceof ConfigError ? error.exitCode : 1);
+      printError(error.message);
+      // Only the server imitates the exit codes of etcd.
+      process.exit(error instanceof ConfigError && !isDev ? error.exitCode : 1);
     }
     throw error;
   }
 }
 
-async function obey(args: readonly string[]): Promise<void> {
+async function dispatch(args: readonly string[]): Promise<void> {
+  const [command, ...rest] = args;
   const server = serverCommand(args, process.env);
   if (server !== undefined) await runServe(server);
-  else if (args.length === 0) {
-    process.stderr.write(firstSteps(process.env));
+  else if (command === "dev") await runDev(devConfig(rest));
+  else if (command === "bench") await runBench(rest);
+  else if (command === "check") await runBench(args);
+  else {
+    process.stderr.write(firstSteps(ownName(process.env)));
     process.exitCode = 1;
-  } else await command({ dev: runDev, bench: runBench }).parseAsync(args, { from: "user" });
+  }
 }

@@ -3,12 +3,12 @@
 // missing.
 
 import { parseDuration } from "../../base/duration.ts";
+import { resolveFlag, type ServerFlag, type ServerFlagTable } from "../flags/serverFlag.ts";
 import { parseLine, usageError } from "../flags/serverSyntax.ts";
 import { meansDefault, parseBool, parseInteger, partsOf } from "../flags/values.ts";
 import { ConfigError } from "./configError.ts";
 import { readConfigFile } from "./configFile.ts";
-import { type EtcdFlag, etcdFlags, flagNamed } from "./etcdFlags.ts";
-import { flagText } from "./flagGroups.ts";
+import { type FlagChoices, serverFlags } from "./flags.ts";
 
 export interface SettingSources {
   /** Arguments after the command. */
@@ -20,55 +20,75 @@ export interface SettingSources {
   readonly isInUse?: (dataDir: string) => boolean;
 }
 
-interface Said {
+interface Setting {
   readonly text: string;
   /** The source for messages: "--name", "ETCD_NAME", "name in etcd.yml". */
-  readonly place: string;
+  readonly source: string;
 }
 
 /** The values that the user has set, and warnings about them. */
 export class Settings {
   readonly warnings: string[] = [];
-  readonly #said = new Map<string, Said>();
+  readonly #given = new Map<string, Setting>();
+  readonly #flags: ServerFlagTable;
+
+  constructor(flags: ServerFlagTable) {
+    this.#flags = flags;
+  }
+
+  flag(name: string): ServerFlag {
+    const flag = this.#flags[name];
+    if (flag === undefined) throw new RangeError(`flag --${name} is not defined`);
+    return flag;
+  }
 
   /** Whether the user has set a value, even if it is the default. */
-  isSaid(name: string): boolean {
-    return this.#said.has(name);
+  isSet(name: string): boolean {
+    return this.#given.has(name);
   }
 
   /** Whether the user has set a value other than the default, however it is written. */
   isChanged(name: string): boolean {
-    const said = this.#said.get(name);
-    return said !== undefined && !meansDefault(known(name), said.text);
+    const given = this.#given.get(name);
+    return given !== undefined && !meansDefault(this.flag(name), given.text);
   }
 
   text(name: string): string {
-    return this.#said.get(name)?.text ?? known(name).fallback;
+    return this.#given.get(name)?.text ?? this.flag(name).fallback;
   }
 
   bool(name: string): boolean {
     const value = parseBool(this.text(name));
-    if (value === undefined) throw this.refusal(name, "true or false");
+    if (value === undefined) throw this.invalid(name, "true or false");
     return value;
   }
 
-  integer(name: string, { min, max }: { readonly min: number; readonly max: number }): number {
+  integer(name: string, [min, max] = this.flag(name).range ?? anyInteger): number {
     const value = parseInteger(this.text(name));
-    if (value === undefined) throw this.refusal(name, "a whole number");
+    if (value === undefined) throw this.invalid(name, "a whole number");
     if (value < min || value > max) {
-      throw this.refusal(name, `a whole number from ${min} to ${max}`);
+      throw this.invalid(name, `a whole number from ${min} to ${max}`);
     }
     return value;
   }
 
   /** For settings whose value 0 means the default, as in etcd. */
-  integerOrDefault(name: string, max: number): number {
-    return this.integer(name, { min: 0, max }) || Number(known(name).fallback);
+  integerOrDefault(name: string): number {
+    return this.integer(name) || Number(this.flag(name).fallback);
+  }
+
+  choice<Name extends keyof FlagChoices>(name: Name, text = this.text(name)): FlagChoices[Name] {
+    const { choices = [] } = this.flag(name);
+    if (choices.includes(text)) return text as FlagChoices[Name];
+    throw this.invalid(
+      name,
+      choices.length > 2 ? `one of ${choices.join(", ")}` : choices.join(" or "),
+    );
   }
 
   durationMs(name: string): number {
     const value = parseDuration(this.text(name));
-    if (value === undefined) throw this.refusal(name, "a duration such as 500ms, 10s or 1h30m");
+    if (value === undefined) throw this.invalid(name, "a duration such as 500ms, 10s or 1h30m");
     return value;
   }
 
@@ -78,16 +98,16 @@ export class Settings {
   }
 
   /** The source of the setting, for messages. */
-  placeOf(name: string): string {
-    return this.#said.get(name)?.place ?? `--${name}`;
+  sourceOf(name: string): string {
+    return this.#given.get(name)?.source ?? `--${name}`;
   }
 
   /** @param wanted description of a valid value, without a full stop. */
-  refusal(name: string, wanted: string): ConfigError {
-    const place = this.placeOf(name);
-    const isFlag = place.startsWith("--");
+  invalid(name: string, wanted: string): ConfigError {
+    const source = this.sourceOf(name);
+    const isFlag = source.startsWith("--");
     return new ConfigError(
-      `invalid value "${this.text(name)}" for ${isFlag ? "flag " : ""}${place}: it must be ${wanted}`,
+      `invalid value "${this.text(name)}" for ${isFlag ? "flag " : ""}${source}: it must be ${wanted}`,
       { exitCode: isFlag ? 2 : 1 },
     );
   }
@@ -96,61 +116,52 @@ export class Settings {
    * Sets a value. An empty one is ignored, since charts and compose files may pass variables
    * without a value.
    */
-  say(name: string, said: Said): void {
-    if (said.text !== "") this.#said.set(name, said);
+  set(name: string, given: Setting): void {
+    if (given.text !== "") this.#given.set(name, given);
   }
 
   /**
    * Checks all values. Refuses invalid ones and flags that are not supported, and warns about flags
    * that have no meaning here.
    */
-  judge(): void {
-    for (const { name, kind, use } of etcdFlags) {
+  validate(): void {
+    for (const [name, { kind, status, help }] of Object.entries(this.#flags)) {
       if (!this.isChanged(name)) continue;
       if (kind === "bool") this.bool(name);
-      if (kind === "int") this.integer(name, anyInteger);
+      if (kind === "integer") this.integer(name, anyInteger);
       if (kind === "duration") this.durationMs(name);
-      const place = this.placeOf(name);
-      if (use === "missing") {
-        const why = replacements[name] ?? "is not built yet: Quorlet would not do what it asks for";
-        throw new ConfigError(`${place} ${why}`);
-      }
-      if (use === "moot") this.warnings.push(`${place} is passed over: ${flagText(name)}`);
+      const source = this.sourceOf(name);
+      if (status === "unsupported") throw new ConfigError(`${source} is not supported: ${help}`);
+      if (status === "ignored") this.warnings.push(`${source} is ignored: ${help}`);
     }
   }
 }
 
-/** Explains what to use instead of flags that etcd itself has removed. */
-const replacements: Readonly<Record<string, string>> = {
-  discovery:
-    "asks for the discovery of version 2, which is gone: use --discovery-token and --discovery-endpoints",
-};
-
 /** Range of Go's integers, signed or unsigned. */
-const anyInteger = { min: -(2 ** 63), max: 2 ** 64 };
+const anyInteger = [-(2 ** 63), 2 ** 64] as const;
 
 /** @throws {ConfigError} for an unknown flag or an unreadable file. */
 export function gatherSettings({ args, environment, readFile }: SettingSources): Settings {
-  const settings = new Settings();
-  const line = parseLine(args);
+  const settings = new Settings(serverFlags);
+  const line = parseLine(args, serverFlags);
   const variables = variablesOf(environment);
   const path = line.get("config-file") || environment.ETCD_CONFIG_FILE || "";
   if (path !== "") {
-    settings.say("config-file", { text: path, place: "--config-file" });
+    settings.set("config-file", { text: path, source: "--config-file" });
     readFileAt(settings, path, readFile);
     warnOfOthers(settings, line, variables);
   } else {
     readEnvironment(settings, variables, line);
     readLine(settings, line);
   }
-  settings.judge();
+  settings.validate();
   return settings;
 }
 
 function readFileAt(settings: Settings, path: string, readFile: SettingSources["readFile"]): void {
-  const { said, warnings } = readConfigFile(path, readFile);
-  for (const { flag, key, text } of said) {
-    settings.say(flag, { text, place: `${key} in ${path}` });
+  const { given, warnings } = readConfigFile(path, readFile);
+  for (const { flag, key, text } of given) {
+    settings.set(flag, { text, source: `${key} in ${path}` });
   }
   settings.warnings.push(...warnings);
 }
@@ -166,7 +177,7 @@ function warnOfOthers(
 ): void {
   const others = [
     ...[...line.keys()].map((name) => ({ name, text: `--${name}` })),
-    ...variables.flatMap(({ name, flag }) => (flag ? [{ name: flag.name, text: name }] : [])),
+    ...variables.flatMap(({ name, flag }) => (flag ? [{ name: flag, text: name }] : [])),
   ].filter(({ name }) => name !== "config-file");
   if (others.length > 0) {
     const texts = others.map(({ text }) => text).join(", ");
@@ -174,7 +185,7 @@ function warnOfOthers(
   }
 }
 
-function readLine(settings: Settings, line: ReadonlyMap<string, string>): void {
+export function readLine(settings: Settings, line: ReadonlyMap<string, string>): void {
   for (const [name, text] of line) {
     // The default is a cluster of one member. Members whose list was lost would each create their
     // own cluster.
@@ -182,10 +193,10 @@ function readLine(settings: Settings, line: ReadonlyMap<string, string>): void {
       throw usageError('invalid value "" for flag --initial-cluster: it must be name=URL,name=URL');
     }
     // etcd refuses this. Here the user gets a warning, since a variable in a script may be empty.
-    if (text === "" && known(name).kind !== "text") {
+    if (text === "" && !["text", "list"].includes(settings.flag(name).kind)) {
       settings.warnings.push(`--${name} is empty and ignored`);
     }
-    settings.say(name, { text, place: `--${name}` });
+    settings.set(name, { text, source: `--${name}` });
   }
 }
 
@@ -193,7 +204,7 @@ interface Variable {
   readonly name: string;
   readonly text: string;
   /** undefined if etcd has no such setting. */
-  readonly flag: EtcdFlag | undefined;
+  readonly flag: string | undefined;
 }
 
 /** Variables that start with ETCD_ and have a value. */
@@ -206,9 +217,9 @@ function variablesOf(environment: SettingSources["environment"]): readonly Varia
 const variablePattern = /^ETCD_[A-Z0-9_]+$/;
 
 /** @returns undefined for a variable that is not a setting of the server, such as ETCD_PORT. */
-export function flagOfVariable(name: string): EtcdFlag | undefined {
+export function flagOfVariable(name: string): string | undefined {
   if (!variablePattern.test(name)) return undefined;
-  return flagNamed(name.slice("ETCD_".length).toLowerCase().replaceAll("_", "-"));
+  return resolveFlag(name.slice("ETCD_".length).toLowerCase().replaceAll("_", "-"), serverFlags);
 }
 
 function readEnvironment(
@@ -219,18 +230,12 @@ function readEnvironment(
   const others: string[] = [];
   for (const { name, text, flag } of variables) {
     if (flag === undefined) others.push(name);
-    else if ((line.get(flag.name) ?? "") !== "") {
-      settings.warnings.push(`--${flag.name} shadows the variable ${name}`);
-    } else settings.say(flag.name, { text, place: name });
+    else if ((line.get(flag) ?? "") !== "") {
+      settings.warnings.push(`--${flag} shadows the variable ${name}`);
+    } else settings.set(flag, { text, source: name });
   }
   // Kubernetes sets such variables for a service named etcd, and images for their version.
   if (others.length > 0) {
-    settings.warnings.push(`not settings of etcd, and ignored: ${others.join(", ")}`);
+    settings.warnings.push(`ignoring unrecognized environment variables: ${others.join(", ")}`);
   }
-}
-
-function known(name: string): EtcdFlag {
-  const flag = flagNamed(name);
-  if (flag === undefined) throw new RangeError(`${name} is no flag`);
-  return flag;
 }

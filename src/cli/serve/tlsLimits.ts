@@ -27,7 +27,7 @@ export function tlsLimits(settings: Settings): TlsLimits {
       "--cipher-suites: cipher suites cannot be configured when only TLS1.3 is enabled",
     );
   }
-  judgeCiphers(cipherSuites);
+  checkCiphers(cipherSuites);
   return {
     ...(cipherSuites.length > 0 && { cipherSuites }),
     // TLS 1.2 is the minimum anyway.
@@ -36,7 +36,7 @@ export function tlsLimits(settings: Settings): TlsLimits {
   };
 }
 
-function judgeCiphers(names: readonly string[]): void {
+function checkCiphers(names: readonly string[]): void {
   try {
     opensslCiphers(names);
   } catch (error) {
@@ -57,12 +57,9 @@ function versionOf(settings: Settings, flag: string): TlsVersion | undefined {
   return version;
 }
 
-/** Most years that still give a valid date. */
-const validYearsMax = 1_000;
-
 /** Validity of certificates that a member creates. */
 export function ownValidity(settings: Settings): { readonly validYears?: number } {
   const flag = "self-signed-cert-validity";
   if (!settings.isChanged(flag)) return {};
-  return { validYears: settings.integer(flag, { min: 1, max: validYearsMax }) };
+  return { validYears: settings.integer(flag) };
 }

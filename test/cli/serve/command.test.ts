@@ -2,15 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaultRequestLimits } from "../../../src/base/requestLimits.ts";
-import {
-  asksHelp,
-  asksVersion,
-  command,
-  type DevConfig,
-  serverCommand,
-} from "../../../src/cli/serve/command.ts";
-import { etcdFlags } from "../../../src/cli/serve/etcdFlags.ts";
-import { helpText } from "../../../src/cli/serve/help.ts";
+import { completions } from "../../../src/cli/complete.ts";
+import { asksHelp, asksVersion, serverCommand } from "../../../src/cli/serve/command.ts";
+import { type DevConfig, devConfig } from "../../../src/cli/serve/dev.ts";
+import { devFlags, memberAliasFlags, serverFlags } from "../../../src/cli/serve/flags.ts";
+import { devHelpText, helpText } from "../../../src/cli/serve/help.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
 import { addressText, parseAddress } from "../../../src/server/host/address.ts";
 
@@ -87,19 +83,20 @@ test("flags alone are for the server, and so is nothing where variables speak", 
   assert.equal(server(["dev"], { ETCD_NAME: "a" }), undefined);
 });
 
-test("help is given wherever it is asked for, and dev has its own", () => {
+test("help is given wherever it is asked for, and bench has its own", () => {
   for (const line of [
     "--help",
     "-h",
     "-help",
     "help",
     "serve --help",
+    "dev --help",
     "member -h",
     "--name a -h",
   ]) {
     assert.ok(asksHelp(line.split(" ")), line);
   }
-  for (const line of ["", "dev --help", "bench --help", "--name help"]) {
+  for (const line of ["", "bench --help", "--name help"]) {
     assert.ok(!asksHelp(line.split(" ")), line);
   }
 });
@@ -112,14 +109,14 @@ test("the version is told for any line of flags that asks for it", () => {
     assert.ok(!asksVersion(line.split(" ")), line);
 });
 
-test("the help begins with dev and describes every flag once", () => {
-  const text = helpText();
-  assert.match(text, /^[^\n]+\n\n {2}quorlet dev\n/);
-  const described = [...text.matchAll(/^ {2}--([a-z0-9-]+) '.*'\n {4}[A-Za-z].*\.$/gm)];
-  assert.deepEqual(
-    described.map(([, name]) => name).toSorted(),
-    etcdFlags.map(({ name }) => name).toSorted(),
-  );
+test("the help describes every flag once and fits 80 columns", () => {
+  for (const [text, flags] of [
+    [helpText(), { ...serverFlags, ...memberAliasFlags }],
+    [devHelpText(), devFlags],
+  ] as const) {
+    assert.deepEqual(text.match(/(?<=^ {2}--)[a-z0-9-]+/gm), Object.keys(flags));
+    assert.doesNotMatch(text, /^.{81}/m);
+  }
 });
 
 test("addresses are read and written as in URLs", () => {
@@ -138,36 +135,24 @@ test("addresses are read and written as in URLs", () => {
   }
 });
 
-test("what dev is told goes before the defaults", async () => {
-  const dev = async (...args: string[]): Promise<DevConfig> => {
-    let config: DevConfig | undefined;
-    const refuse = async (): Promise<void> => assert.fail("not this command");
-    const program = command({
-      bench: refuse,
-      dev: async (settings) => {
-        config = settings;
-      },
-    });
-    await program.parseAsync(["dev", ...args], { from: "user" });
-    assert.ok(config);
-    return config;
-  };
-  const plain = await dev();
+test("the flags of dev override its defaults", () => {
+  const dev = (...args: string[]): DevConfig => devConfig(args);
+  const plain = dev();
   assert.deepEqual(
     [plain.members, plain.leaseReads, plain.storeEngine, plain.clientPorts],
-    [3, false, "auto", [2379, 22379, 32379]],
+    [undefined, false, "auto", [2379, 22379, 32379]],
   );
-  assert.equal((await dev("--store-engine", "lmdb")).storeEngine, "lmdb");
+  assert.equal(dev("--store-engine", "lmdb").storeEngine, "lmdb");
   assert.equal(plain.cors, undefined);
   const pages = ["http://a.example", "https://b.example:8443"];
-  assert.deepEqual((await dev("--cors", pages.join(", "))).cors, pages);
+  assert.deepEqual(dev("--cors", pages.join(", ")).cors, pages);
   assert.deepEqual(plain.requests, defaultRequestLimits);
   assert.equal(plain.autoCompaction, undefined);
-  const brief = await dev("--auto-compaction-retention", "30m");
+  const brief = dev("--auto-compaction-retention", "30m");
   assert.deepEqual(brief.autoCompaction, { mode: "periodic", periodMs: 1_800_000 });
-  const large = await dev("--max-txn-ops", "1000", "--max-request-bytes", "10485760");
+  const large = dev("--max-txn-ops", "1000", "--max-request-bytes", "10485760");
   assert.deepEqual(large.requests, { txnOpsMax: 1_000, requestBytesMax: 10_485_760 });
-  const told = await dev("--lease-reads", "--memory", "--members", "1", "--client-ports", "7001");
+  const told = dev("--lease-reads", "--memory", "--members", "1", "--client-ports", "7001");
   const { members, leaseReads, dataDir, clientPorts } = told;
   assert.deepEqual(
     { members, leaseReads, dataDir, clientPorts },
@@ -178,4 +163,68 @@ test("what dev is told goes before the defaults", async () => {
       clientPorts: [7001],
     },
   );
+});
+
+test("every flag that dev shares with the server produces the same option", () => {
+  const samples: Readonly<Record<string, readonly [value: string, option: keyof DevConfig]>> = {
+    "data-dir": ["d", "dataDir"],
+    ui: ["write", "ui"],
+    cors: ["*", "cors"],
+    "log-level": ["FATAL", "logLevel"],
+    "wal-dir": ["w", "walDir"],
+    "store-engine": ["lmdb", "storeEngine"],
+    "auto-compaction-mode": ["revision", "autoCompaction"],
+    "auto-compaction-retention": ["7", "autoCompaction"],
+    "max-txn-ops": ["18446744073709551615", "requests"],
+    "max-request-bytes": ["1e9", "requests"],
+    "watch-progress-notify-interval": ["1ms", "watchProgressMs"],
+    "lease-reads": ["true", "leaseReads"],
+    "warm-up": ["false", "warmUp"],
+  };
+  assert.deepEqual(
+    Object.keys(samples),
+    Object.keys(devFlags).filter((name) => name in serverFlags),
+  );
+  const args = Object.entries(samples).map(([name, [value]]) => `--${name}=${value}`);
+  const served: Readonly<Record<string, unknown>> = {
+    ...server(args),
+    ...server(args)?.clients.door,
+  };
+  for (const [, option] of Object.values(samples)) {
+    assert.deepEqual(devConfig(args)[option], served[option], option);
+    assert.notDeepEqual(devConfig(args)[option], devConfig([])[option], option);
+  }
+  assert.equal(devConfig(["--no-warm-up"]).warmUp, false);
+});
+
+test("dev rejects invalid and contradictory flags", () => {
+  for (const [line, message] of [
+    ["--members 10", /"10" for flag --members: .* from 1 to 9/],
+    ["--membres 1", /did you mean --members/],
+    ["--memory --data-dir d", /--memory cannot be used with --data-dir/],
+    ["--memory --wal-dir d", /--memory cannot be used with --wal-dir/],
+    ["--data-dir --memory", /needs an argument/],
+    ["--data-dir=", /must not be empty/],
+    ["--ui all", /one of off, read, write/],
+  ] as const) {
+    assert.throws(() => devConfig(line.split(" ")), message);
+  }
+  for (const ports of ["1,2", "1,1,2", "1,,2", "1,2,65536"]) {
+    assert.throws(() => devConfig(["--client-ports", ports]), /one distinct port/);
+  }
+});
+
+test("completion offers the flags and choices of each kind of command", async () => {
+  for (const [line, expected] of [
+    ["dev --mem", "--members= --memory"],
+    ["dev --ui ", "off read write"],
+    ["--listen-p", "--listen-peer-urls="],
+    ["--name a --log-format=c", "--log-format=console"],
+    ["serve --data-dir ", ""],
+    ["get -w j", "json"],
+    ["--endpoints=h:1 get --li", "--limit="],
+  ] as const) {
+    const found = await completions("quorlet", line.split(" "));
+    assert.equal(found.map((word) => word.split("\t")[0]).join(" "), expected, line);
+  }
 });

@@ -3,10 +3,13 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { parseDuration } from "../../../src/base/duration.ts";
-import { type EtcdFlag, etcdFlags, flagNamed } from "../../../src/cli/serve/etcdFlags.ts";
+import { resolveFlag, type ServerFlag } from "../../../src/cli/flags/serverFlag.ts";
+import { serverFlags } from "../../../src/cli/serve/flags.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
 import { findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { type SaidSettings, waysToSay } from "../../support/settings.ts";
+
+const etcdFlags = Object.entries(serverFlags).map(([name, flag]) => ({ name, ...flag }));
 
 function config({ args = [], environment = {}, file }: SaidSettings): ServeConfig {
   return serveConfig({
@@ -17,14 +20,15 @@ function config({ args = [], environment = {}, file }: SaidSettings): ServeConfi
 }
 
 /** The default as people, charts and other programs write it. */
-function spellings({ kind, fallback }: EtcdFlag): readonly string[] {
+function spellings({ kind, fallback }: ServerFlag): readonly string[] {
   switch (kind) {
     case "bool":
       return fallback === "true" ? ["true", "TRUE", "t", "1"] : ["false", "False", "f", "0"];
-    case "int":
+    case "integer":
       return [fallback, `+${fallback}`];
     case "duration":
       return [fallback, `0h${fallback}`, `${(parseDuration(fallback) ?? 0) * 1e6}ns`];
+    case "list":
     case "text":
       return fallback === "" ? [] : [fallback];
   }
@@ -58,7 +62,9 @@ test("the defaults that a real etcd's help tells change nothing either", {
   assert.ok(rows.length > 100, help);
   for (const [, name = "", quoted, plain = ""] of rows) {
     const text = quoted ?? plain;
-    assert.ok(flagNamed(name), `no flag --${name}`);
+    assert.ok(resolveFlag(name, serverFlags), `no flag --${name}`);
+    // An explicit * also opens /v1/ws, which etcd does not have.
+    if (name === "cors") continue;
     for (const given of waysToSay({ [name]: describedDefaults[text] ?? text })) {
       const found = config(given);
       const warnings = found.warnings.filter((warning) => !/ is empty /.test(warning));
@@ -89,14 +95,14 @@ test("every flag may be empty: a variable and a file say nothing then", () => {
     }
     // etcd refuses most of these. One that is left out by mistake is told.
     if (name === "initial-cluster") continue;
-    const warnings = kind === "text" ? [] : [`--${name} is empty and ignored`];
+    const warnings = kind === "text" || kind === "list" ? [] : [`--${name} is empty and ignored`];
     assert.deepEqual(config(line ?? {}), { ...usual, warnings }, name);
   }
 });
 
 test("defaults that are lists, times or switches, as other programs write them", () => {
   const rows: readonly SaidSettings[] = [
-    { args: ["--cors=*,*", "--host-whitelist= * "] },
+    { args: ["--host-whitelist= * ,*"] },
     { args: ["--auto-compaction-retention=0s", "--grpc-keepalive-interval=120m"] },
     { args: ["--max-request-bytes=1_572_864", "--quota-backend-bytes=0x0"] },
     { file: "grpc-keepalive-min-time: 5000000000\nexperimental-corrupt-check-time: 0\n" },

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDuration } from "../../../src/base/duration.ts";
 import { requestBytesCeiling } from "../../../src/base/requestLimits.ts";
+import { nearestFlag } from "../../../src/cli/flags/flag.ts";
 import { ConfigError } from "../../../src/cli/serve/configError.ts";
-import { etcdFlags, nearestFlag } from "../../../src/cli/serve/etcdFlags.ts";
+import { serverFlags } from "../../../src/cli/serve/flags.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
 
 interface Given {
@@ -223,7 +224,7 @@ test("flags without a meaning here are taken with one warning, experimental or n
   for (const name of ["experimental-compaction-batch-limit", "compaction-batch-limit"]) {
     const { warnings } = config({ args: [`--${name}`, "5"] });
     assert.deepEqual(warnings, [
-      "--compaction-batch-limit is passed over: Compactions go in small steps between requests.",
+      "--compaction-batch-limit is ignored: compaction runs incrementally between requests",
     ]);
   }
   assert.equal(config({ args: ["--max-wals=9223372036854775807"] }).warnings.length, 1);
@@ -311,13 +312,17 @@ test("a mistake is told in the place where the user finds it", () => {
   const rows: readonly [given: Given, message: RegExp, exitCode: number][] = [
     [{ args: ["--max-wals=five"] }, /^invalid value "five" for flag --max-wals: /, 2],
     [{ environment: { ETCD_MAX_WALS: "five" } }, /^invalid value "five" for ETCD_MAX_WALS: /, 1],
-    [{ environment: { ETCD_LOG_LEVEL: "loud" } }, /"loud" for ETCD_LOG_LEVEL: it must be debug/, 1],
+    [
+      { environment: { ETCD_LOG_LEVEL: "loud" } },
+      /"loud" for ETCD_LOG_LEVEL: it must be one of/,
+      1,
+    ],
     [
       { args: ["--config-file=f"], file: "client-transport-security: {auto-tls: maybe}" },
       /^invalid value "maybe" for client-transport-security\.auto-tls in f: it must be true or false$/,
       1,
     ],
-    [{ environment: { ETCD_PROXY: "on" } }, /^ETCD_PROXY is not built yet/, 1],
+    [{ environment: { ETCD_PROXY: "on" } }, /^ETCD_PROXY is not supported/, 1],
   ];
   for (const [given, message, exitCode] of rows) {
     const found = refusal(given);
@@ -368,7 +373,7 @@ test("variables of Kubernetes for a service called etcd harm nothing", () => {
     ETCD_SERVICE_HOST: "10.0.0.1",
     ETCD_SERVICE_PORT_CLIENT: "2379",
   };
-  const warning = `not settings of etcd, and ignored: ${Object.keys(environment).join(", ")}`;
+  const warning = `ignoring unrecognized environment variables: ${Object.keys(environment).join(", ")}`;
   assert.deepEqual(config({ environment }), { ...config({}), warnings: [warning] });
 });
 
@@ -473,7 +478,7 @@ test("data are compared where a flag or a feature gate asks for it", () => {
   ];
   for (const [args, want] of rows) assert.deepEqual(config({ args }).dataChecks, want, `${args}`);
   const { warnings } = config({ args: ["--feature-gates=LeaseCheckpoint=true"] });
-  assert.deepEqual(warnings, ["--feature-gates: LeaseCheckpoint changes nothing: it is always on"]);
+  assert.deepEqual(warnings, ["--feature-gates: LeaseCheckpoint is ignored: it is always on"]);
   const refused = (gates: string): string =>
     refusal({ args: [`--feature-gates=${gates}`] }).message;
   assert.equal(refused("Nothing=true"), "unrecognized feature gate: Nothing");
@@ -523,15 +528,11 @@ test("where the log goes, and when its file is put aside", () => {
   for (const [args, message] of rows) assert.match(refusal({ args }).message, message);
 });
 
-test("what is not built is refused rather than passed over", () => {
-  for (const { name, kind, use, fallback } of etcdFlags) {
-    if (use !== "missing") continue;
-    const other = kind === "bool" ? String(fallback !== "true") : kind === "int" ? "7" : "x";
-    assert.match(
-      refusal({ args: [`--${name}=${other}`] }).message,
-      /is not built yet|is gone/,
-      name,
-    );
+test("unsupported flags are rejected, not ignored", () => {
+  for (const [name, { kind, status, fallback }] of Object.entries(serverFlags)) {
+    if (status !== "unsupported") continue;
+    const other = kind === "bool" ? String(fallback !== "true") : kind === "integer" ? "7" : "x";
+    assert.match(refusal({ args: [`--${name}=${other}`] }).message, /is not supported/, name);
     assert.doesNotThrow(() => config({ args: [`--${name}=${fallback}`] }), name);
   }
 });
@@ -566,18 +567,22 @@ test("every mistake is one line, with etcd's exit code", () => {
     [["--name", "m1", ...two], /missing from --initial-advertise-peer-urls/, 1],
     [["--initial-cluster", "m1=http://a:1,m2=http://a:1", "--name", "m1"], /twice/, 1],
     [secure, /TLS key/, 1],
-    [[...secure, "--cert-file", "c"], /belong together/, 1],
+    [[...secure, "--cert-file", "c"], /must be set together/, 1],
     [[...secure, "--client-cert-auth"], /TLS key/, 1],
-    [["--listen-client-urls", "unix:///s", "--advertise-client-urls", "http://a:1"], /no URL/, 1],
+    [
+      ["--listen-client-urls", "unix:///s", "--advertise-client-urls", "http://a:1"],
+      /must contain a URL/,
+      1,
+    ],
     [["--tls-min-version=TLS1.1"], /unexpected TLS version "TLS1.1"/, 1],
     [["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"], /min version .* is greater/, 1],
     [["--tls-min-version=TLS1.3", "--cipher-suites=TLS_AES_128_GCM_SHA256"], /only TLS1\.3/, 1],
     [["--cipher-suites=NONE"], /^--cipher-suites: unexpected TLS cipher suite "NONE"$/, 1],
-    [["--discovery", "https://d"], /version 2, which is gone: use --discovery-token/, 1],
+    [["--discovery", "https://d"], /not supported: use --discovery-token/, 1],
     [["--discovery-token", "t"], /both --discovery-token and --discovery-endpoints must be set/, 1],
     [[...registry, ...two], /multiple discovery or bootstrap flags/, 1],
     [[...registry, "--discovery-endpoints", "a:1,"], /must not contain empty endpoints/, 1],
-    [[...registry, "--discovery-cert", "c"], /--discovery-key belong together/, 1],
+    [[...registry, "--discovery-cert", "c"], /--discovery-key must be set together/, 1],
     [[...registry, "--discovery-user", "u"], /--discovery-password is required/, 1],
     [["--discovery-srv", "d", ...two], /multiple discovery or bootstrap flags/, 1],
     [["--strict-reconfig-check=maybe"], /true or false/, 2],
@@ -675,6 +680,6 @@ test("Go's durations", () => {
 });
 
 test("a hint is near, or there is none", () => {
-  assert.equal(nearestFlag("data_dir"), "data-dir");
-  assert.equal(nearestFlag("qqqqqqqqqqqqqqqqqqqq"), undefined);
+  assert.equal(nearestFlag("data_dir", serverFlags), "data-dir");
+  assert.equal(nearestFlag("qqqqqqqqqqqqqqqqqqqq", serverFlags), undefined);
 });

@@ -9,7 +9,7 @@ import { WebSocket } from "ws";
 import { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { command } from "../../../src/cli/serve/command.ts";
+import { devConfig } from "../../../src/cli/serve/dev.ts";
 import { Client } from "../../../src/client/client.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { readersMax } from "../../../src/server/inspect/activity.ts";
@@ -32,16 +32,8 @@ async function answerTo(url: string, headers = {}): Promise<IncomingMessage> {
 test("the page is off unless it is asked for, or dev listens on loopback", async () => {
   await using plain = await Cluster.start({ members: 1 });
   assert.equal((await answerTo(`http://${plain.endpoints[0]}/ui/`)).statusCode, 404);
-  const modes: string[] = [];
-  for (const line of [
-    "dev",
-    "dev --host ::1",
-    "dev --host 0.0.0.0",
-    "dev --host 0.0.0.0 --ui=write",
-  ]) {
-    const program = command({ dev: async ({ ui }) => void modes.push(ui), bench: async () => {} });
-    await program.parseAsync(line.split(" "), { from: "user" });
-  }
+  const lines = [[], ["--host=::1"], ["--host=0.0.0.0"], ["--host=0.0.0.0", "--ui=write"]];
+  const modes = lines.map((args) => devConfig(args).ui);
   assert.deepEqual(modes, ["read", "read", "off", "write"]);
 });
 
@@ -77,16 +69,12 @@ test("a member with etcd's flags takes no orders, and logs who gave one", async 
   await child.line({ pattern: /"remote":.*"Inspect\/Order".*add/, timeoutMs: 60_000 });
 });
 
-test("dev insists on a number of members only if it is said, since the page may change it", async () => {
-  const said: boolean[] = [];
-  for (const line of ["dev", "dev --members 3", "dev --client-ports 0,0,0"]) {
-    const program = command({
-      dev: async ({ isCountSaid }) => void said.push(isCountSaid),
-      bench: async () => {},
-    });
-    await program.parseAsync(line.split(" "), { from: "user" });
-  }
-  assert.deepEqual(said, [false, true, true]);
+test("dev insists on a number of members only if it is set, since the dashboard may change it", () => {
+  const lines = [[], ["--members=3"], ["--client-ports=0,0,0"]];
+  assert.deepEqual(
+    lines.map((args) => devConfig(args).members),
+    [undefined, 3, 3],
+  );
 });
 
 test("files come with a strict policy, and only under known names", async () => {

@@ -1,0 +1,25 @@
+// The definition of a flag, from which parsing, help, completion and the reference page derive.
+import { editsBetween } from "../../base/editDistance.ts";
+
+export interface Flag {
+  /** A `bool` needs no value. A `list` is comma-separated. */
+  readonly kind: "bool" | "text" | "integer" | "duration" | "list";
+  readonly help: string;
+  /** A single letter. */
+  readonly short?: string;
+  /** The default, as the user would write it. If omitted: false, 0 or empty. */
+  readonly fallback?: string;
+  /** The values that help and completion offer. */
+  readonly choices?: readonly string[];
+}
+
+export type FlagTable = Readonly<Record<string, Flag>>;
+
+/** @returns the name most similar to a misspelled one, if any is close enough to suggest. */
+export function nearestFlag(typed: string, flags: FlagTable): string | undefined {
+  const limit = Math.min(4, Math.ceil(typed.length / 3) + 1);
+  return Object.keys(flags)
+    .map((name) => ({ name, edits: editsBetween(typed, name, limit) }))
+    .filter(({ edits }) => edits < limit)
+    .sort((a, b) => a.edits - b.edits)[0]?.name;
+}

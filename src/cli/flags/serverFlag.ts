@@ -1,0 +1,48 @@
+// What a server flag has in addition to other flags, and the shorthands that define one.
+import type { Flag } from "./flag.ts";
+
+export interface ServerFlag extends Flag {
+  readonly fallback: string;
+  readonly range?: readonly [min: number, max: number];
+  /** A value other than the default is a warning or an error, and `help` is the reason. */
+  readonly status?: "ignored" | "unsupported";
+  /** The prefix `experimental-`, which the flag has in etcd 3.5, is also accepted. */
+  readonly experimental?: true;
+}
+
+export type ServerFlagTable = Readonly<Record<string, ServerFlag>>;
+
+type Default = string | number | boolean;
+
+/** The default determines the kind: `true`, `128`, `"5s"` or other text. */
+export function flag(value: Default, help: string, range?: ServerFlag["range"]): ServerFlag {
+  const common = { help, fallback: `${value}`, ...(range && { range }) };
+  if (typeof value === "boolean") return { ...common, kind: "bool" };
+  if (typeof value === "number") return { ...common, kind: "integer" };
+  return { ...common, kind: /^\d+(ms|s|m|h)$/.test(value) ? "duration" : "text" };
+}
+
+export const list = (fallback: string, help: string): ServerFlag => ({
+  kind: "list",
+  help,
+  fallback,
+});
+
+/** The first choice is the default. */
+export function choice<const Choices extends readonly [string, ...string[]]>(
+  choices: Choices,
+  help: string,
+): ServerFlag & { readonly choices: Choices } {
+  return { ...flag(choices[0], help), choices };
+}
+
+/** Adds the same properties to several flags. */
+export const marked = (mark: Partial<ServerFlag>, flags: ServerFlagTable): ServerFlagTable =>
+  Object.fromEntries(Object.entries(flags).map(([name, one]) => [name, { ...one, ...mark }]));
+
+/** @returns the key in the table for a name that the user wrote, without its dashes. */
+export function resolveFlag(written: string, flags: ServerFlagTable): string | undefined {
+  if (Object.hasOwn(flags, written)) return written;
+  const name = written.replace(/^experimental-/, "");
+  return flags[name]?.experimental && name;
+}

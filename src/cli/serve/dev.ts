@@ -1,0 +1,56 @@
+// Converts the flags of `quorlet dev` to the options of a cluster.
+import { isLoopback } from "../../base/loopback.ts";
+import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
+import { parseLine } from "../flags/serverSyntax.ts";
+import { ConfigError } from "./configError.ts";
+import { devFlags } from "./flags.ts";
+import { readLine, Settings } from "./settings.ts";
+import { corsOf, sharedOptions } from "./sharedOptions.ts";
+
+export interface DevConfig extends ClusterOptions {
+  readonly warnings: readonly string[];
+}
+
+/** @throws {ConfigError} */
+export function devConfig(args: readonly string[]): DevConfig {
+  const line = parseLine(args, devFlags);
+  // An unset variable in a script must not select the data in the default directory.
+  if (line.get("data-dir") === "") throw new ConfigError("--data-dir must not be empty");
+  const settings = new Settings(devFlags);
+  readLine(settings, line);
+  const inMemory = settings.bool("memory");
+  const conflict = ["data-dir", "wal-dir"].find((name) => inMemory && settings.isSet(name));
+  if (conflict) throw new ConfigError(`--memory cannot be used with --${conflict}`);
+  const [members, host] = [settings.integer("members"), settings.text("host")];
+  const defaultUi = isLoopback(host) ? "read" : "off";
+  return {
+    ...sharedOptions(settings),
+    ...corsOf(settings),
+    ...(settings.bool("no-warm-up") && { warmUp: false }),
+    // Otherwise an existing data directory keeps the members that it has.
+    ...((settings.isSet("members") || settings.isSet("client-ports")) && { members }),
+    ...(!inMemory && { dataDir: settings.text("data-dir") }),
+    host,
+    clientPorts: clientPorts(settings, members),
+    ui: settings.isSet("ui") ? settings.choice("ui") : defaultUi,
+    logFormat: "text",
+    warnings: settings.warnings,
+  };
+}
+
+/** As in etcd's local cluster. Further members get any free port. */
+const defaultPorts = [2379, 22379, 32379, 42379, 52379, 62379];
+
+function clientPorts(settings: Settings, members: number): readonly number[] {
+  const flag = "client-ports";
+  if (!settings.isSet(flag)) return Array.from({ length: members }, (_, i) => defaultPorts[i] ?? 0);
+  const text = settings.text(flag);
+  const ports = text.split(",").map(Number);
+  const isValid = (port: number, i: number): boolean =>
+    port === 0 || (port <= 65_535 && ports.indexOf(port) === i);
+  if (/^\d+(,\d+)*$/.test(text) && ports.length === members && ports.every(isValid)) return ports;
+  throw settings.invalid(
+    flag,
+    `one distinct port (0 to 65535) per member, and --members is ${members}`,
+  );
+}

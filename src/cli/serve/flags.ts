@@ -1,0 +1,272 @@
+// Every flag of the server, of `quorlet dev` and of `quorlet member`, grouped as in the help.
+import { defaultRequestLimits } from "../../base/requestLimits.ts";
+import { uiModes } from "../../base/uiMode.ts";
+import { storeEngines } from "../../storage/engineNames.ts";
+import { choice, flag, list, marked, type ServerFlagTable } from "../flags/serverFlag.ts";
+
+const experimental = { experimental: true } as const;
+const uint64 = [0, 2 ** 64] as const;
+const { txnOpsMax, requestBytesMax } = defaultRequestLimits;
+const [clientUrl, peerUrl] = ["http://localhost:2379", "http://localhost:2380"];
+/** etcd's limit. */
+export const electionMsMax = 50_000;
+
+const member = {
+  "config-file": flag("", "YAML configuration file; replaces all other flags and variables"),
+  name: flag("default", "name of this member, as used in --initial-cluster"),
+  "data-dir": flag("", "data directory (default: NAME.etcd)"),
+  "wal-dir": flag("", "separate directory for the write-ahead log"),
+  "listen-peer-urls": list(peerUrl, "URLs to listen on for peer traffic"),
+  "listen-client-urls": list(clientUrl, "URLs to listen on for client traffic"),
+  "listen-client-http-urls": list("", "HTTP-only URLs; makes --listen-client-urls gRPC-only"),
+  "advertise-client-urls": list(clientUrl, "URLs at which clients reach this member"),
+  "socket-reuse-port": flag(false, "let several processes listen on one port (SO_REUSEPORT)"),
+  "socket-reuse-address": flag(false, "allow binding to an address in the TIME_WAIT state"),
+  "feature-gates": list("", "features to enable or disable, as NAME=true,NAME=false"),
+};
+
+const clustering = {
+  "initial-advertise-peer-urls": list(peerUrl, "URLs at which peers reach this member"),
+  "initial-cluster": list(`default=${peerUrl}`, "initial members, as NAME=URL,NAME=URL"),
+  "initial-cluster-state": choice(["new", "existing"], "create a cluster or join an existing one"),
+  "initial-cluster-token": flag("etcd-cluster", "distinguishes clusters that use the same URLs"),
+  "heartbeat-interval": flag(100, "milliseconds between leader heartbeats", [1, electionMsMax]),
+  "election-timeout": flag(1000, "milliseconds without a leader before an election", [1, 2 ** 53]),
+  "strict-reconfig-check": flag(true, "reject membership changes that could cause quorum loss"),
+  "force-new-cluster": flag(false, "remove all other members; only for disaster recovery"),
+  "max-learners": { ...flag(1, "maximum number of learners", [1, 64]), ...experimental },
+};
+
+const discovery = {
+  "discovery-srv": flag("", "DNS domain whose SRV records list the initial members"),
+  "discovery-srv-name": flag("", "suffix of the service name in the SRV records"),
+  "discovery-endpoints": list("", "endpoints of the cluster that acts as the discovery service"),
+  "discovery-token": flag("", "name of the new cluster in the discovery service"),
+  "discovery-insecure-transport": flag(true, "connect to the discovery service without TLS"),
+  "discovery-insecure-skip-tls-verify": flag(false, "do not verify the service's certificate"),
+  "discovery-cert": flag("", "client certificate file for the discovery service"),
+  "discovery-key": flag("", "private key file for --discovery-cert"),
+  "discovery-cacert": flag("", "CA file for verifying the discovery service"),
+  "discovery-user": flag("", "NAME or NAME:PASSWORD for the discovery service"),
+  "discovery-password": flag("", "password for --discovery-user"),
+};
+
+const requests = {
+  "max-txn-ops": flag(txnOpsMax, "maximum number of operations in a transaction", uint64),
+  "max-request-bytes": flag(requestBytesMax, "maximum request size in bytes", uint64),
+  "max-concurrent-streams": flag(2 ** 32 - 1, "maximum streams per connection", [1, 2 ** 32 - 1]),
+  "enable-grpc-gateway": flag(true, "serve the JSON API at /v3/"),
+  "grpc-keepalive-interval": flag("2h", "interval between pings to a client; 0 disables them"),
+  "grpc-keepalive-timeout": flag("20s", "how long to wait for the response to a ping"),
+  "watch-progress-notify-interval": {
+    ...flag("10m", "interval between progress notifications on idle watches"),
+    ...experimental,
+  },
+};
+
+const storage = {
+  "quota-backend-bytes": flag(0, "data size that raises the NOSPACE alarm; 0 means no limit"),
+  "auto-compaction-mode": choice(["periodic", "revision"], "retain history by age or by count"),
+  "auto-compaction-retention": flag(
+    "0",
+    "history to keep: hours or a duration such as 30m (periodic mode), or a number of revisions; 0 keeps all",
+  ),
+  "snapshot-count": flag(100_000, "applied entries between Raft log compactions", [0, 1e9]),
+  ...marked(experimental, {
+    "snapshot-catchup-entries": flag(5000, "Raft log entries kept for slow followers", [0, 1e9]),
+    "initial-corrupt-check": flag(false, "compare data hashes with peers before serving clients"),
+    "corrupt-check-time": flag("0s", "interval between corruption checks; 0 disables them"),
+    "compact-hash-check-enabled": flag(false, "compare compaction hashes with peers"),
+    "compact-hash-check-time": flag("1m", "interval between compaction hash checks"),
+  }),
+};
+
+const tlsVersions = ["TLS1.2", "TLS1.3"] as const;
+const tls = {
+  "cert-file": flag("", "server certificate file for client connections"),
+  "key-file": flag("", "private key file for --cert-file"),
+  "trusted-ca-file": flag("", "CA file for verifying client certificates"),
+  "client-cert-auth": flag(false, "require a valid certificate from clients"),
+  "client-crl-file": flag("", "revocation list file for client certificates"),
+  "client-cert-allowed-hostname": list("", "host names accepted in client certificates"),
+  "auto-tls": flag(false, "use a self-signed certificate for client connections"),
+  "peer-cert-file": flag("", "certificate file for peer connections"),
+  "peer-key-file": flag("", "private key file for --peer-cert-file"),
+  "peer-client-cert-file": flag("", "separate certificate file for outgoing peer connections"),
+  "peer-client-key-file": flag("", "private key file for --peer-client-cert-file"),
+  "peer-trusted-ca-file": flag("", "CA file for verifying peer certificates"),
+  "peer-client-cert-auth": flag(false, "require a valid certificate from peers"),
+  "peer-crl-file": flag("", "revocation list file for peer certificates"),
+  "peer-cert-allowed-cn": list("", "common names accepted in peer certificates"),
+  "peer-cert-allowed-hostname": list("", "host names accepted in peer certificates"),
+  ...marked(experimental, {
+    "peer-skip-client-san-verification": flag(false, "ignore the SANs of connecting peers"),
+  }),
+  "peer-auto-tls": flag(false, "use self-signed certificates for peer connections"),
+  "self-signed-cert-validity": flag(1, "validity of self-signed certificates in years", [1, 1000]),
+  "cipher-suites": list("", "allowed TLS 1.2 cipher suites, by their IANA names"),
+  "tls-min-version": choice(tlsVersions, "minimum TLS version"),
+  "tls-max-version": { ...choice(tlsVersions, "maximum TLS version"), fallback: "" },
+};
+
+const access = {
+  cors: list(
+    "",
+    "origins whose web pages may connect, or * for all (default: all for the JSON API, same origin for /v1/ws)",
+  ),
+  "host-whitelist": list("*", "Host headers accepted on HTTP without TLS, or * for all"),
+  "auth-token": flag("simple", "token type: simple, or jwt,sign-method=METHOD,priv-key=FILE"),
+  "auth-token-ttl": flag(300, "seconds until an unused simple token expires", [0, 2 ** 31]),
+  "bcrypt-cost": flag(10, "bcrypt cost factor for password hashes", [4, 31]),
+};
+
+const monitoring = {
+  metrics: choice(["basic", "extensive"], "extensive adds request latency histograms"),
+  "listen-metrics-urls": list("", "additional URLs that serve /metrics and /health"),
+  "log-outputs": list("default", "stdout, stderr or file paths; SIGUSR1 reopens the files"),
+  "log-level": choice(["info", "debug", "warn", "error", "silent"], "minimum level to log"),
+  debug: flag(false, "same as --log-level=debug"),
+  "log-format": choice(["json", "console"], "format of log lines"),
+  "enable-log-rotation": flag(false, "rotate the log file when it reaches its maximum size"),
+  "log-rotation-config-json": flag(
+    '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
+    "log rotation settings; maxsize is in megabytes and maxage in days",
+  ),
+  ...marked(experimental, {
+    "warning-apply-duration": flag("100ms", "log requests that take longer than this to apply"),
+    "warning-unary-request-duration": flag("300ms", "log unary requests slower than this"),
+  }),
+};
+
+const extensions = {
+  "from-etcd": flag("", "initialize a new cluster from an etcd snapshot or data directory"),
+  ui: choice(uiModes, "serve the dashboard at /ui/; write allows changes"),
+  "access-log": flag("", "log every change and its user to this file, or to stdout"),
+  "access-log-reads": flag(false, "include reads in the access log"),
+  "promote-learners": flag(false, "promote learners automatically once they have caught up"),
+  "lease-reads": flag(false, "serve reads without a quorum round; needs bounded clock drift"),
+  "quota-alarm": choice(
+    ["auto", "manual"],
+    "how the NOSPACE alarm is cleared: below 90% of the quota, or only by alarm disarm",
+  ),
+  "store-engine": choice(storeEngines, "LMDB binding; existing data is converted if necessary"),
+  "warm-up": flag(true, "JIT-compile the put and get paths while idle after startup"),
+};
+
+const noV2 = "the v2 API is not implemented";
+const noTracing = "tracing is not implemented";
+const fixedTimeouts = "discovery uses built-in timeouts";
+const ignored = marked(
+  { status: "ignored" },
+  {
+    "initial-election-tick-advance": flag(true, "members use the normal timeout at startup"),
+    "pre-vote": flag(true, "pre-vote is always enabled"),
+    "max-snapshots": flag(5, "members keep no snapshot files"),
+    "max-wals": flag(5, "log segments are deleted once they are no longer needed"),
+    "unsafe-no-fsync": flag(false, "writes are always synced before they are acknowledged"),
+    "backend-bbolt-freelist-type": flag("map", "the store uses LMDB, not bbolt"),
+    "backend-batch-interval": flag("0s", "batching adapts to the load"),
+    "backend-batch-limit": flag(0, "batching adapts to the load"),
+    "grpc-keepalive-min-time": flag("5s", "clients may ping at any interval"),
+    "raft-read-timeout": flag("5s", "pings detect failed peer connections"),
+    "raft-write-timeout": flag("5s", "pings detect failed peer connections"),
+    "discovery-dial-timeout": flag("2s", fixedTimeouts),
+    "discovery-request-timeout": flag("5s", fixedTimeouts),
+    "discovery-keepalive-time": flag("2s", fixedTimeouts),
+    "discovery-keepalive-timeout": flag("6s", fixedTimeouts),
+    "client-cert-file": flag("", "a member never connects to itself"),
+    "client-key-file": flag("", "a member never connects to itself"),
+    "enable-pprof": flag(false, "use node --cpu-prof instead"),
+    logger: flag("zap", "there is only one logger"),
+    "log-package-levels": flag("", "--log-level applies to all modules"),
+    "enable-v2": flag(false, noV2),
+    "v2-deprecation": flag("not-yet", noV2),
+    "discovery-fallback": flag("proxy", noV2),
+    "proxy-failure-wait": flag(5000, noV2),
+    "proxy-refresh-interval": flag(30_000, noV2),
+    "proxy-dial-timeout": flag(1000, noV2),
+    "proxy-write-timeout": flag(5000, noV2),
+    "proxy-read-timeout": flag(0, noV2),
+    ...marked(experimental, {
+      "memory-mlock": flag(false, "Node.js cannot lock memory"),
+      "enable-distributed-tracing": flag(false, noTracing),
+      "distributed-tracing-address": flag("localhost:4317", noTracing),
+      "distributed-tracing-service-name": flag("etcd", noTracing),
+      "distributed-tracing-instance-id": flag("", noTracing),
+      "distributed-tracing-sampling-rate": flag(0, noTracing),
+      "compaction-batch-limit": flag(1000, "compaction runs incrementally between requests"),
+      "compaction-sleep-interval": flag("10ms", "compaction runs incrementally between requests"),
+      "bootstrap-defrag-threshold-megabytes": flag(0, "use the defrag command instead"),
+      "stop-grpc-service-on-defrag": flag(false, "members keep serving during defragmentation"),
+      "txn-mode-write-with-shared-buffer": flag(true, "transactions do not copy buffers"),
+      "enable-lease-checkpoint": flag(false, "remaining lease time is always preserved"),
+      "enable-lease-checkpoint-persist": flag(false, "remaining lease time is always preserved"),
+      "downgrade-check-time": flag("5s", "a downgrade does not change stored data"),
+    }),
+  },
+);
+
+const unsupported = marked(
+  { status: "unsupported" },
+  {
+    discovery: flag("", "use --discovery-token and --discovery-endpoints instead of v2 discovery"),
+    "discovery-proxy": flag("", noV2),
+    proxy: flag("off", noV2),
+    "enable-v2v3": { ...flag("", noV2), ...experimental },
+  },
+);
+
+export const serverFlagGroups: Readonly<Record<string, ServerFlagTable>> = {
+  Member: member,
+  Clustering: clustering,
+  Discovery: discovery,
+  "Client requests": requests,
+  Storage: storage,
+  TLS: tls,
+  "Access control": access,
+  "Monitoring and logging": monitoring,
+  "Quorlet extensions": extensions,
+  "Ignored with a warning": ignored,
+  "Unsupported (only the default is accepted)": unsupported,
+};
+
+export const serverFlags: ServerFlagTable = Object.assign({}, ...Object.values(serverFlagGroups));
+
+/** The flags that have choices, with the types of their values. */
+export type FlagChoices = ChoicesOf<typeof clustering & typeof monitoring & typeof extensions>;
+type ChoicesOf<Table> = {
+  [Name in keyof Table]: Table[Name] extends { choices: readonly (infer Value)[] } ? Value : never;
+};
+
+export const devFlags: ServerFlagTable = {
+  members: flag(3, "number of members in a new cluster", [1, 9]),
+  "data-dir": flag(".quorlet", "data directory"),
+  memory: flag(false, "keep all data in memory; it is lost when the process exits"),
+  host: flag("127.0.0.1", "address to listen on"),
+  "client-ports": list("", "one port per member; 0 picks a free port (default: 2379,22379,...)"),
+  ui: {
+    ...choice(
+      uiModes,
+      "dashboard mode; write allows edits and fault injection (default: read on a loopback address, otherwise off)",
+    ),
+    fallback: "",
+  },
+  cors: access.cors,
+  "log-level": { ...monitoring["log-level"], fallback: "warn" },
+  "wal-dir": member["wal-dir"],
+  "store-engine": extensions["store-engine"],
+  "auto-compaction-mode": storage["auto-compaction-mode"],
+  "auto-compaction-retention": storage["auto-compaction-retention"],
+  "max-txn-ops": requests["max-txn-ops"],
+  "max-request-bytes": requests["max-request-bytes"],
+  "watch-progress-notify-interval": requests["watch-progress-notify-interval"],
+  "lease-reads": extensions["lease-reads"],
+  "warm-up": extensions["warm-up"],
+  "no-warm-up": flag(false, "same as --warm-up=false"),
+};
+
+export const memberAliasFlags = {
+  "listen-peer": flag("", "HOST:PORT for peer traffic (default: from --initial-cluster)"),
+  "listen-client": flag("127.0.0.1:2379", "HOST:PORT for client traffic"),
+  "advertise-client-url": flag("", "URL at which clients reach this member"),
+};

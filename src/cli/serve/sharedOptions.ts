@@ -1,0 +1,81 @@
+// Reads the flags that the server and `quorlet dev` share, so that they mean the same in both.
+import { parseDuration } from "../../base/duration.ts";
+import { type RequestLimits, requestBytesCeiling } from "../../base/requestLimits.ts";
+import type { LogLevel } from "../../base/system.ts";
+import type { SoloOptions } from "../../cluster/solo.ts";
+import type { AutoCompaction } from "../../member/store/autoCompactor.ts";
+import { ConfigError } from "./configError.ts";
+import type { Settings } from "./settings.ts";
+
+type AlwaysSet = "requests" | "watchProgressMs" | "leaseReads" | "warmUp" | "storeEngine";
+export type SharedOptions = Required<Pick<SoloOptions, AlwaysSet | "logLevel">> &
+  Pick<SoloOptions, "walDir" | "autoCompaction">;
+
+export function sharedOptions(settings: Settings): SharedOptions {
+  const autoCompaction = autoCompactionOf(settings);
+  return {
+    ...(settings.isSet("wal-dir") && { walDir: settings.text("wal-dir") }),
+    ...(autoCompaction && { autoCompaction }),
+    requests: requestLimits(settings),
+    watchProgressMs: watchProgress(settings),
+    leaseReads: settings.bool("lease-reads"),
+    warmUp: settings.bool("warm-up"),
+    storeEngine: settings.choice("store-engine"),
+    logLevel: logLevelOf(settings),
+  };
+}
+
+export const corsOf = (settings: Settings): { readonly cors?: readonly string[] } =>
+  settings.isChanged("cors") ? { cors: settings.list("cors") } : {};
+
+const hourMs = 3_600_000;
+const nsPerMs = 1_000_000;
+
+/** As in etcd, a duration in revision mode counts as its number of nanoseconds. */
+function autoCompactionOf(settings: Settings): AutoCompaction | undefined {
+  const flag = "auto-compaction-retention";
+  const [mode, retention] = [settings.text("auto-compaction-mode"), settings.text(flag)];
+  if (mode !== "periodic" && mode !== "revision") {
+    throw new ConfigError(
+      `unknown auto-compaction-mode "${mode}": it must be periodic or revision`,
+    );
+  }
+  const count = /^\+?\d+$/.test(retention) ? Number(retention) : undefined;
+  const ms = count === undefined ? parseDuration(retention) : count * hourMs;
+  if (ms === undefined || ms < 0 || !Number.isSafeInteger(count ?? 0)) {
+    throw settings.invalid(flag, "a number of hours or revisions, or a duration such as 30m");
+  }
+  if (ms === 0) return undefined;
+  return mode === "periodic"
+    ? { mode, periodMs: ms }
+    : { mode, revisions: count ?? Math.round(ms * nsPerMs) };
+}
+
+function requestLimits(settings: Settings): RequestLimits {
+  const wantedBytes = settings.integer("max-request-bytes");
+  const requestBytesMax = Math.min(wantedBytes, requestBytesCeiling);
+  if (requestBytesMax < wantedBytes) {
+    const source = settings.sourceOf("max-request-bytes");
+    settings.warnings.push(`${source}: requests above ${requestBytesMax} bytes are refused`);
+  }
+  const txnOpsMax = Math.min(settings.integer("max-txn-ops"), Number.MAX_SAFE_INTEGER);
+  return { txnOpsMax, requestBytesMax };
+}
+
+/** etcd's minimum. */
+const watchProgressMsMin = 100;
+
+function watchProgress(settings: Settings): number {
+  const flag = "watch-progress-notify-interval";
+  const ms = settings.durationMs(flag);
+  if (ms >= watchProgressMsMin) return ms;
+  const source = settings.sourceOf(flag);
+  settings.warnings.push(`${source} is below ${watchProgressMsMin}ms, which is used instead`);
+  return watchProgressMsMin;
+}
+
+function logLevelOf(settings: Settings): LogLevel {
+  if (settings.isChanged("debug")) return "debug";
+  const level = settings.text("log-level").toLowerCase();
+  return /^(d?panic|fatal)$/.test(level) ? "error" : settings.choice("log-level", level);
+}
