@@ -1,4 +1,4 @@
-// biome-ignore-all lint/performance/noBarrelFile: what the package offers to browsers stands here.
+// biome-ignore-all lint/performance/noBarrelFile: this is an entry point of the package.
 // The package's exports for browsers: the client over WebSockets, without modules of Node.
 
 import { Client } from "./client/client.ts";
@@ -6,6 +6,8 @@ import { asUser } from "./client/connection/authChannel.ts";
 import { dialWith, type WebSocketClass } from "./client/connection/browserSocket.ts";
 import { memberUrl, webSocketUrl } from "./client/connection/memberUrl.ts";
 import { SocketChannel, type SocketOptions } from "./client/connection/socketChannel.ts";
+import { socketOptions } from "./client/options.ts";
+import { warnUnknownOptions } from "./client/unknownOptions.ts";
 
 export { EtcdError, StatusCode } from "./base/errors.ts";
 export { CallError, type FailureReason } from "./client/callError.ts";
@@ -14,7 +16,7 @@ export type { ClusterMember, MemberListResult, StatusResult } from "./client/clu
 export { type Codec, json, type StandardSchema } from "./client/codec.ts";
 export type { Election, Leadership } from "./client/concurrency/election.ts";
 export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
-export type { HoldOptions, Lock } from "./client/concurrency/lock.ts";
+export type { Lock, LockOptions, LockOptions as HoldOptions } from "./client/concurrency/lock.ts";
 export type {
   CallOptions,
   ClientOptions,
@@ -35,6 +37,7 @@ export type {
 export {
   type DeleteResult,
   type Header,
+  KeyValue,
   Pair,
   type PutResult,
   type RangeResult,
@@ -58,6 +61,7 @@ export function connect(
   addresses: string | readonly string[],
   options: SocketOptions = {},
 ): Client {
+  warnUnknownOptions("connect", options, socketOptions);
   const { WebSocket, location } = globalThis as unknown as BrowserGlobals;
   const isSecure = location?.protocol === "https:";
   const urls = [addresses].flat().map((text) => webSocketUrl(memberUrl(text, { isSecure })));

@@ -1,4 +1,4 @@
-// biome-ignore-all lint/performance/noBarrelFile: what the package offers to programs stands here.
+// biome-ignore-all lint/performance/noBarrelFile: this is an entry point of the package.
 // The package's exports for programs.
 export { EtcdError, StatusCode } from "./base/errors.ts";
 export { StartError } from "./base/startError.ts";
@@ -8,7 +8,7 @@ export type { ClusterMember, MemberListResult, StatusResult } from "./client/clu
 export { type Codec, json, type StandardSchema } from "./client/codec.ts";
 export type { Election, Leadership } from "./client/concurrency/election.ts";
 export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
-export type { HoldOptions, Lock } from "./client/concurrency/lock.ts";
+export type { Lock, LockOptions, LockOptions as HoldOptions } from "./client/concurrency/lock.ts";
 export { type ConnectOptions, connect } from "./client/connect.ts";
 export type {
   CallOptions,
@@ -30,6 +30,7 @@ export type {
 export {
   type DeleteResult,
   type Header,
+  KeyValue,
   Pair,
   type PutResult,
   type RangeResult,
@@ -45,7 +46,11 @@ export { Cluster } from "./cluster/cluster.ts";
 export type { ClusterClock } from "./cluster/clusterClock.ts";
 export type { ClusterOptions, MemberHandle, MemberNotice } from "./cluster/clusterOptions.ts";
 export type { ClusterTls } from "./cluster/clusterTls.ts";
-export type { CutDirection, Faults } from "./cluster/faults.ts";
+export type {
+  Faults,
+  PartitionDirection,
+  PartitionDirection as CutDirection,
+} from "./cluster/faults.ts";
 export type { MemberTiming } from "./member/events.ts";
 export type { Compare as Condition, RequestOp as Operation } from "./protocol/proto/kv.ts";
 export { DataDirError } from "./storage/directory/dataDirError.ts";

@@ -1,4 +1,4 @@
-// biome-ignore-all lint/performance/noBarrelFile: what the package offers to tests stands here.
+// biome-ignore-all lint/performance/noBarrelFile: this is an entry point of the package.
 // The package's exports for tests, with any test runner.
 
 export {
@@ -8,7 +8,12 @@ export {
   type KeySpaceOptions,
   keySpace,
 } from "./cluster/testing/keySpace.ts";
-export type { Harm, HarmName } from "./cluster/testing/namedFaults.ts";
+export type {
+  Fault,
+  Fault as Harm,
+  FaultName,
+  LegacyFaultName as HarmName,
+} from "./cluster/testing/namedFaults.ts";
 export type { TestContext } from "./cluster/testing/runner.ts";
 export {
   startTestCluster,

@@ -10,7 +10,7 @@ import {
 
 /**
  * The reasons that a program may handle differently: its own signal, its own `close`, its own
- * deadline, a cluster that is temporarily unavailable, compacted history, and all other refusals,
+ * deadline, a cluster that is temporarily unavailable, compacted history, and all other errors,
  * which `code` and `message` describe.
  */
 export type FailureReason =
@@ -21,7 +21,7 @@ export type FailureReason =
   | "compacted"
   | "refused";
 
-interface Circumstances {
+interface CallErrorDetails {
   readonly reason: FailureReason;
   /** Default: false. */
   readonly maybeApplied?: boolean;
@@ -37,8 +37,8 @@ export class CallError extends EtcdError {
   /** The operation with its key, such as `put "web/1"`. */
   readonly operation: string;
 
-  constructor(code: StatusCode, message: string, circumstances: Circumstances) {
-    const { reason, maybeApplied = false, operation = "", cause } = circumstances;
+  constructor(code: StatusCode, message: string, details: CallErrorDetails) {
+    const { reason, maybeApplied = false, operation = "", cause } = details;
     super(code, message, cause === undefined ? undefined : { cause });
     this.reason = reason;
     this.maybeApplied = maybeApplied;
@@ -82,16 +82,16 @@ export function explained(
 ): unknown {
   if (!(error instanceof EtcdError)) return error;
   const isOwn = error instanceof CallError;
-  const told = new CallError(error.code, error.message, {
+  const detailed = new CallError(error.code, error.message, {
     reason: isOwn ? error.reason : reasonOf(error),
     maybeApplied: isWrite && (isOwn ? error.maybeApplied : isUnsure(error)),
     operation,
     cause: error.cause,
   });
   // The first part of the stack is the message, which may have several lines. The frames follow it.
-  const frames = /\n\s+at [\s\S]*/.exec(told.stack ?? "")?.[0] ?? "";
-  told.stack = `${told.name}: ${operation}: ${told.message}${frames}`;
-  return told;
+  const frames = /\n\s+at [\s\S]*/.exec(detailed.stack ?? "")?.[0] ?? "";
+  detailed.stack = `${detailed.name}: ${operation}: ${detailed.message}${frames}`;
+  return detailed;
 }
 
 function reasonOf({ code, message }: EtcdError): FailureReason {

@@ -15,7 +15,7 @@ import {
   encodeRangeRequest,
   encodeTxnRequest,
 } from "../protocol/proto/encodeRequests.ts";
-import type { CompactionRequest, Compare, RequestOp } from "../protocol/proto/kv.ts";
+import type { CompactionRequest, Compare, PutRequest } from "../protocol/proto/kv.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import {
   decodeMemberList,
@@ -27,7 +27,7 @@ import { Election } from "./concurrency/election.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { Lease, LeaseOptions, TimeToLive } from "./concurrency/lease.ts";
 import { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
-import { acquireAtOnce, acquireLock, type HoldOptions, type Lock } from "./concurrency/lock.ts";
+import { acquireLock, type Lock, type LockOptions, tryAcquireLock } from "./concurrency/lock.ts";
 import type { CallOptions, Channel, ConnectionEvent } from "./connection/channel.ts";
 import {
   type FollowBatch,
@@ -38,7 +38,25 @@ import {
 } from "./follow.ts";
 import { allKeys, type KeyScope } from "./keyScope.ts";
 import { Maintenance } from "./maintenance.ts";
-import { integerOf } from "./numbers.ts";
+import { describe, requiredInteger } from "./numbers.ts";
+import {
+  callOptions,
+  compactOptions,
+  deleteOptions,
+  followOptions,
+  getOptions,
+  leaseOptions,
+  lockOptions,
+  onlyCallOptions,
+  pageOptions,
+  putOptions,
+  revertOptions,
+  scanOptions,
+  signalOptions,
+  timeToLiveOptions,
+  updateOptions,
+  watchOptions,
+} from "./options.ts";
 import {
   type Bytes,
   type DeleteOptions,
@@ -54,8 +72,8 @@ import {
 import {
   type DeleteResult,
   type Header,
+  type KeyValue,
   ownAnswer,
-  type Pair,
   type PutResult,
   parsed,
   type RangeResult,
@@ -67,8 +85,9 @@ import {
 } from "./results.ts";
 import { type RevertOptions, type RevertResult, revertRange } from "./revert.ts";
 import { type ScanOptions, scanRange } from "./scan.ts";
-import { compare, op, Txn } from "./txn.ts";
+import { compare, Txn } from "./txn.ts";
 import { ask } from "./unaryCall.ts";
+import { warnUnknownOptions } from "./unknownOptions.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
 import { WatchPool } from "./watchPool.ts";
 
@@ -99,247 +118,370 @@ export class Client implements KeyStore {
   }
 
   /**
-   * A client for the keys that begin with `prefix`, as a key space of their own. The prefix applies
-   * to every call, watch, lock and election. Both clients share a connection, so closing one closes
-   * both.
+   * Returns a client that adds `prefix` to every key, including those of watches, locks and
+   * elections. Both clients share a connection, so closing one closes both.
+   * @example
+   * await client.namespace("team-a/").put("color", "blue"); // writes team-a/color
    */
   namespace(prefix: Bytes): Client {
     return new Client(this.#channel, {
       watches: this.#watches,
       leases: this.#leases,
-      scope: this.#scope.within(toBytes(prefix)),
+      scope: this.#scope.within(toBytes(prefix, "prefix")),
     });
   }
 
   /**
    * Reads one key.
    * @returns undefined if it does not exist.
+   * @example
+   * const port = (await client.get("port"))?.text();
    */
-  async get(key: Bytes, options: RangeOptions & CallOptions = {}): Promise<Pair | undefined> {
-    const { pairs } = await this.getAll(key, options);
+  async get(key: Bytes, options: RangeOptions & CallOptions = {}): Promise<KeyValue | undefined> {
+    warnUnknownOptions("client.get", options, getOptions);
+    const { pairs } = await this.#getAll(key, options);
     return pairs[0];
   }
 
-  /** Reads the keys of a range. The result includes the header of the answer. */
-  async getAll(range: KeyRange, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
+  /**
+   * Reads a range in one request. Use `scan` or `pages` for large ranges.
+   * @example
+   * const { pairs, count } = await client.getAll({ prefix: "web/" }, { limit: 10 });
+   */
+  getAll(range: KeyRange, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
+    warnUnknownOptions("client.getAll", options, getOptions);
+    return this.#getAll(range, options);
+  }
+
+  async #getAll(range: KeyRange, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
     const request = encodeRangeRequest(
       this.#writer,
       this.#scope.keys(rangeRequest(range, options)),
     );
-    const question = { path: "/etcdserverpb.KV/Range", name: "get", keys: range };
-    const answer = await ask(this.#channel, question, request, options);
-    return toRangeResult(parsed(decodeRangeResponse(ownAnswer(answer))), this.#scope);
+    const info = { path: "/etcdserverpb.KV/Range", name: "get", keys: range };
+    const response = await ask(this.#channel, info, request, options);
+    return toRangeResult(parsed(decodeRangeResponse(ownAnswer(response))), this.#scope);
   }
 
+  /**
+   * Creates or overwrites a key.
+   * @example
+   * await client.put("port", "8080");
+   */
   async put(key: Bytes, value: Bytes, options: PutOptions & CallOptions = {}): Promise<PutResult> {
+    warnUnknownOptions("client.put", options, putOptions);
     const request = encodePutRequest(
       this.#writer,
       this.#scope.put(putRequest({ key, value }, options)),
     );
-    const question = { path: "/etcdserverpb.KV/Put", name: "put", keys: key, isWrite: true };
-    const answer = await ask(this.#channel, question, request, options);
-    const kept = options.previous === true ? ownAnswer(answer) : answer;
+    const info = { path: "/etcdserverpb.KV/Put", name: "put", keys: key, isWrite: true };
+    const response = await ask(this.#channel, info, request, options);
+    const kept = options.previous === true ? ownAnswer(response) : response;
     return toPutResult(parsed(decodePutResponse(kept)), this.#scope);
   }
 
+  /**
+   * Deletes a key or a range.
+   * @example
+   * const { deleted } = await client.delete({ prefix: "tmp/" });
+   */
   async delete(range: KeyRange, options: DeleteOptions & CallOptions = {}): Promise<DeleteResult> {
+    warnUnknownOptions("client.delete", options, deleteOptions);
     const request = encodeDeleteRangeRequest(
       this.#writer,
       this.#scope.keys(deleteRequest(range, options)),
     );
     const path = "/etcdserverpb.KV/DeleteRange";
-    const question = { path, name: "delete", keys: range, isWrite: true };
-    const answer = await ask(this.#channel, question, request, options);
-    const kept = options.previous === true ? ownAnswer(answer) : answer;
+    const info = { path, name: "delete", keys: range, isWrite: true };
+    const response = await ask(this.#channel, info, request, options);
+    const kept = options.previous === true ? ownAnswer(response) : response;
     return toDeleteResult(parsed(decodeDeleteRangeResponse(kept)), this.#scope);
   }
 
   /**
    * Writes a key only if it does not exist.
    * @returns undefined if it exists.
+   * @example
+   * const isNew = (await client.create("owner", "ann")) !== undefined;
    */
   async create(
     key: Bytes,
     value: Bytes,
     options: PutOptions & CallOptions = {},
   ): Promise<PutResult | undefined> {
-    return this.#putIf(compare(key).createRevision("=", 0), op.put(key, value, options), options);
+    warnUnknownOptions("client.create", options, putOptions);
+    return this.#putIf(
+      compare(key).createRevision("=", 0),
+      putRequest({ key, value }, options),
+      options,
+    );
   }
 
   /**
-   * Writes a key only if it is unchanged since it was read. `revision` is the `modRevision` of the
-   * pair.
-   *
-   * @returns undefined if the key was changed or deleted.
+   * Writes a key only if its `modRevision` still equals `options.revision` (compare-and-swap).
+   * @returns undefined if the key was modified or deleted.
+   * @example
+   * const pair = await client.get("port");
+   * if (pair) await client.update("port", "8081", { revision: pair.modRevision });
    */
   async update(
     key: Bytes,
     value: Bytes,
     options: { readonly revision: number } & PutOptions & CallOptions,
   ): Promise<PutResult | undefined> {
-    const unchanged = compare(key).modRevision("=", options.revision);
-    return this.#putIf(unchanged, op.put(key, value, options), options);
+    warnUnknownOptions("client.update", options, updateOptions);
+    const unchanged = compare(key).modRevision(
+      "=",
+      requiredInteger("options.revision", options?.revision),
+    );
+    return this.#putIf(unchanged, putRequest({ key, value }, options), options);
   }
 
   async #putIf(
     condition: Compare,
-    put: RequestOp,
+    request: PutRequest,
     options: CallOptions,
   ): Promise<PutResult | undefined> {
-    const { header, succeeded, results } = await this.txn().if(condition).then(put).commit(options);
+    const { header, succeeded, results } = await this.txn()
+      .if(condition)
+      .then({ kind: "put", request })
+      .commit(onlyCallOptions(options));
     const [result] = results;
     if (!succeeded || result?.kind !== "put") return undefined;
     return { header, previous: result.previous };
   }
 
-  /** Reads the pairs of a range in pages. All pages show the revision of the first one. */
+  /**
+   * Reads a range one page at a time. All pages are read at the same revision.
+   * @example
+   * for await (const page of client.pages({ all: true }, { size: 100 })) console.log(page.pairs);
+   */
   pages(range: KeyRange, options: PageOptions = {}): AsyncGenerator<RangeResult, void> {
-    return pagesOf(this, range, options);
+    warnUnknownOptions("client.pages", options, pageOptions);
+    return pagesOf({ getAll: this.#getAll.bind(this) }, range, options);
   }
 
-  /** Yields all pairs of a range of any length, as they were at the revision of the first read. */
-  scan(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<Pair, void> {
-    const parts = { channel: this.#channel, scope: this.#scope, store: this };
+  /**
+   * Iterates over a range of any size, at a single revision.
+   * @example
+   * for await (const pair of client.scan({ prefix: "web/" })) console.log(pair.keyText());
+   */
+  scan(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
+    warnUnknownOptions("client.scan", options, scanOptions);
+    const parts = {
+      channel: this.#channel,
+      scope: this.#scope,
+      store: { getAll: this.#getAll.bind(this) },
+    };
     return scanRange(parts, range, options);
   }
 
   /**
-   * Yields all pairs of a range first and then every change, without gaps or repetitions. To
-   * continue later, even in another process, pass the `revision` of the last batch: `{ from:
-   * revision + 1 }`. See follow.ts.
+   * Yields a snapshot of a range and then every change, without gaps or duplicates. To resume after
+   * a restart, save the `revision` of the last batch and pass `{ from: revision + 1 }`.
+   * @example
+   * for await (const batch of client.follow({ prefix: "web/" })) console.log(batch.events);
    */
   follow(range: KeyRange, options: FollowOptions = {}): AsyncGenerator<FollowBatch, void> {
+    warnUnknownOptions("client.follow", options, followOptions);
     return followRange(this, range, options);
   }
 
   /**
-   * Puts a range back as it was at a revision that is not compacted: changed and deleted keys get
-   * their old value, and keys that were created since are deleted. Keys that are written meanwhile
-   * stay as they are. See revert.ts.
+   * Restores a range to an earlier revision: modified and deleted keys get their old values, and
+   * newer keys are deleted. Keys that are written concurrently are left unchanged.
+   * @example
+   * await client.revert({ prefix: "config/" }, { revision: 42 });
    */
   revert(range: KeyRange, options: RevertOptions): Promise<RevertResult> {
+    warnUnknownOptions("client.revert", options, revertOptions);
     return revertRange(this, range, options);
   }
 
-  /** Creates an empty transaction; see txn.ts. */
+  /**
+   * Starts building a transaction. Call `commit` to send it.
+   * @example
+   * await client.txn().if(compare("a").value("=", "1")).then(op.put("a", "2")).commit();
+   */
   txn(): Txn {
     return new Txn(async (request, options) => {
       const bytes = encodeTxnRequest(this.#writer, this.#scope.txn(request));
-      const question = { path: "/etcdserverpb.KV/Txn", name: "txn", isWrite: true };
-      const answer = await ask(this.#channel, question, bytes, options);
-      return toTxnResult(parsed(decodeTxnResponse(ownAnswer(answer))), this.#scope);
+      const info = { path: "/etcdserverpb.KV/Txn", name: "txn", isWrite: true };
+      const response = await ask(this.#channel, info, bytes, options);
+      return toTxnResult(parsed(decodeTxnResponse(ownAnswer(response))), this.#scope);
     });
   }
 
   /**
-   * Deletes the history before `revision`. With `physical`, it answers when the history is also
-   * deleted from the disk.
+   * Discards the history before `revision`. With `physical`, waits until it is removed from disk.
+   * @example
+   * await client.compact((await client.status()).header.revision);
    */
   async compact(
     revision: number,
     options: { readonly physical?: boolean } & CallOptions = {},
   ): Promise<Header> {
+    warnUnknownOptions("client.compact", options, compactOptions);
     const request: CompactionRequest = {
-      revision: integerOf("revision", revision),
+      revision: requiredInteger("revision", revision),
       physical: options.physical ?? false,
     };
     const bytes = encodeCompactionRequest(this.#writer, request);
-    const question = { path: "/etcdserverpb.KV/Compact", name: "compact", isWrite: true };
-    const answer = await ask(this.#channel, question, bytes, options);
-    return toHeader(parsed(decodeCompactionResponse(answer)).header);
+    const info = { path: "/etcdserverpb.KV/Compact", name: "compact", isWrite: true };
+    const response = await ask(this.#channel, info, bytes, options);
+    return toHeader(parsed(decodeCompactionResponse(response)).header);
   }
 
   /**
-   * Watches a range, starting now: `for await (const event of client.watch({ prefix: "a/" }))`. The
-   * watch continues if members fail or the leader changes. See watch.ts.
+   * Watches a range for changes. The watch resumes automatically after a failover.
+   * @example
+   * for await (const { kind, pair } of client.watch({ prefix: "web/" })) console.log(kind, pair);
    */
   watch(range: KeyRange, options: WatchOptions = {}): Watch {
+    warnUnknownOptions("client.watch", options, watchOptions);
     return this.#watches.watch(range, { ...options, scope: this.#scope });
   }
 
-  /** Creates a lease and keeps it alive. To attach a key, put it with `{ lease: lease.id }`. */
+  /**
+   * Grants a lease and keeps it alive.
+   * @example
+   * const lease = await client.lease({ ttl: 10 });
+   * await client.put("web/1", "up", { lease: lease.id });
+   */
   lease(options: LeaseOptions): Promise<Lease> {
+    warnUnknownOptions("client.lease", options, leaseOptions);
     return this.#leases.grant(options);
   }
 
   /**
-   * Keeps a lease alive that was granted to another client or an earlier run.
-   * @throws {CallError} NOT_FOUND
+   * Keeps an existing lease alive, such as one granted to another process.
+   * @throws {EtcdError} NOT_FOUND if the lease does not exist.
+   * @example
+   * const lease = await client.keepLease(id);
    */
   async keepLease(id: bigint, options: CallOptions = {}): Promise<Lease> {
+    warnUnknownOptions("client.keepLease", options, callOptions);
     return this.#leases.adopt(leaseIdOf(id), options);
   }
 
   /**
    * Renews a lease once for its whole TTL.
    * @returns the TTL in seconds; -1 if the lease does not exist.
+   * @example
+   * const hasExpired = (await client.renewLease(id)) === -1;
    */
   async renewLease(id: bigint, options: { readonly signal?: AbortSignal } = {}): Promise<number> {
+    warnUnknownOptions("client.renewLease", options, signalOptions);
     return this.#leases.renewOnce(leaseIdOf(id), options.signal);
   }
 
-  /** Revokes a lease, which also deletes its keys. Succeeds if the lease no longer exists. */
+  /**
+   * Revokes a lease, which also deletes its keys. Succeeds if the lease no longer exists.
+   * @example
+   * await client.revokeLease(id);
+   */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
+    warnUnknownOptions("client.revokeLease", options, callOptions);
     return this.#leases.revokeId(leaseIdOf(id), options);
   }
 
-  /** The ids of all leases. */
+  /**
+   * Lists the IDs of all leases.
+   * @example
+   * const ids = await client.leases();
+   */
   leases(options: CallOptions = {}): Promise<readonly bigint[]> {
+    warnUnknownOptions("client.leases", options, callOptions);
     return this.#leases.list(options);
   }
 
-  /** `ttl` is -1 if the lease does not exist. */
+  /**
+   * Returns the remaining time of a lease. `ttl` is -1 if the lease does not exist.
+   * @example
+   * const { ttl, keys } = await client.timeToLive(id, { keys: true });
+   */
   async timeToLive(
     id: bigint,
     options: { readonly keys?: boolean } & CallOptions = {},
   ): Promise<TimeToLive> {
+    warnUnknownOptions("client.timeToLive", options, timeToLiveOptions);
     return this.#leases.timeToLive(leaseIdOf(id), { ...options, keys: options.keys ?? false });
   }
 
   /**
-   * Acquires the lock if it is free.
-   * @returns undefined if it is not.
+   * Acquires a lock without waiting.
+   * @returns undefined if the lock is held.
+   * @example
+   * await using lock = await client.tryLock("job");
+   * if (lock) await runJob({ signal: lock.lost });
    */
-  tryLock(name: Bytes, options: HoldOptions = {}): Promise<Lock | undefined> {
-    return acquireAtOnce(this, name, options);
+  tryLock(name: Bytes, options: LockOptions = {}): Promise<Lock | undefined> {
+    warnUnknownOptions("client.tryLock", options, lockOptions);
+    return tryAcquireLock(this, name, options);
   }
 
-  /** Waits until the lock is acquired; see lock.ts. */
-  lock(name: Bytes, options: HoldOptions = {}): Promise<Lock> {
+  /**
+   * Waits for a lock. Waiting clients acquire it in the order of their requests.
+   * @example
+   * await using lock = await client.lock("job");
+   * await client.txn().if(lock.held).then(op.put("result", "42")).commit();
+   */
+  lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
+    warnUnknownOptions("client.lock", options, lockOptions);
     return acquireLock(this, name, options);
   }
 
+  /**
+   * Returns the election with this name, without joining it.
+   * @example
+   * const leadership = await client.election("scheduler").campaign("host-1");
+   */
   election(name: Bytes): Election {
     return new Election(this, name);
   }
 
-  /** Lists the members with a linearizable read, as etcd's own clients do. */
+  /**
+   * Lists the members with a linearizable read, as etcd's own clients do.
+   * @example
+   * const { members } = await client.memberList();
+   */
   async memberList(options: CallOptions = {}): Promise<MemberListResult> {
+    warnUnknownOptions("client.memberList", options, callOptions);
     this.#writer.bool(0x08, true);
     const request = this.#writer.finish();
-    const question = { path: "/etcdserverpb.Cluster/MemberList", name: "memberList" };
-    const answer = await ask(this.#channel, question, request, options);
-    return parsed(decodeMemberList(answer));
+    const info = { path: "/etcdserverpb.Cluster/MemberList", name: "memberList" };
+    const response = await ask(this.#channel, info, request, options);
+    return parsed(decodeMemberList(response));
   }
 
-  /** The status of the member that answers: the leader if it is known. */
+  /**
+   * Returns the status of the member that handles the request, normally the leader.
+   * @example
+   * const { leader, dbSizeBytes } = await client.status();
+   */
   async status(options: CallOptions = {}): Promise<StatusResult> {
-    const question = { path: "/etcdserverpb.Maintenance/Status", name: "status" };
-    return parsed(decodeStatus(await ask(this.#channel, question, emptyBytes, options)));
+    warnUnknownOptions("client.status", options, callOptions);
+    const info = { path: "/etcdserverpb.Maintenance/Status", name: "status" };
+    return parsed(decodeStatus(await ask(this.#channel, info, emptyBytes, options)));
   }
 
   /**
    * Calls the listener for every new and lost connection.
    * @returns a function that removes the listener.
+   * @example
+   * const stop = client.on("connection", ({ member, kind }) => console.log(member, kind));
    */
   on(event: "connection", listener: (event: ConnectionEvent) => void): () => void {
-    if (event !== "connection") throw new RangeError(`there is no event ${String(event)}`);
+    if (event !== "connection")
+      throw new RangeError(`event must be "connection"; received ${describe(event)}`);
     return this.#channel.onConnection?.(listener) ?? (() => {});
   }
 
   /**
-   * Fails all open calls. Leases, locks and leaderships of this client are lost, since it no longer
-   * keeps them alive.
+   * Closes the connections and rejects pending requests. The client's leases are no longer renewed,
+   * so its leases, locks and leaderships are reported as lost.
+   * @example
+   * client.close();
    */
   close(): void {
     this.#watches.close();

@@ -1,9 +1,11 @@
 // Codecs convert values of a program's own types to bytes and back.
+
 import { utf8Text } from "../base/bytes.ts";
+import { describe } from "./numbers.ts";
 import type { Bytes } from "./requests.ts";
 
-export interface Codec<T> {
-  encode(value: T): Bytes;
+export interface Codec<T, Input = T> {
+  encode(value: Input): Bytes;
   /** @throws if the bytes are invalid. */
   decode(bytes: Uint8Array): T;
 }
@@ -17,28 +19,107 @@ export interface StandardSchema<T> {
 
 type SchemaResult<T> =
   | { readonly value: T; readonly issues?: undefined }
-  | { readonly issues: readonly { readonly message: string }[] };
+  | { readonly issues: readonly SchemaIssue[] };
+
+interface SchemaIssue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+interface SchemaInput<Input> {
+  readonly "~standard": { readonly types?: { readonly input: Input } | undefined };
+}
 
 /**
- * Encodes values as JSON. A schema of Zod, Valibot, ArkType or others validates them when they are
- * read and written.
+ * Creates a JSON codec, optionally validated by a Standard Schema (Zod, Valibot, ArkType).
+ * `encode` takes the schema's input and `decode` returns its output, so a transform takes effect
+ * once. `encode` throws a TypeError for a value that `decode` could not read back.
+ * @example
+ * const config = json(z.object({ port: z.number() }));
+ * await client.put("config", config.encode({ port: 80 }));
  */
-export function json<T>(schema?: StandardSchema<T>): Codec<T> {
-  const judged = (value: unknown): T => {
-    // Without a schema, the program is responsible for the type.
-    if (schema === undefined) return value as T;
-    const result = schema["~standard"].validate(value);
-    if (result instanceof Promise)
-      throw new TypeError("the schema judges later: it cannot be used");
-    if (result.issues === undefined) return result.value;
-    throw new TypeError(result.issues.map(({ message }) => message).join("; "));
-  };
+export function json<T, Input>(schema: StandardSchema<T> & SchemaInput<Input>): Codec<T, Input | T>;
+export function json<T>(schema?: StandardSchema<T>): Codec<T>;
+export function json<T>(schema?: StandardSchema<T>): Codec<T, unknown> {
+  if (schema === undefined)
+    return { encode: stringify, decode: (bytes) => JSON.parse(utf8Text(bytes)) };
+  if (typeof schema?.["~standard"]?.validate !== "function") {
+    throw new TypeError(`schema must implement Standard Schema; received ${describe(schema)}`);
+  }
   return {
     encode: (value) => {
-      const text: string | undefined = JSON.stringify(judged(value));
-      if (text === undefined) throw new TypeError(`there is no JSON for the ${typeof value}`);
+      // Serialize first, because a schema may modify its input in place.
+      const input = attempt(() => stringify(value));
+      const normalized = stableJson(schema, validate(schema, value));
+      if (normalized !== undefined) return normalized;
+      const text = input ?? stringify(value);
+      validate(
+        schema,
+        JSON.parse(text),
+        "value would not match the schema when read back from JSON",
+      );
       return text;
     },
-    decode: (bytes) => judged(JSON.parse(utf8Text(bytes))),
+    decode: (bytes) => validate(schema, JSON.parse(utf8Text(bytes))),
   };
+}
+
+function stringify(value: unknown): string {
+  const text: string | undefined = JSON.stringify(value);
+  if (text !== undefined) return text;
+  throw new TypeError(`value must be serializable as JSON; received ${describe(value)}`);
+}
+
+function validate<T>(
+  schema: StandardSchema<T>,
+  value: unknown,
+  problem = "value does not match the schema",
+): T {
+  const result = schema["~standard"].validate(value);
+  if ("then" in result) {
+    result.then(undefined, () => {});
+    throw new TypeError("json() does not support asynchronous schemas");
+  }
+  if (result.issues === undefined) return result.value;
+  throw new TypeError(`${problem}: ${Array.from(result.issues, describeIssue).join("; ")}`);
+}
+
+function describeIssue({ message, path = [] }: SchemaIssue): string {
+  const names = Array.from(path, (part) => String(typeof part === "object" ? part.key : part));
+  return names.length === 0 ? message : `${names.join(".")}: ${message}`;
+}
+
+/**
+ * Returns the JSON of the schema's output if reading it yields the same output. Storing that form
+ * fixes generated defaults and omits the fields that the schema strips.
+ */
+function stableJson<T>(schema: StandardSchema<T>, output: T): string | undefined {
+  return attempt(() => {
+    const text = stringify(output);
+    return isSameData(output, validate(schema, JSON.parse(text))) ? text : undefined;
+  });
+}
+
+function attempt<T>(run: () => T): T | undefined {
+  try {
+    return run();
+  } catch {
+    return undefined;
+  }
+}
+
+/** Compares primitives, dates, arrays and plain objects. Other objects count as different. */
+function isSameData(a: unknown, b: unknown): boolean {
+  if (a instanceof Date && b instanceof Date) return a.getTime() === b.getTime();
+  if (!isPlain(a) || !isPlain(b)) return a === b;
+  return (
+    Array.isArray(a) === Array.isArray(b) &&
+    Object.keys({ ...a, ...b }).every((name) => isSameData(a[name], b[name]))
+  );
+}
+
+function isPlain(value: unknown): value is Readonly<Record<string, unknown>> {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null;
 }

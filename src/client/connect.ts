@@ -1,15 +1,42 @@
 // Connects programs that run on Node to members in other processes.
+
 import { Client } from "./client.ts";
 import { asUser } from "./connection/authChannel.ts";
 import { memberUrl } from "./connection/memberUrl.ts";
 import { dialNode } from "./connection/nodeSocket.ts";
 import { SocketChannel, type SocketOptions } from "./connection/socketChannel.ts";
 import type { TlsOptions } from "./connection/tlsOptions.ts";
+import { socketOptions } from "./options.ts";
+import { type OptionsOf, warnUnknownOptions } from "./unknownOptions.ts";
 
 export interface ConnectOptions extends SocketOptions {
   /** TLS options for members with https and wss. If set, addresses without a scheme use https. */
   readonly tls?: TlsOptions;
 }
+
+const connectOptions: OptionsOf<ConnectOptions> = {
+  ...socketOptions,
+  // These are passed to Node, so the less common options of `tls.connect` work too.
+  tls: {
+    ca: true,
+    cert: true,
+    key: true,
+    passphrase: true,
+    servername: true,
+    rejectUnauthorized: true,
+    pfx: true,
+    crl: true,
+    ciphers: true,
+    minVersion: true,
+    maxVersion: true,
+    checkServerIdentity: true,
+    secureContext: true,
+    secureOptions: true,
+    secureProtocol: true,
+    ecdhCurve: true,
+    sigalgs: true,
+  },
+};
 
 /**
  * Connects to members of Quorlet or any etcd cluster. An address is `host:port` or a URL. With http
@@ -22,6 +49,7 @@ export function connect(
   addresses: string | readonly string[],
   options: ConnectOptions = {},
 ): Client {
+  warnUnknownOptions("connect", options, connectOptions);
   const { tls } = options;
   if (tls !== undefined) process.getBuiltinModule("node:tls").createSecureContext(tls);
   const urls = [addresses].flat().map((text) => memberUrl(text, { isSecure: tls !== undefined }));

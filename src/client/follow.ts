@@ -1,11 +1,13 @@
 // Reads a range and then its changes, without gaps or repetitions, even after a restart of the
 // program.
+
 import { isCompacted } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { CallOptions } from "./connection/channel.ts";
 import { untilAnswered } from "./connection/retry.ts";
+import { describe } from "./numbers.ts";
 import { type KeyRange, type RangeOptions, rangeOf } from "./requests.ts";
-import type { Pair, RangeResult } from "./results.ts";
+import type { KeyValue, RangeResult } from "./results.ts";
 import { CompactedError, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
 export interface FollowOptions {
@@ -19,9 +21,11 @@ export interface FollowOptions {
 
 export interface FollowBatch extends WatchBatch {
   /**
-   * Whether `events` contains all pairs at this revision. Then remove all others. This is true for
-   * the first batch, and again if the next changes were compacted.
+   * Whether `events` contains the entire range, which replaces any local copy. This is true for the
+   * first batch, and again if later changes were compacted before they could be read.
    */
+  readonly isSnapshot: boolean;
+  /** @deprecated Use `isSnapshot`. */
   readonly isWhole: boolean;
 }
 
@@ -32,12 +36,12 @@ const pageSizeDefault = 1_000;
 
 /** Yields the pairs of a range, sorted by key. All pages show the revision of the first one. */
 export async function* pagesOf(
-  store: KeyStore,
+  store: Pick<KeyStore, "getAll">,
   range: KeyRange,
   { size = pageSizeDefault, ...options }: PageOptions,
 ): AsyncGenerator<RangeResult, void> {
   if (!(Number.isSafeInteger(size) && size > 0)) {
-    throw new RangeError(`a page has at least 1 pair, not ${size}`);
+    throw new RangeError(`size must be a positive integer; received ${describe(size)}`);
   }
   const { rangeEnd, key } = rangeOf(range);
   let { revision } = options;
@@ -51,7 +55,7 @@ export async function* pagesOf(
     yield page;
     const last = page.pairs.at(-1);
     if (!page.more || last === undefined) return;
-    revision ??= page.header.revision;
+    revision ||= page.header.revision;
     // Continue with the next possible key.
     from = Uint8Array.of(...last.key, 0);
   }
@@ -66,15 +70,15 @@ export async function* followRange(
   let next = from;
   for (;;) {
     if (next === undefined) {
-      const whole = await wholeOf(store, range, options);
-      next = whole.revision + 1;
-      yield whole;
+      const snapshot = await snapshotOf(store, range, options);
+      next = snapshot.revision + 1;
+      yield snapshot;
     }
     const watch = store.watch(range, { ...options, from: next });
     try {
       for await (const batch of watch.batches()) {
         next = batch.revision + 1;
-        yield { ...batch, isWhole: false };
+        yield { ...batch, isSnapshot: false, isWhole: false };
       }
       return;
     } catch (error) {
@@ -86,21 +90,21 @@ export async function* followRange(
   }
 }
 
-async function wholeOf(
+async function snapshotOf(
   store: KeyStore,
   range: KeyRange,
   options: { readonly signal: AbortSignal } | undefined,
 ): Promise<FollowBatch> {
   for (;;) {
     try {
-      const pairs: Pair[] = [];
+      const pairs: KeyValue[] = [];
       let revision = 0;
       for await (const page of pagesOf(store, range, { ...options })) {
         revision ||= page.header.revision;
         for (const pair of page.pairs) pairs.push(pair);
       }
       const events = pairs.map((pair): WatchEvent => ({ kind: "put", pair, previous: undefined }));
-      return { revision, isWhole: true, events };
+      return { revision, isSnapshot: true, isWhole: true, events };
     } catch (error) {
       // The revision was compacted between two pages. Start again with a newer one.
       if (!isCompacted(error)) throw error;

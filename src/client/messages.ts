@@ -3,7 +3,7 @@
 import type { EtcdError } from "../base/errors.ts";
 import type { Channel, ClientStream, StreamOptions } from "./connection/channel.ts";
 
-interface StreamQuestion {
+interface StreamCall {
   readonly path: string;
   /** The only message that the client sends. */
   readonly request: Uint8Array;
@@ -13,7 +13,7 @@ interface StreamQuestion {
 /** Yields messages that own their memory. Throws the error that ends the stream. */
 export async function* messagesOf(
   channel: Channel,
-  { path, request, options }: StreamQuestion,
+  { path, request, options }: StreamCall,
 ): AsyncGenerator<Uint8Array, void> {
   const messages: Uint8Array[] = [];
   let end: { readonly error: EtcdError | undefined } | undefined;

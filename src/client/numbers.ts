@@ -11,7 +11,7 @@ export const timerMsMax = 0x7fff_ffff;
  */
 export function timeoutMsOf(value: number, name = "timeoutMs"): number {
   if (typeof value !== "number" || Number.isNaN(value)) {
-    throw new RangeError(`${name} is a number of milliseconds, not ${String(value)}`);
+    throw new RangeError(`${name} must be a number of milliseconds; received ${describe(value)}`);
   }
   return Math.min(Math.max(0, Math.ceil(value)), timerMsMax);
 }
@@ -22,7 +22,9 @@ export function timeoutMsOf(value: number, name = "timeoutMs"): number {
  */
 export function boundOf(name: string, value: number, least = 1): number {
   if (typeof value === "number" && value >= least) return value;
-  throw new RangeError(`${name} is a number from ${least}, not ${String(value)}`);
+  throw new RangeError(
+    `${name} must be a number of at least ${least}; received ${describe(value)}`,
+  );
 }
 
 /**
@@ -32,7 +34,7 @@ export function boundOf(name: string, value: number, least = 1): number {
 export function integerOf(name: string, value: number | undefined): number {
   if (value === undefined) return 0;
   if (Number.isSafeInteger(value)) return value;
-  throw new RangeError(`${name} is a whole number, not ${String(value)}`);
+  throw new RangeError(`${name} must be an integer; received ${describe(value)}`);
 }
 
 /**
@@ -42,7 +44,7 @@ export function integerOf(name: string, value: number | undefined): number {
 export function ttlSecOf(ttl: number): number {
   const seconds = Math.ceil(ttl);
   if (typeof ttl === "number" && Number.isSafeInteger(seconds) && seconds >= 0) return seconds;
-  throw new RangeError(`ttl is a number of seconds from 0, not ${String(ttl)}`);
+  throw new RangeError(`ttl must be a non-negative number of seconds; received ${describe(ttl)}`);
 }
 
 /**
@@ -52,5 +54,27 @@ export function ttlSecOf(ttl: number): number {
 export function oneOf<T>(name: string, table: Readonly<Record<string, T>>, key: string): T {
   const found = Object.hasOwn(table, key) ? table[key] : undefined;
   if (found !== undefined) return found;
-  throw new RangeError(`${name} is one of ${Object.keys(table).join(", ")}, not ${String(key)}`);
+  throw new RangeError(
+    `${name} must be one of ${Object.keys(table).join(", ")}; received ${describe(key)}`,
+  );
+}
+
+/** Checks an integer that has no default, such as the operand of a condition. */
+export function requiredInteger(name: string, value: number | undefined): number {
+  if (value !== undefined && value !== null) return integerOf(name, value);
+  throw new TypeError(`${name} must be an integer; received ${value}`);
+}
+
+const describedCharactersMax = 80;
+
+/** Describes a received value for an error message. */
+export function describe(value: unknown): string {
+  if (typeof value === "string") {
+    const rest = value.length > describedCharactersMax ? "…" : "";
+    return JSON.stringify(value.slice(0, describedCharactersMax)) + rest;
+  }
+  if (typeof value === "bigint") return `${value}n`;
+  if (typeof value === "function") return "a function";
+  if (Array.isArray(value)) return "an array";
+  return typeof value === "object" && value !== null ? "an object" : String(value);
 }

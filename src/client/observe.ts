@@ -87,14 +87,14 @@ export async function observed<T>(
       "rpc.method": call.path.slice(1),
     },
   });
-  const answer = events === undefined ? run() : events.start.runStores(call, run);
+  const response = events === undefined ? run() : events.start.runStores(call, run);
   events?.end.publish(call);
   try {
-    return await answer;
+    return await response;
   } catch (error) {
     call.error = error;
     events?.error.publish(call);
-    tellFailure(span, error);
+    recordFailure(span, error);
     throw error;
   } finally {
     call.durationMs = performance.now() - startMs;
@@ -104,7 +104,7 @@ export async function observed<T>(
   }
 }
 
-function tellFailure(span: Span | undefined, error: unknown): void {
+function recordFailure(span: Span | undefined, error: unknown): void {
   if (span === undefined || !(error instanceof Error)) return;
   const { reason } = error as Partial<CallError>;
   if (reason !== undefined) span.setAttribute("error.type", reason);

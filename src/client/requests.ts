@@ -1,6 +1,7 @@
 // Converts the client's keys, ranges and options to etcd's requests.
+
 import { LeaseId, noLease } from "../base/brand.ts";
-import { copyBytes, emptyBytes, utf8Bytes } from "../base/bytes.ts";
+import { copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../base/bytes.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -8,23 +9,24 @@ import {
   SortOrder,
   SortTarget,
 } from "../protocol/proto/kv.ts";
-import { integerOf, oneOf } from "./numbers.ts";
+import { describe, integerOf, oneOf } from "./numbers.ts";
+import { suggestName, warnUnknownOptions } from "./unknownOptions.ts";
 
-/** A string means its UTF-8 bytes. */
+/** A key or a value. Strings are encoded as UTF-8. */
 export type Bytes = string | Uint8Array | ArrayBuffer;
 
-/** Keys in the order of their bytes. A string or array is a single key. */
+/** A single key or a range of keys in byte order. The forms cannot be combined. */
 export type KeyRange =
   | Bytes
   | { readonly prefix: Bytes }
   /** Keys in [from, to). Without `to`, all keys from `from` on. */
   | { readonly from: Bytes; readonly to?: Bytes }
   | { readonly all: true }
-  /** The same as in etcd. */
+  /** A range in etcd's wire format. */
   | { readonly key: Bytes; readonly rangeEnd: Bytes };
 
 export interface RangeOptions {
-  /** Most pairs; 0 for all. */
+  /** Maximum number of pairs; 0 for all. */
   readonly limit?: number;
   /** Revision to read; 0 for the current one. */
   readonly revision?: number;
@@ -59,7 +61,7 @@ export interface DeleteOptions {
  * Accepts views and buffers from other realms, such as a test runner's sandbox.
  * @throws {TypeError}
  */
-export function toBytes(input: Bytes): Uint8Array {
+export function toBytes(input: Bytes, name = "key"): Uint8Array {
   if (typeof input === "string") return utf8Bytes(input);
   if (input instanceof Uint8Array) return input;
   const given: unknown = input;
@@ -67,15 +69,18 @@ export function toBytes(input: Bytes): Uint8Array {
     return new Uint8Array(given.buffer, given.byteOffset, given.byteLength);
   }
   if (isArrayBuffer(given)) return new Uint8Array(given);
-  throw new TypeError(`keys and values are text or bytes, not ${wordFor(given)}`);
+  throw new TypeError(`${name} must be a string or bytes; received ${describe(given)}`);
 }
 
 const isArrayBuffer = (given: unknown): given is ArrayBuffer =>
   Object.prototype.toString.call(given) === "[object ArrayBuffer]";
 
-function wordFor(given: unknown): string {
-  if (given === null || given === undefined) return String(given);
-  return typeof given === "object" ? "an object" : `the ${typeof given} ${String(given)}`;
+/** Longer keys are truncated in messages. */
+const quotedBytesMax = 80;
+
+export function quoteKey(key: Uint8Array): string {
+  const text = JSON.stringify(utf8Text(key.subarray(0, quotedBytesMax)));
+  return key.length > quotedBytesMax ? `${text}…` : text;
 }
 
 const isBytes = (range: KeyRange): range is Bytes =>
@@ -96,23 +101,75 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   return noEnd;
 }
 
-/** Converts an empty start to a zero byte, which etcd expects for the first possible key. */
+const rangeFields = {
+  prefix: true,
+  from: true,
+  to: true,
+  all: true,
+  key: true,
+  rangeEnd: true,
+} as const;
+const rangeFieldNames = Object.keys(rangeFields);
+
+/**
+ * Parses a range. Every method that takes a range uses this function.
+ * @throws {TypeError} if the range is contradictory, or if a misspelled or undefined field could
+ * make it larger than intended.
+ */
 export function rangeOf(range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Array } {
-  if (isBytes(range) || range === null) {
-    return { key: toBytes(range), rangeEnd: emptyBytes };
+  if (isBytes(range) || range === null || Array.isArray(range)) {
+    return { key: toBytes(range as Bytes), rangeEnd: emptyBytes };
   }
   if ("rangeEnd" in range) {
-    return { key: toBytes(range.key), rangeEnd: toBytes(range.rangeEnd) };
+    checkFields(range, ["key", "rangeEnd"]);
+    return {
+      key: toBytes(range.key, "range.key"),
+      rangeEnd: toBytes(range.rangeEnd, "range.rangeEnd"),
+    };
   }
-  if ("all" in range) return { key: noEnd, rangeEnd: noEnd };
+  if ("all" in range) {
+    if (range.all !== true) {
+      throw new TypeError(`range.all must be true or omitted; received ${describe(range.all)}`);
+    }
+    checkFields(range, ["all"], { isUnbounded: true });
+    return { key: noEnd, rangeEnd: noEnd };
+  }
   if ("prefix" in range) {
-    const prefix = toBytes(range.prefix);
+    const prefix = toBytes(range.prefix, "range.prefix");
+    checkFields(range, ["prefix"], { isUnbounded: prefix.length === 0 });
     return { key: orFirst(prefix), rangeEnd: prefixEnd(prefix) };
   }
-  const rangeEnd = range.to === undefined ? noEnd : toBytes(range.to);
-  return { key: orFirst(toBytes(range.from)), rangeEnd };
+  checkFields(range, ["from", "to"], { isUnbounded: !("to" in range) });
+  if (!("from" in range)) throw invalidRange(range);
+  const rangeEnd = "to" in range ? toBytes(range.to as Bytes, "range.to") : noEnd;
+  // etcd would read an empty end as a request for the single key `from`.
+  if (rangeEnd.length === 0) throw new TypeError('range.to must not be empty; received ""');
+  return { key: orFirst(toBytes(range.from, "range.from")), rangeEnd };
 }
 
+/** Rejects fields of other forms, and unknown fields that may have been meant as a bound. */
+function checkFields(range: object, form: readonly string[], { isUnbounded = false } = {}): void {
+  for (const name of rangeFieldNames) {
+    if (!form.includes(name) && Reflect.get(range, name) !== undefined) throw invalidRange(range);
+  }
+  for (const name of Object.keys(range)) {
+    if (rangeFieldNames.includes(name)) continue;
+    const intended = suggestName(name, rangeFieldNames);
+    if (intended !== undefined) {
+      throw new TypeError(`unknown range field ${describe(name)}; did you mean "${intended}"?`);
+    }
+    if (isUnbounded) throw invalidRange(range);
+  }
+  warnUnknownOptions("range", range, rangeFields);
+}
+
+const invalidRange = (range: object): TypeError =>
+  new TypeError(
+    "range must be a key, { prefix }, { from }, { from, to }, { key, rangeEnd } or { all: true }; " +
+      `received the fields ${JSON.stringify(Object.keys(range))}`,
+  );
+
+/** Converts an empty start to a zero byte, which etcd expects for the first possible key. */
 const orFirst = (key: Uint8Array): Uint8Array => (key.length === 0 ? noEnd : key);
 
 export function rangeRequest(range: KeyRange, options: RangeOptions): RangeRequest {
@@ -135,7 +192,7 @@ export function rangeRequest(range: KeyRange, options: RangeOptions): RangeReque
 export function putRequest(pair: { key: Bytes; value: Bytes }, options: PutOptions): PutRequest {
   return {
     key: toBytes(pair.key),
-    value: toBytes(pair.value),
+    value: toBytes(pair.value, "value"),
     lease: leaseIdOf(options.lease),
     prevKv: options.previous ?? false,
     ignoreValue: options.ignoreValue ?? false,
@@ -147,7 +204,7 @@ export function putRequest(pair: { key: Bytes; value: Bytes }, options: PutOptio
 export function leaseIdOf(id: bigint | undefined): LeaseId {
   if (id === undefined) return noLease;
   if (typeof id === "bigint") return LeaseId(id);
-  throw new TypeError(`the id of a lease is a bigint, not ${wordFor(id)}`);
+  throw new TypeError(`lease ID must be a bigint; received ${describe(id)}`);
 }
 
 export function deleteRequest(range: KeyRange, options: DeleteOptions): DeleteRangeRequest {

@@ -1,8 +1,9 @@
-// Results of the client's calls: etcd's answers with easy access to keys and values.
+// Results of the client's calls: etcd's responses with easy access to keys and values.
+
 import type { LeaseId } from "../base/brand.ts";
 import { copyBytes, utf8Text } from "../base/bytes.ts";
 import { errMalformed } from "../base/errors.ts";
-import type { KeyValue } from "../protocol/proto/kv.ts";
+import type { KeyValue as KeyValueMessage } from "../protocol/proto/kv.ts";
 import { Malformed } from "../protocol/proto/reader.ts";
 import type {
   DeleteRangeResponse,
@@ -14,22 +15,23 @@ import type {
 } from "../protocol/proto/responses.ts";
 import type { Codec } from "./codec.ts";
 import type { KeyScope } from "./keyScope.ts";
+import { quoteKey } from "./requests.ts";
 
 /** Node calls the method with this name to print an object. */
 const shown: unique symbol = Symbol.for("nodejs.util.inspect.custom");
 
-/** A key with its value at the revision of the read. The pairs of one answer share memory. */
-export class Pair implements KeyValue {
+/** A key with its value at the revision of the read. The pairs of one response share memory. */
+export class KeyValue implements KeyValueMessage {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly createRevision: number;
   readonly modRevision: number;
   /** Number of changes since the key was created; 1 for a new key. */
   readonly version: number;
-  /** 0n if there is none. */
+  /** The ID of the attached lease, or 0n. */
   readonly lease: LeaseId;
 
-  constructor(from: KeyValue) {
+  constructor(from: KeyValueMessage) {
     this.key = from.key;
     this.value = from.value;
     this.createRevision = from.createRevision;
@@ -53,12 +55,16 @@ export class Pair implements KeyValue {
    * @throws {SyntaxError} if it is invalid.
    */
   json(): unknown {
-    return JSON.parse(this.text());
+    return this.as({ decode: (bytes): unknown => JSON.parse(utf8Text(bytes)) });
   }
 
   /** Decodes the value with a codec: `pair.as(json<Config>())`. */
-  as<T>(codec: Codec<T>): T {
-    return codec.decode(this.value);
+  as<T>(codec: Pick<Codec<T>, "decode"> & Partial<Codec<T, never>>): T {
+    try {
+      return codec.decode(this.value);
+    } catch (error) {
+      throw withKey(error, this.key);
+    }
   }
 
   /** For logs: text if the bytes are UTF-8, otherwise base64 in a property whose name says so. */
@@ -80,9 +86,25 @@ export class Pair implements KeyValue {
   }
 }
 
+/** @deprecated Use `KeyValue`. */
+export { KeyValue as Pair };
+
+/** Adds the key to the message. Errors of a codec's own classes pass through unchanged. */
+function withKey(cause: unknown, key: Uint8Array): unknown {
+  if (!(cause instanceof Error)) return cause;
+  const Type = [TypeError, SyntaxError, RangeError, Error].find(
+    (type) => cause.constructor === type,
+  );
+  if (Type === undefined) return cause;
+  const message = `cannot decode the value of key ${quoteKey(key)}: ${cause.message}`;
+  return Object.assign(new Type(message, { cause }), cause);
+}
+
 class ShownPair {}
-/** Makes the printed object appear as a `Pair`. */
-const shownAsPair: object = Object.defineProperty(ShownPair, "name", { value: "Pair" }).prototype;
+/** Makes the printed object appear as a `KeyValue`. */
+const shownAsPair: object = Object.defineProperty(ShownPair, "name", {
+  value: "KeyValue",
+}).prototype;
 
 function readable(name: string, bytes: Uint8Array): Readonly<Record<string, string>> {
   try {
@@ -95,7 +117,7 @@ function readable(name: string, bytes: Uint8Array): Readonly<Record<string, stri
 
 export interface Header {
   readonly clusterId: bigint;
-  /** The member that answered. */
+  /** The member that responded. */
   readonly memberId: bigint;
   /** Revision of the whole store. */
   readonly revision: number;
@@ -104,7 +126,7 @@ export interface Header {
 
 export interface RangeResult {
   readonly header: Header;
-  readonly pairs: readonly Pair[];
+  readonly pairs: readonly KeyValue[];
   /** Whether `limit` has left out some pairs. */
   readonly more: boolean;
   /** Number of keys in the range, without `limit`. */
@@ -114,14 +136,14 @@ export interface RangeResult {
 export interface PutResult {
   readonly header: Header;
   /** The previous pair, if requested. */
-  readonly previous: Pair | undefined;
+  readonly previous: KeyValue | undefined;
 }
 
 export interface DeleteResult {
   readonly header: Header;
   readonly deleted: number;
   /** The deleted pairs, if requested. */
-  readonly previous: readonly Pair[];
+  readonly previous: readonly KeyValue[];
 }
 
 export type TxnOpResult =
@@ -139,17 +161,17 @@ export interface TxnResult {
 }
 
 /**
- * Copies an answer that is a small part of a larger array, so that it can be kept without that
+ * Copies a response that is a small part of a larger array, so that it can be kept without that
  * array.
  */
-export function ownAnswer(answer: Uint8Array): Uint8Array {
-  return answer.length * 2 < answer.buffer.byteLength ? copyBytes(answer) : answer;
+export function ownAnswer(response: Uint8Array): Uint8Array {
+  return response.length * 2 < response.buffer.byteLength ? copyBytes(response) : response;
 }
 
-/** @throws {EtcdError} INTERNAL if the answer is invalid. */
-export function parsed<T>(answer: T | Malformed): T {
-  if (answer instanceof Malformed) throw errMalformed(answer.why);
-  return answer;
+/** @throws {EtcdError} INTERNAL if the response is invalid. */
+export function parsed<T>(response: T | Malformed): T {
+  if (response instanceof Malformed) throw errMalformed(response.why);
+  return response;
 }
 
 export function toHeader({ clusterId, memberId, revision, raftTerm }: ResponseHeader): Header {
@@ -158,19 +180,19 @@ export function toHeader({ clusterId, memberId, revision, raftTerm }: ResponseHe
 
 export function toRangeResult(response: RangeResponse, scope: KeyScope): RangeResult {
   const { header, kvs, more, count } = response;
-  const pairs = kvs.map((kv) => new Pair(scope.strip(kv)));
+  const pairs = kvs.map((kv) => new KeyValue(scope.strip(kv)));
   return { header: toHeader(header), pairs, more, count };
 }
 
 export function toPutResult({ header, prevKv }: PutResponse, scope: KeyScope): PutResult {
-  return { header: toHeader(header), previous: prevKv && new Pair(scope.strip(prevKv)) };
+  return { header: toHeader(header), previous: prevKv && new KeyValue(scope.strip(prevKv)) };
 }
 
 export function toDeleteResult(
   { header, deleted, prevKvs }: DeleteRangeResponse,
   scope: KeyScope,
 ): DeleteResult {
-  const previous = prevKvs.map((kv) => new Pair(scope.strip(kv)));
+  const previous = prevKvs.map((kv) => new KeyValue(scope.strip(kv)));
   return { header: toHeader(header), deleted, previous };
 }
 
@@ -193,6 +215,6 @@ function toOpResult(op: ResponseOp, scope: KeyScope): TxnOpResult {
     case "txn":
       return { kind: "txn", ...toTxnResult(op.response, scope) };
     case "none":
-      throw errMalformed("an operation without a result");
+      throw errMalformed("a transaction operation has no result");
   }
 }

@@ -8,20 +8,20 @@ import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { TimeToLive } from "./concurrency/lease.ts";
 import type { CallOptions } from "./connection/channel.ts";
 import { untilAnswered } from "./connection/retry.ts";
-import { boundOf, integerOf } from "./numbers.ts";
+import { boundOf, requiredInteger } from "./numbers.ts";
 import type { KeyRange } from "./requests.ts";
-import { Pair, type TxnOpResult, type TxnResult } from "./results.ts";
+import { KeyValue, type TxnOpResult, type TxnResult } from "./results.ts";
 import type { ScanOptions } from "./scan.ts";
 import { compare, op } from "./txn.ts";
 
 export interface RevertOptions {
-  /** Must not be compacted. */
+  /** The revision to restore. It must not have been compacted. */
   readonly revision: number;
   /** Write nothing, and only report what would change. */
   readonly dryRun?: boolean;
   /** Called for each key after its transaction, in the order of the keys of each transaction. */
   readonly onChange?: (change: RevertChange) => void;
-  /** Transactions that are already committed stay. */
+  /** Cancels the revert. Transactions that have been committed are not rolled back. */
   readonly signal?: AbortSignal;
 }
 
@@ -31,8 +31,8 @@ export type RevertChange =
       readonly kind: "put";
       readonly key: Uint8Array;
       /** The pair at the old revision. */
-      readonly pair: Pair;
-      /** The old lease if it no longer exists: the key is back without one. */
+      readonly pair: KeyValue;
+      /** The old lease if it no longer exists: the key is restored without a lease. */
       readonly lostLease: bigint | undefined;
     }
   | {
@@ -45,20 +45,20 @@ export type RevertChange =
       readonly kind: "kept";
       readonly key: Uint8Array;
       /** The present pair; undefined if the key was deleted. */
-      readonly pair: Pair | undefined;
+      readonly pair: KeyValue | undefined;
     };
 
 /** Numbers of keys. */
 export interface RevertResult {
   readonly put: number;
   readonly deleted: number;
-  /** Keys that were written meanwhile and stay as they are. */
+  /** Keys that were modified concurrently and were left unchanged. */
   readonly kept: number;
 }
 
 /** The part of the client that this uses. */
 export interface RevertStore extends Pick<KeyStore, "get" | "txn"> {
-  scan(range: KeyRange, options?: ScanOptions): AsyncGenerator<Pair, void>;
+  scan(range: KeyRange, options?: ScanOptions): AsyncGenerator<KeyValue, void>;
   timeToLive(id: bigint, options?: CallOptions): Promise<TimeToLive>;
 }
 
@@ -66,7 +66,7 @@ export interface RevertStore extends Pick<KeyStore, "get" | "txn"> {
 const txnOpsMax = 100;
 /** etcd takes requests of 1.5 MiB by default. A larger pair gets a transaction of its own. */
 const txnBytesMax = 1 << 20;
-/** Most memory for the changes of one call. */
+/** Maximum memory for the changes of one call. */
 const heldBytesMaxDefault = 1 << 30;
 /** Of a change without its key and value: objects in memory, fields in a transaction. */
 const changeBytes = 300;
@@ -75,7 +75,7 @@ const changeBytes = 300;
 interface Step {
   readonly key: Uint8Array;
   /** undefined if the key did not exist. */
-  readonly old: Pair | undefined;
+  readonly old: KeyValue | undefined;
   /** The old lease if it still exists. */
   readonly lease: LeaseId;
   /** The present modRevision; 0 if the key does not exist. */
@@ -89,10 +89,10 @@ export async function revertRange(
   heldBytesMax = heldBytesMaxDefault,
 ): Promise<RevertResult> {
   const { dryRun = false, onChange, signal } = options;
-  const revision = boundOf("revision", integerOf("revision", options.revision));
+  const revision = boundOf("revision", requiredInteger("revision", options.revision));
   const read = signal === undefined ? {} : { signal };
   const counts = { put: 0, delete: 0, kept: 0 };
-  const tell = (change: RevertChange): void => {
+  const report = (change: RevertChange): void => {
     counts[change.kind]++;
     onChange?.(change);
   };
@@ -115,22 +115,22 @@ export async function revertRange(
     }
     steps.push(step);
   }
-  if (dryRun) for (const step of steps) tell(changeOf(step));
-  else for (const part of partsOf(steps)) await write(part, { store, leases, read, tell });
+  if (dryRun) for (const step of steps) report(changeOf(step));
+  else for (const part of partsOf(steps)) await write(part, { store, leases, read, report });
   return { put: counts.put, deleted: counts.delete, kept: counts.kept };
 }
 
 interface Difference {
-  readonly old: Pair | undefined;
-  readonly present: Pair | undefined;
+  readonly old: KeyValue | undefined;
+  readonly present: KeyValue | undefined;
 }
 
 /** Pairs the keys of two sorted lists, and leaves out those that were not written in between. */
 async function* differences(
-  before: AsyncGenerator<Pair, void>,
-  now: AsyncGenerator<Pair, void>,
+  before: AsyncGenerator<KeyValue, void>,
+  now: AsyncGenerator<KeyValue, void>,
 ): AsyncGenerator<Difference, void> {
-  const next = async (pairs: AsyncGenerator<Pair, void>): Promise<Pair | undefined> =>
+  const next = async (pairs: AsyncGenerator<KeyValue, void>): Promise<KeyValue | undefined> =>
     (await pairs.next()).value ?? undefined;
   try {
     let old = await next(before);
@@ -163,8 +163,8 @@ function orderOf(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
 
 /** @returns undefined if the key has its old value and lease again. */
 async function stepOf(
-  old: Pair | undefined,
-  present: Pair | undefined,
+  old: KeyValue | undefined,
+  present: KeyValue | undefined,
   leases: LeaseFinder,
 ): Promise<Step | undefined> {
   const key = old?.key ?? present?.key;
@@ -172,12 +172,12 @@ async function stepOf(
   const lease = await leases.find(old);
   const step = { key, old, lease, readRevision: present?.modRevision ?? 0 };
   if (isDone(step, present)) return undefined;
-  // The pairs of one answer share memory. Without a copy, a change would keep all of it.
+  // The pairs of one response share memory. Without a copy, a change would keep all of it.
   return { ...step, key: copyBytes(key), old: old && ownPair(old) };
 }
 
-const ownPair = (pair: Pair): Pair =>
-  new Pair({
+const ownPair = (pair: KeyValue): KeyValue =>
+  new KeyValue({
     key: copyBytes(pair.key),
     value: copyBytes(pair.value),
     createRevision: pair.createRevision,
@@ -186,7 +186,10 @@ const ownPair = (pair: Pair): Pair =>
     lease: pair.lease,
   });
 
-function isDone({ old, lease }: Pick<Step, "old" | "lease">, present: Pair | undefined): boolean {
+function isDone(
+  { old, lease }: Pick<Step, "old" | "lease">,
+  present: KeyValue | undefined,
+): boolean {
   if (old === undefined || present === undefined) return old === present;
   return present.lease === lease && orderOf(old.value, present.value) === 0;
 }
@@ -220,12 +223,12 @@ interface Writing {
   readonly store: RevertStore;
   readonly leases: LeaseFinder;
   readonly read: { readonly signal?: AbortSignal };
-  readonly tell: (change: RevertChange) => void;
+  readonly report: (change: RevertChange) => void;
 }
 
 /** Writes the keys that are unchanged since they were read, in one transaction. */
 async function write(part: readonly Step[], writing: Writing): Promise<void> {
-  const { store, read, tell } = writing;
+  const { store, read, report } = writing;
   let steps = part;
   while (steps.length > 0) {
     const result = await commit(steps, writing);
@@ -234,7 +237,7 @@ async function write(part: readonly Step[], writing: Writing): Promise<void> {
       continue;
     }
     if (result.succeeded) {
-      for (const step of steps) tell(changeOf(step));
+      for (const step of steps) report(changeOf(step));
       return;
     }
     const unchanged: Step[] = [];
@@ -244,15 +247,15 @@ async function write(part: readonly Step[], writing: Writing): Promise<void> {
         continue;
       }
       const pair = await untilAnswered(() => store.get(step.key, read), read.signal);
-      // An attempt whose answer was lost may have written it.
-      tell(isDone(step, pair) ? changeOf(step) : { kind: "kept", key: step.key, pair });
+      // An attempt whose response was lost may have written it.
+      report(isDone(step, pair) ? changeOf(step) : { kind: "kept", key: step.key, pair });
     }
     steps = unchanged;
   }
 }
 
 /**
- * May be repeated after a lost answer, since the first attempt changes what the comparisons see.
+ * May be repeated after a lost response, since the first attempt changes what the comparisons see.
  * @returns undefined if a lease has ended since it was looked up.
  */
 async function commit(
@@ -308,7 +311,7 @@ class LeaseFinder {
   }
 
   /** @returns the lease of the pair; noLease if it has none or its lease no longer exists. */
-  async find(pair: Pair | undefined): Promise<LeaseId> {
+  async find(pair: KeyValue | undefined): Promise<LeaseId> {
     if (pair === undefined || pair.lease === noLease) return noLease;
     const { lease } = pair;
     const known = this.#found.get(lease);

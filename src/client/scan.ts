@@ -12,7 +12,7 @@ import { pagesOf } from "./follow.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { messagesOf } from "./messages.ts";
 import { type KeyRange, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
-import { type Pair, parsed, toRangeResult } from "./results.ts";
+import { type KeyValue, parsed, toRangeResult } from "./results.ts";
 
 export interface ScanOptions extends Pick<RangeOptions, "revision" | "keysOnly" | "serializable"> {
   readonly signal?: AbortSignal;
@@ -21,18 +21,18 @@ export interface ScanOptions extends Pick<RangeOptions, "revision" | "keysOnly" 
 interface ScanParts {
   readonly channel: Channel;
   readonly scope: KeyScope;
-  readonly store: KeyStore;
+  readonly store: Pick<KeyStore, "getAll">;
 }
 
 const firstPageSize = 1_000;
-/** Most unread bytes that the member may send. */
+/** Maximum number of unread bytes that the member may send. */
 const windowBytes = 4 << 20;
 
 export async function* scanRange(
   parts: ScanParts,
   range: KeyRange,
   options: ScanOptions,
-): AsyncGenerator<Pair, void> {
+): AsyncGenerator<KeyValue, void> {
   const { signal } = options;
   const { rangeEnd, key } = rangeOf(range);
   const first = await untilAnswered(
@@ -69,17 +69,17 @@ async function* streamOf(
   { channel, scope }: ScanParts,
   range: KeyRange,
   options: ScanOptions,
-): AsyncGenerator<Pair, void> {
+): AsyncGenerator<KeyValue, void> {
   const request = encodeRangeRequest(new Writer(), scope.keys(rangeRequest(range, options)));
   const stream = { windowBytes, ...(options.signal && { signal: options.signal }) };
-  const question = { path: "/etcdserverpb.KV/RangeStream", request, options: stream };
-  for await (const message of messagesOf(channel, question)) {
-    yield* toRangeResult(parsed(decodeRangeResponse(answerIn(message))), scope).pairs;
+  const info = { path: "/etcdserverpb.KV/RangeStream", request, options: stream };
+  for await (const message of messagesOf(channel, info)) {
+    yield* toRangeResult(parsed(decodeRangeResponse(responseIn(message))), scope).pairs;
   }
 }
 
 /** Decodes the message, which has only one field. */
-function answerIn(message: Uint8Array): Uint8Array {
+function responseIn(message: Uint8Array): Uint8Array {
   const reader = new Reader(message);
   return reader.tag() === 0x0a ? reader.bytes() : message;
 }

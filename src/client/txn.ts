@@ -6,6 +6,7 @@
 //     .then(op.put("lock", "mine"))
 //     .else(op.get("lock"))
 //     .commit();
+
 import { emptyBytes } from "../base/bytes.ts";
 import type { TxnRequest } from "../protocol/proto/kv.ts";
 import {
@@ -15,7 +16,8 @@ import {
   type RequestOp,
 } from "../protocol/proto/kv.ts";
 import type { CallOptions } from "./connection/channel.ts";
-import { integerOf, oneOf } from "./numbers.ts";
+import { describe, oneOf, requiredInteger } from "./numbers.ts";
+import { callOptions, deleteOpOptions, getOpOptions, putOpOptions } from "./options.ts";
 import {
   type Bytes,
   type DeleteOptions,
@@ -29,6 +31,7 @@ import {
   toBytes,
 } from "./requests.ts";
 import type { TxnResult } from "./results.ts";
+import { warnUnknownOptions } from "./unknownOptions.ts";
 
 const results = {
   "=": CompareResult.equal,
@@ -48,6 +51,7 @@ export interface Comparison {
   lease(relation: Relation, value: bigint): Compare;
 }
 
+/** Starts a condition on one key, for `txn().if()`. */
 export function compare(key: Bytes): Comparison {
   const row = (
     target: keyof typeof CompareTarget,
@@ -57,36 +61,45 @@ export function compare(key: Bytes): Comparison {
     key: toBytes(key),
     rangeEnd: emptyBytes,
     target: CompareTarget[target],
-    result: oneOf("a relation", results, relation),
+    result: oneOf("relation", results, relation),
     operand,
   });
   return {
     version: (relation, value) =>
-      row("version", relation, { kind: "version", value: integerOf("a version", value) }),
+      row("version", relation, { kind: "version", value: requiredInteger("version", value) }),
     createRevision: (relation, value) =>
-      row("create", relation, { kind: "create", value: integerOf("a revision", value) }),
+      row("create", relation, { kind: "create", value: requiredInteger("revision", value) }),
     modRevision: (relation, value) =>
-      row("mod", relation, { kind: "mod", value: integerOf("a revision", value) }),
-    value: (relation, value) => row("value", relation, { kind: "value", value: toBytes(value) }),
-    lease: (relation, value) => row("lease", relation, { kind: "lease", value: leaseIdOf(value) }),
+      row("mod", relation, { kind: "mod", value: requiredInteger("revision", value) }),
+    value: (relation, value) =>
+      row("value", relation, { kind: "value", value: toBytes(value, "value") }),
+    lease: (relation, value) => {
+      if (value === undefined) throw new TypeError("lease ID must be a bigint; received undefined");
+      return row("lease", relation, { kind: "lease", value: leaseIdOf(value) });
+    },
   };
 }
 
 /** Operations of a transaction. */
 export const op = {
-  get: (range: KeyRange, options: RangeOptions = {}): RequestOp => ({
-    kind: "range",
-    request: rangeRequest(range, options),
-  }),
-  put: (key: Bytes, value: Bytes, options: PutOptions = {}): RequestOp => ({
-    kind: "put",
-    request: putRequest({ key, value }, options),
-  }),
-  delete: (range: KeyRange, options: DeleteOptions = {}): RequestOp => ({
-    kind: "deleteRange",
-    request: deleteRequest(range, options),
-  }),
-  txn: (inner: Txn): RequestOp => ({ kind: "txn", request: inner.request }),
+  get: (range: KeyRange, options: RangeOptions = {}): RequestOp => {
+    warnUnknownOptions("op.get", options, getOpOptions);
+    return { kind: "range", request: rangeRequest(range, options) };
+  },
+  put: (key: Bytes, value: Bytes, options: PutOptions = {}): RequestOp => {
+    warnUnknownOptions("op.put", options, putOpOptions);
+    return { kind: "put", request: putRequest({ key, value }, options) };
+  },
+  delete: (range: KeyRange, options: DeleteOptions = {}): RequestOp => {
+    warnUnknownOptions("op.delete", options, deleteOpOptions);
+    return { kind: "deleteRange", request: deleteRequest(range, options) };
+  },
+  txn: (inner: Txn): RequestOp => {
+    if (inner?.request !== undefined) return { kind: "txn", request: inner.request };
+    throw new TypeError(
+      `op.txn() requires an uncommitted transaction; received ${describe(inner)}`,
+    );
+  },
 } as const;
 
 /** Sends a complete transaction. */
@@ -115,7 +128,7 @@ export class Txn {
    * All comparisons must be true to execute the `then` branch. Without any, it is always executed.
    */
   if(...compares: readonly Compare[]): this {
-    this.#compare.push(...compares);
+    this.#compare.push(...compares.map(checkCondition));
     return this;
   }
 
@@ -123,17 +136,39 @@ export class Txn {
   then(...ops: readonly RequestOp[]): this {
     // `await` without `commit` calls this method with two functions and would never end.
     const [, reject]: readonly unknown[] = ops;
-    if (typeof reject === "function") reject(new TypeError("a transaction is sent by commit()"));
-    else this.#success.push(...ops);
+    if (typeof reject === "function")
+      reject(new TypeError("a transaction cannot be awaited; call commit() to send it"));
+    else this.#success.push(...ops.map(checkOperation));
     return this;
   }
 
+  /** Adds operations to execute if any condition is false. */
   else(...ops: readonly RequestOp[]): this {
-    this.#failure.push(...ops);
+    this.#failure.push(...ops.map(checkOperation));
     return this;
   }
 
+  /** Sends the transaction. `succeeded` in the result says which branch was executed. */
   commit(options: CallOptions = {}): Promise<TxnResult> {
+    warnUnknownOptions("txn.commit", options, callOptions);
     return this.#commit(this.request, options);
   }
+}
+
+function checkCondition(condition: Compare): Compare {
+  const { key, target, result } = condition ?? {};
+  if (ArrayBuffer.isView(key) && typeof target === "number" && typeof result === "number")
+    return condition;
+  throw new TypeError(
+    `condition must be a comparison such as compare(key).version("=", 1); received ${describe(condition)}`,
+  );
+}
+
+const operationKinds: readonly RequestOp["kind"][] = ["range", "put", "deleteRange", "txn"];
+
+function checkOperation(operation: RequestOp): RequestOp {
+  if (operationKinds.includes(operation?.kind) && "request" in operation) return operation;
+  throw new TypeError(
+    `operation must come from op.get(), op.put(), op.delete() or op.txn(); received ${describe(operation)}`,
+  );
 }

@@ -1,13 +1,13 @@
 // Makes one call. The error names the operation, and its stack contains the caller's line.
-import { copyBytes, utf8Text } from "../base/bytes.ts";
+import { copyBytes } from "../base/bytes.ts";
 import { CallError, explained } from "./callError.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { Backoff, pause } from "./connection/retry.ts";
 import { timeoutMsOf } from "./numbers.ts";
 import { isObserved, observed } from "./observe.ts";
-import { type KeyRange, rangeOf } from "./requests.ts";
+import { type KeyRange, quoteKey, rangeOf } from "./requests.ts";
 
-export interface Question {
+export interface CallInfo {
   readonly path: string;
   /** The method that the program called: "put". */
   readonly name: string;
@@ -21,19 +21,19 @@ export interface Question {
  */
 export async function ask(
   channel: Channel,
-  question: Question,
+  info: CallInfo,
   message: Uint8Array,
   options: CallOptions = {},
 ): Promise<Uint8Array> {
-  if (!isObserved(channel.tracer)) return await tried(channel, question, message, options);
-  const { name, path } = question;
-  const call = { name, path, operation: wordsFor(question) };
-  return await observed(call, channel.tracer, () => tried(channel, question, message, options));
+  if (!isObserved(channel.tracer)) return await tried(channel, info, message, options);
+  const { name, path } = info;
+  const call = { name, path, operation: describeCall(info) };
+  return await observed(call, channel.tracer, () => tried(channel, info, message, options));
 }
 
 async function tried(
   channel: Channel,
-  question: Question,
+  info: CallInfo,
   message: Uint8Array,
   options: CallOptions,
 ): Promise<Uint8Array> {
@@ -44,10 +44,10 @@ async function tried(
   const backoff = retryForMs > 0 ? new Backoff() : undefined;
   for (;;) {
     try {
-      return await channel.unary(question.path, kept, options);
+      return await channel.unary(info.path, kept, options);
     } catch (error) {
-      const { isWrite = false } = question;
-      const failure = explained(error, { operation: wordsFor(question), isWrite });
+      const { isWrite = false } = info;
+      const failure = explained(error, { operation: describeCall(info), isWrite });
       const mayRepeat =
         backoff !== undefined && passes(failure, { repeatable }) && performance.now() < endMs;
       if (!mayRepeat || signal?.aborted) throw failure;
@@ -62,17 +62,9 @@ function passes(error: unknown, { repeatable }: { readonly repeatable: boolean }
   return repeatable || !error.maybeApplied;
 }
 
-/** Longer keys are shortened in messages. */
-const keyCharactersMax = 80;
-
-function wordsFor({ name, keys }: Question): string {
+function describeCall({ name, keys }: CallInfo): string {
   if (keys === undefined) return name;
   const { key, rangeEnd } = rangeOf(keys);
-  const from = quoted(key);
-  return rangeEnd.length === 0 ? `${name} ${from}` : `${name} ${from} to ${quoted(rangeEnd)}`;
-}
-
-function quoted(key: Uint8Array): string {
-  const text = JSON.stringify(utf8Text(key.subarray(0, keyCharactersMax)));
-  return key.length > keyCharactersMax ? `${text}…` : text;
+  const from = quoteKey(key);
+  return rangeEnd.length === 0 ? `${name} ${from}` : `${name} ${from} to ${quoteKey(rangeEnd)}`;
 }

@@ -10,7 +10,7 @@ import type { WatchCreateRequest, WatchEventMessage } from "../protocol/proto/wa
 import { WatchFilter } from "../protocol/proto/watch.ts";
 import { CallError, callAborted } from "./callError.ts";
 import type { KeyScope } from "./keyScope.ts";
-import { boundOf, integerOf } from "./numbers.ts";
+import { boundOf, integerOf, oneOf } from "./numbers.ts";
 import { type KeyRange, rangeOf } from "./requests.ts";
 import { batchBytes, toEvent, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
@@ -20,11 +20,11 @@ export interface WatchOptions {
   /** Include the previous pair in events. */
   readonly previous?: boolean;
   readonly filters?: readonly (keyof typeof WatchFilter)[];
-  /** Sometimes yield a batch without events from `batches` while nothing changes. */
+  /** Periodically yield a batch without events from `batches` while nothing changes. */
   readonly progress?: boolean;
   /** Aborting it fails the reader with CANCELLED. */
   readonly signal?: AbortSignal;
-  /** Most bytes that wait for the reader. Above this, the watch pauses. Default 8 MiB. */
+  /** Maximum number of bytes to buffer before the watch pauses. Default 8 MiB. */
   readonly bufferBytesMax?: number;
 }
 
@@ -64,7 +64,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   #over = false;
   #failure: EtcdError | undefined;
   /** The same error. It is kept for `ready` after a reader has received it. */
-  #whyOver: EtcdError | undefined;
+  #endReason: EtcdError | undefined;
   readonly #waiters: Waiter[] = [];
   readonly #awaitReady: Waiter[] = [];
 
@@ -76,6 +76,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   ) {
     this.#scope = scope;
     this.#range = scope.keys(rangeOf(range));
+    for (const name of options.filters ?? []) oneOf("filters", WatchFilter, name);
     this.#options = options;
     this.#host = host;
     const from = integerOf("from", options.from);
@@ -115,7 +116,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   /** Resolves when a member accepts the watch, and rejects if the watch fails. */
   async #news(): Promise<void> {
     await new Promise<WatchBatch | undefined>((resolve, reject) => {
-      if (this.#over) reject(this.#whyOver ?? watchClosed());
+      if (this.#over) reject(this.#endReason ?? watchClosed());
       else this.#awaitReady.push({ resolve, reject });
     });
   }
@@ -287,7 +288,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     }
     if (this.#over) return;
     this.#over = true;
-    this.#whyOver = error;
+    this.#endReason = error;
     this.#options.signal?.removeEventListener("abort", this.#onAbort);
     this.#host.leave(this);
     const [first, ...rest] = this.#waiters.splice(0);

@@ -3,17 +3,17 @@
 import { noLease } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import { EtcdError, errCompacted } from "../base/errors.ts";
-import type { KeyValue } from "../protocol/proto/kv.ts";
+import type { KeyValue as KeyValueMessage } from "../protocol/proto/kv.ts";
 import { EventType, type WatchEventMessage } from "../protocol/proto/watch.ts";
 import type { KeyScope } from "./keyScope.ts";
-import { Pair } from "./results.ts";
+import { KeyValue } from "./results.ts";
 
 export interface WatchEvent {
   readonly kind: "put" | "delete";
   /** The new pair. For a deleted key, it contains only the key and the revision of the deletion. */
-  readonly pair: Pair;
+  readonly pair: KeyValue;
   /** The previous pair, if requested and not compacted. */
-  readonly previous: Pair | undefined;
+  readonly previous: KeyValue | undefined;
 }
 
 /**
@@ -26,18 +26,21 @@ export interface WatchBatch {
   readonly events: readonly WatchEvent[];
 }
 
-/** OUT_OF_RANGE: the next events for the watch are compacted. It can start again at `floor`. */
+/** The events that a watch needs have been compacted. The status code is OUT_OF_RANGE. */
 export class CompactedError extends EtcdError {
   /** The oldest available revision. */
+  readonly compactRevision: number;
+  /** @deprecated Use `compactRevision`. */
   readonly floor: number;
 
-  constructor(floor: number) {
+  constructor(compactRevision: number) {
     super(errCompacted.code, errCompacted.message);
-    this.floor = floor;
+    this.compactRevision = compactRevision;
+    this.floor = compactRevision;
   }
 }
 
-const nothing: KeyValue = {
+const nothing: KeyValueMessage = {
   key: emptyBytes,
   value: emptyBytes,
   createRevision: 0,
@@ -49,8 +52,8 @@ const nothing: KeyValue = {
 export function toEvent({ type, kv, prevKv }: WatchEventMessage, scope: KeyScope): WatchEvent {
   return {
     kind: type === EventType.delete ? "delete" : "put",
-    pair: new Pair(kv === undefined ? nothing : scope.strip(kv)),
-    previous: prevKv && new Pair(scope.strip(prevKv)),
+    pair: new KeyValue(kv === undefined ? nothing : scope.strip(kv)),
+    previous: prevKv && new KeyValue(scope.strip(prevKv)),
   };
 }
 

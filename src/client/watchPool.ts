@@ -74,11 +74,11 @@ export class WatchPool implements WatchHost {
   }
 
   async hasHistory(key: Uint8Array, revision: number): Promise<boolean> {
-    const question = { path: "/etcdserverpb.KV/Range", name: "watch", keys: key };
+    const info = { path: "/etcdserverpb.KV/Range", name: "watch", keys: key };
     const request = rangeRequest(key, { revision, countOnly: true });
     try {
       await untilAnswered(
-        () => ask(this.#channel, question, encodeRangeRequest(this.#writer, request)),
+        () => ask(this.#channel, info, encodeRangeRequest(this.#writer, request)),
         undefined,
       );
       return true;
@@ -140,7 +140,7 @@ export class WatchPool implements WatchHost {
     this.#backoff.succeeded();
     if (response.created) this.#onCreated(response);
     else if (response.watchId === wholeStream) this.#onProgress(response.header.revision);
-    else this.#onNews(response);
+    else this.#onResponse(response);
   }
 
   #onCreated(response: WatchResponse): void {
@@ -149,10 +149,10 @@ export class WatchPool implements WatchHost {
     if (watch === undefined) return;
     if (!response.canceled) watch.onCreated(response.header.revision);
     else if (this.#isLoggedOut(response)) this.#beginAnew();
-    else this.#fail(watch, id, refusalOf(response.cancelReason));
+    else this.#fail(watch, id, cancelErrorOf(response.cancelReason));
   }
 
-  #onNews(response: WatchResponse): void {
+  #onResponse(response: WatchResponse): void {
     const id = Number(response.watchId);
     const watch = this.#live.get(id);
     if (watch === undefined) return;
@@ -161,7 +161,7 @@ export class WatchPool implements WatchHost {
     else if (canceled && compactRevision > 0) {
       this.#cancel(id);
       this.#fail(watch, id, new CompactedError(compactRevision));
-    } else if (canceled) this.#fail(watch, id, refusalOf(cancelReason));
+    } else if (canceled) this.#fail(watch, id, cancelErrorOf(cancelReason));
     else if (events.length > 0) watch.onEvents(events);
     else watch.onProgress(header.revision);
   }
@@ -232,8 +232,8 @@ export class WatchPool implements WatchHost {
   }
 }
 
-/** Creates an error for a refusal, which has a message but no code. */
-function refusalOf(reason: string): EtcdError {
+/** Creates an error for a cancellation, which has a message but no code. */
+function cancelErrorOf(reason: string): EtcdError {
   const { invalidArgument, permissionDenied, unknown } = StatusCode;
   if (reason === reasonEmptyRange || reason === reasonDuplicateId) {
     return new EtcdError(invalidArgument, reason);

@@ -10,6 +10,9 @@ import { asUser } from "../client/connection/authChannel.ts";
 import type { BatchChannel } from "../client/connection/batchChannel.ts";
 import type { Channel, ClientOptions } from "../client/connection/channel.ts";
 import { untilAnswered } from "../client/connection/retry.ts";
+import { describe } from "../client/numbers.ts";
+import { clientOptions } from "../client/options.ts";
+import { warnUnknownOptions } from "../client/unknownOptions.ts";
 import { defaultTiming } from "../member/events.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import type { ClientListeners } from "../server/host/control.ts";
@@ -24,7 +27,7 @@ import {
 } from "./clusterOptions.ts";
 import { clientTlsOf } from "./clusterTls.ts";
 import { compactionOf } from "./compaction.ts";
-import { obey } from "./dashboardActions.ts";
+import { runDashboardAction } from "./dashboardActions.ts";
 import { type DataLocation, openDataLocation, planCluster } from "./dataLocation.ts";
 import { EmbeddedClients } from "./embeddedClients.ts";
 import { Faults } from "./faults.ts";
@@ -49,7 +52,7 @@ export class Cluster implements AsyncDisposable {
   readonly clock: ClusterClock;
   readonly #options: ClusterOptions;
   /** Settings for clients' connections. */
-  readonly #door: ClientListeners;
+  readonly #listeners: ClientListeners;
   readonly #log: Log;
   readonly #seed: ClusterSeed;
   /** Follows the membership; other objects share this array. */
@@ -61,12 +64,12 @@ export class Cluster implements AsyncDisposable {
   readonly #logEnds = new Map<MemberId, { lastIndex: number; lastTerm: number }>();
   /** Woken after every change of a member's state. */
   readonly #waiters: Waiters;
-  #home: DataLocation | undefined;
+  #location: DataLocation | undefined;
   /**
    * Members that are being removed. The caller of `removeMember` and the report of another member
    * share one promise.
    */
-  readonly #dismissals = new Map<MemberId, Promise<void>>();
+  readonly #removals = new Map<MemberId, Promise<void>>();
   /** Names of all present and former members. */
   readonly #names: Set<string>;
   /** Why members are down although they should run, by id. */
@@ -80,7 +83,7 @@ export class Cluster implements AsyncDisposable {
   private constructor(options: ClusterOptions, seed: ClusterSeed) {
     this.#options = options;
     const { cors, host = "127.0.0.1", tls, ui = "off" } = options;
-    this.#door = { ui, ...(cors && { cors }), ...(tls && { tls: clientTlsOf(tls, host) }) };
+    this.#listeners = { ui, ...(cors && { cors }), ...(tls && { tls: clientTlsOf(tls, host) }) };
     this.#seed = seed;
     this.#names = new Set(seed.members.map(({ name }) => name));
     this.#log = systemLog({
@@ -114,12 +117,12 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the cluster can answer puts.
-   *
-   * @throws {RangeError} for an invalid number of members, invalid limits of requests, an unknown
-   * engine, an empty name of a folder, or a walDir without a dataDir.
-   * @throws {StartError | DataDirError} for a port or directory that cannot be used. Nothing keeps
-   * running then, and a directory of another owner was not changed.
+   * Starts a cluster in this process and resolves when it accepts writes.
+   * @throws {RangeError} if an option has an invalid value.
+   * @throws {StartError} or DataDirError if a port or directory cannot be used. All threads are
+   * stopped in that case.
+   * @example
+   * await using cluster = await Cluster.start({ members: 3, dataDir: "data" });
    */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     checkOptions(options);
@@ -159,25 +162,32 @@ export class Cluster implements AsyncDisposable {
    * cluster.ca } })`.
    */
   get ca(): string | undefined {
-    const { tls } = this.#door;
+    const { tls } = this.#listeners;
     return tls !== undefined && "auto" in tls ? tls.own?.cert : undefined;
   }
 
+  /** The current members. */
   get members(): readonly MemberHandle[] {
     return this.#supervisors.map((_, i) => this.member(i));
   }
 
+  /** The ID that appears in response headers. */
   get clusterId(): bigint {
     return this.#seed.clusterId;
   }
 
   /**
-   * @param i index of the member, from 0.
-   * @throws {RangeError} for an unknown index.
+   * Returns the member at a zero-based index.
+   * @throws {RangeError} if the index is out of range.
+   * @example
+   * await cluster.member(0).kill();
    */
   member(i: number): MemberHandle {
     const supervisor = this.#supervisors[i];
-    if (supervisor === undefined) throw new RangeError(`there is no member ${i}`);
+    if (supervisor === undefined)
+      throw new RangeError(
+        `member index must be between 0 and ${this.#supervisors.length - 1}; received ${describe(i)}`,
+      );
     return {
       name: supervisor.name,
       id: supervisor.id,
@@ -190,13 +200,17 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Waits until there is a leader.
-   * @param options.except name of a former leader, which other members may still report.
+   * Waits for a leader and returns it.
+   * @param options.except the name of a member to ignore, such as a leader that was partitioned.
+   * @example
+   * const { name } = await cluster.leader();
    */
-  async leader({ except }: { readonly except?: string } = {}): Promise<MemberHandle> {
+  async leader(options: { readonly except?: string } = {}): Promise<MemberHandle> {
+    warnUnknownOptions("cluster.leader", options, { except: true });
+    const { except } = options;
     const leads = ({ name, role }: Supervisor): boolean => role === "leader" && name !== except;
     const isLed = (): boolean => {
-      this.#refuseGone([]);
+      this.#throwIfGone([]);
       return this.#supervisors.some(leads);
     };
     await whileHeld(() => this.#waiters.until(isLed));
@@ -204,19 +218,21 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Adds a member in a new thread of this process, with an empty log. Resolves when it serves and
-   * knows the leader; it may still be catching up.
-   *
-   * @throws {EtcdError} if the cluster refuses: without a working quorum, or with too many
-   * learners.
+   * Adds a member in a new thread. Resolves when it accepts requests and knows the leader; it may
+   * still be catching up.
+   * @throws {EtcdError} if the cluster has no healthy quorum or has too many learners.
+   * @example
+   * const learner = await cluster.addMember({ learner: true });
    */
-  async addMember({ learner = false }: { learner?: boolean } = {}): Promise<MemberHandle> {
+  async addMember(options: { learner?: boolean } = {}): Promise<MemberHandle> {
+    warnUnknownOptions("cluster.addMember", options, { learner: true });
+    const { learner = false } = options;
     const name = this.#freeName();
     this.#names.add(name);
     const peerUrls = [`inproc://${name}`];
     const id = MemberId(await this.asOwner((channel) => askToAdd(channel, { peerUrls, learner })));
     const seed = { name, id, peerUrls, joined: true };
-    await this.#home?.enlist(seed);
+    await this.#location?.enlist(seed);
     const supervisor = this.#newSupervisor(seed, 0);
     this.#seeds.set(id, seed);
     this.#supervisors.push(supervisor);
@@ -229,9 +245,10 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Removes a member permanently and ends its thread.
-   *
-   * @throws {EtcdError} if the cluster refuses, because the remaining members would have no quorum.
+   * Removes a member permanently and stops its thread.
+   * @throws {EtcdError} if the remaining members would have no quorum.
+   * @example
+   * await cluster.removeMember(cluster.member(2).id);
    */
   async removeMember(id: bigint): Promise<void> {
     const wasMember = this.#seeds.has(MemberId(id));
@@ -239,7 +256,7 @@ export class Cluster implements AsyncDisposable {
       await this.asOwner((channel) => askToRemove(channel, id));
     } catch (error) {
       // A member that removes itself may be disconnected before its answer arrives.
-      if (!wasMember || !this.#dismissals.has(MemberId(id))) throw error;
+      if (!wasMember || !this.#removals.has(MemberId(id))) throw error;
     }
     await this.#dismiss(MemberId(id));
   }
@@ -247,8 +264,11 @@ export class Cluster implements AsyncDisposable {
   /**
    * Creates a client within this process, over MessagePorts. Close it when done; closing the
    * cluster closes it, too. With authentication enabled, it needs a user like any other client.
+   * @example
+   * await cluster.client().put("port", "8080");
    */
   client(options: ClientOptions = {}): Client {
+    warnUnknownOptions("cluster.client", options, clientOptions);
     return new Client(asUser(this.connect(options), options));
   }
 
@@ -257,13 +277,19 @@ export class Cluster implements AsyncDisposable {
     return this.#clients.connect("guest", options);
   }
 
-  /** Lets the process end without `close`, which then is a crash of all members. */
+  /**
+   * Allows the process to exit without `close`. To the members, such an exit is a crash.
+   * @example
+   * cluster.unref();
+   */
   unref(): void {
     for (const supervisor of this.#supervisors) supervisor.unref();
   }
 
   /**
-   * Stops all members in order; everything that was answered is on disk. May be called repeatedly.
+   * Shuts down all members and closes the in-process clients. Calling it again has no effect.
+   * @example
+   * await cluster.close();
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -289,8 +315,8 @@ export class Cluster implements AsyncDisposable {
 
   /** Ends the thread of a member that the cluster has removed, unless it has already ended. */
   #dismiss(id: MemberId): Promise<void> {
-    const begun = this.#dismissals.get(id) ?? this.#dismissOnce(id);
-    this.#dismissals.set(id, begun);
+    const begun = this.#removals.get(id) ?? this.#dismissOnce(id);
+    this.#removals.set(id, begun);
     return begun;
   }
 
@@ -302,7 +328,7 @@ export class Cluster implements AsyncDisposable {
     this.#failures.delete(id);
     this.#detach(id);
     await supervisor.stop({ handOver: false });
-    await this.#home?.retire(id);
+    await this.#location?.retire(id);
     this.#notify(supervisor, "removed", `${supervisor.name} was removed from the cluster`);
   }
 
@@ -333,7 +359,7 @@ export class Cluster implements AsyncDisposable {
       compaction: compactionOf(this.#options),
       ...(autoCompaction && { autoCompaction }),
       ...(this.#options.quota && { quota: this.#options.quota }),
-      door: this.#door,
+      door: this.#listeners,
       requests: requestLimitsOf(this.#options.requests ?? {}),
       ...(this.#options.auth && { auth: this.#options.auth }),
     };
@@ -347,15 +373,15 @@ export class Cluster implements AsyncDisposable {
     for (const supervisor of this.#supervisors) supervisor.spawn();
     await this.#until(() => this.#all("bound"));
     const { dataDir, storeEngine, walDir } = this.#options;
-    const home = await openDataLocation(this.#seed, dataDir, {
+    const location = await openDataLocation(this.#seed, dataDir, {
       ...(storeEngine && { storeEngine }),
       ...(walDir && { logDirectoryOf: (id) => memberDirectory(walDir, id) }),
       log: this.#log,
     });
-    this.#home = home;
+    this.#location = location;
     // If the cluster was closed meanwhile, nothing else would release the directory.
-    if (this.#closing !== undefined) await home.release();
-    this.#refuseGone([]);
+    if (this.#closing !== undefined) await location.release();
+    this.#throwIfGone([]);
     for (const supervisor of this.#supervisors) await this.#boot(supervisor);
     this.#mesh.connect(this.#supervisors.map((supervisor) => supervisor.id));
     this.#started = true;
@@ -378,23 +404,23 @@ export class Cluster implements AsyncDisposable {
       noSupervisors,
     );
     if (2 * serving() > this.#supervisors.length) return;
-    const [why = "no quorum of members serves"] = this.#failures.values();
+    const [why = "a majority of the members failed to start"] = this.#failures.values();
     throw new StartError(why);
   }
 
   async #close(): Promise<void> {
     this.#clients.close();
-    this.faults.mend();
+    this.faults.heal();
     await Promise.all(this.#supervisors.map((supervisor) => supervisor.stop({ handOver: false })));
-    await this.#home?.release();
+    await this.#location?.release();
     this.#waiters.wake();
   }
 
   /** @returns whether the member's thread was started. */
   async #boot(supervisor: Supervisor): Promise<boolean> {
-    if (this.#home === undefined) return false;
+    if (this.#location === undefined) return false;
     try {
-      return await supervisor.boot(this.#home, () => ({
+      return await supervisor.boot(this.#location, () => ({
         clientUrls: [this.#urlOf(supervisor)],
         members: this.#memberInfos(),
         begunWith: this.#seeds.get(supervisor.id)?.joined === true ? [] : this.#begunWith(),
@@ -416,7 +442,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Waits for a linearizable answer, which proves that the leader has committed an entry of its
+   * Waits for a linearizable read, which proves that the leader has committed an entry of its
    * term. It asks for the list of members, since reading a key would count as a user's read, and
    * might be logged as slow.
    */
@@ -438,7 +464,7 @@ export class Cluster implements AsyncDisposable {
     }
   }
 
-  /** Waits for a linearizable answer, at most for `settleMsMax`. */
+  /** Waits for a linearizable read, at most for `settleMsMax`. */
   async #settled(): Promise<void> {
     const ask = (channel: Channel): Promise<unknown> =>
       new Client(channel).memberList({ timeoutMs: settleMsMax, retryForMs: settleMsMax });
@@ -447,7 +473,7 @@ export class Cluster implements AsyncDisposable {
 
   /** @throws {StartError} also if the cluster removes the member meanwhile. */
   async #restart(supervisor: Supervisor): Promise<void> {
-    this.#refuseGone([supervisor]);
+    this.#throwIfGone([supervisor]);
     this.#failures.delete(supervisor.id);
     if (supervisor.state === "down" || supervisor.state === "failed") supervisor.spawn();
     await this.#until(() => supervisor.state === "serving", [supervisor]);
@@ -478,7 +504,7 @@ export class Cluster implements AsyncDisposable {
         this.#notify(supervisor, "failed", why);
       },
       onRemoved: (supervisor) => this.#dismissLater(supervisor.id),
-      onOrder: (order) => obey(this, order),
+      onOrder: (order) => runDashboardAction(this, order),
       onOthersRemoved: (ids) => {
         for (const id of ids) this.#dismissLater(MemberId(id));
       },
@@ -487,7 +513,7 @@ export class Cluster implements AsyncDisposable {
 
   #dismissLater(id: MemberId): void {
     this.#dismiss(id).catch((error: unknown) => {
-      this.#log.error("a removed member is not noted", { why: String(error) });
+      this.#log.error("failed to record the removal of a member", { why: String(error) });
     });
   }
 
@@ -501,7 +527,7 @@ export class Cluster implements AsyncDisposable {
   #notify(supervisor: Supervisor, kind: MemberNotice["kind"], why: string): void {
     this.#waiters.wake();
     if (this.#ready && this.#closing === undefined) {
-      this.#options.onMember?.({ name: supervisor.name, kind, why });
+      this.#options.onMember?.({ name: supervisor.name, kind, reason: why, why });
     }
   }
 
@@ -522,12 +548,12 @@ export class Cluster implements AsyncDisposable {
   }
 
   #urlOf({ endpoint }: Supervisor): string {
-    return `${this.#door.tls === undefined ? "http" : "https"}://${endpoint}`;
+    return `${this.#listeners.tls === undefined ? "http" : "https"}://${endpoint}`;
   }
 
   #supervisor(id: MemberId): Supervisor {
     const found = this.#supervisors.find((supervisor) => supervisor.id === id);
-    if (found === undefined) throw new RangeError(`there is no member ${id.toString(16)}`);
+    if (found === undefined) throw new RangeError(`unknown member ID ${id.toString(16)}`);
     return found;
   }
 
@@ -536,7 +562,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** @throws {StartError} if the cluster was closed or a needed member removed. */
-  #refuseGone(needed: readonly Supervisor[]): void {
+  #throwIfGone(needed: readonly Supervisor[]): void {
     const gone = needed.find((supervisor) => !this.#supervisors.includes(supervisor));
     if (gone !== undefined) throw new StartError(`${gone.name} was removed from the cluster`);
     if (this.#closing !== undefined) throw new StartError("the cluster was closed");
@@ -553,17 +579,17 @@ export class Cluster implements AsyncDisposable {
         if (reached()) return true;
         const failure = needed.map(({ id }) => this.#failures.get(id)).find((why) => why);
         if (failure !== undefined) throw new StartError(failure);
-        this.#refuseGone(needed);
+        this.#throwIfGone(needed);
         return false;
       },
-      () => doingsOf(awaited),
+      () => startupStatusOf(awaited),
     );
   }
 }
 
 /** What the members that do not serve yet are doing. */
-function doingsOf(members: readonly Supervisor[]): string {
+function startupStatusOf(members: readonly Supervisor[]): string {
   const late = members.filter(({ state }) => state === "binding" || state === "bound");
-  if (late.length === 0) return "no leader answers";
+  if (late.length === 0) return "waiting for a leader";
   return late.map(({ name, doing }) => `${name} ${doing}`).join(", ");
 }

@@ -1,7 +1,9 @@
 // Advances the clock of a cluster's members, for tests that cannot wait. As in the simulator,
 // members get their clock as an argument, so everything that depends on it behaves as usual.
+
 import { parseDuration } from "../base/duration.ts";
 import type { BatchChannel } from "../client/connection/batchChannel.ts";
+import { describe } from "../client/numbers.ts";
 import { defaultTiming, type MemberTiming } from "../member/events.ts";
 import type { Faults } from "./faults.ts";
 import { whileHeld } from "./heldProcess.ts";
@@ -64,12 +66,12 @@ export class ClusterClock {
   async #step(ms: number): Promise<void> {
     const { supervisors, faults } = this.#parts;
     for (let aheadMs = ms; ; aheadMs = 0) {
-      const answers = supervisors.map((supervisor) => {
-        const answer = supervisor.advance(aheadMs);
+      const responses = supervisors.map((supervisor) => {
+        const response = supervisor.advance(aheadMs);
         // A paused member handles the message when it continues.
-        return faults.isPaused(supervisor) ? undefined : answer;
+        return faults.isPaused(supervisor) ? undefined : response;
       });
-      if (!(await Promise.all(answers)).some((isBehind) => isBehind === true)) return;
+      if (!(await Promise.all(responses)).some((isBehind) => isBehind === true)) return;
     }
   }
 }
@@ -77,5 +79,7 @@ export class ClusterClock {
 function msOf(span: number | string): number {
   const ms = typeof span === "string" ? parseDuration(span) : span;
   if (ms !== undefined && Number.isFinite(ms) && ms >= 0) return ms;
-  throw new RangeError(`time goes forwards, by milliseconds or "1h30m", not by ${String(span)}`);
+  throw new RangeError(
+    `duration must be a non-negative number of milliseconds or a string such as "1h30m"; received ${describe(span)}`,
+  );
 }

@@ -1,7 +1,10 @@
-// What a program says about a cluster, and what it sees of its members.
+// The options of `Cluster.start`, their validation, and the public view of a member.
+
 import type { RequestLimits } from "../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../base/system.ts";
 import { type UiMode, uiModes } from "../base/uiMode.ts";
+import { describe } from "../client/numbers.ts";
+import { type OptionsOf, warnUnknownOptions } from "../client/unknownOptions.ts";
 import type { MemberTiming } from "../member/events.ts";
 import type { ChangePolicy } from "../member/membership/changeRequest.ts";
 import type { AutoCompaction } from "../member/store/autoCompactor.ts";
@@ -14,12 +17,9 @@ import type { MemberState } from "./memberState.ts";
 export interface ClusterOptions {
   /** Number of Raft members, at least 1. Default 3. */
   readonly members?: number;
-  /** Folder for the data, created if missing. Without it, everything stays in memory. */
+  /** Data directory, created if missing. Without it, everything stays in memory. */
   readonly dataDir?: string;
-  /**
-   * Folder for the logs, on a faster disk; each member gets a folder in it. Default: logs stay
-   * where they are.
-   */
+  /** Separate directory for the write-ahead logs, with a subdirectory for each member. */
   readonly walDir?: string;
   /** Client ports, one per member; 0 or missing: any free port. */
   readonly clientPorts?: readonly number[];
@@ -31,39 +31,34 @@ export interface ClusterOptions {
    * TLS for clients, with a certificate that is created at the start (see `ca`) or one from files.
    */
   readonly tls?: "self-signed" | ClusterTls;
-  /** The live page under /ui/ of each member; "write" allows edits and faults. Default "off". */
+  /** The dashboard under /ui/ of each member; "write" allows edits and faults. Default "off". */
   readonly ui?: UiMode;
+  /** The Raft tick interval, and the election timeout and heartbeat interval in ticks. */
   readonly timing?: MemberTiming;
   /**
-   * When to refuse membership changes, and whether learners must have caught up before promotion.
+   * When to reject membership changes, and whether learners must have caught up before promotion.
    * Defaults are etcd's.
    */
   readonly changePolicy?: Partial<ChangePolicy>;
   /**
-   * Leaders answer reads under their lease (docs/decisions/0014 says when that is safe). Default
-   * false.
+   * Lets the leader serve linearizable reads without a quorum round trip. This is safe only if the
+   * clocks of all members run at nearly the same rate. Default false.
    */
   readonly leaseReads?: boolean;
-  /**
-   * Lets each member spend some seconds of idle CPU after its start, so that its first calls are
-   * quicker. Default: false.
-   */
+  /** Warms up the JIT compiler after startup, using a few seconds of idle CPU. Default false. */
   readonly warmUp?: boolean;
-  /**
-   * Package that opens the stores in `dataDir`; stores of another one are converted. Default
-   * "auto".
-   */
+  /** The LMDB binding. Stores written by the other binding are converted. Default "auto". */
   readonly storeEngine?: StoreEngine;
   /**
    * Compacts history automatically: what is older than a time, or all but a number of revisions.
    * Default: off.
    */
   readonly autoCompaction?: AutoCompaction;
-  /** Size limit of each store in bytes; writes beyond it are refused. Default: none. */
+  /** Size limit of each store in bytes; writes beyond it are rejected. Default: none. */
   readonly quota?: QuotaSettings;
   /** Limits for requests. Defaults are etcd's. */
   readonly requests?: Partial<RequestLimits>;
-  /** How users log in. Defaults are etcd's. */
+  /** Password hashing and token settings. Defaults are etcd's. */
   readonly auth?: AuthSettings;
   /** Interval of progress messages to an idle watcher. Default 10 minutes. */
   readonly watchProgressMs?: number;
@@ -84,7 +79,7 @@ export interface ClusterOptions {
   readonly onLog?: (line: string) => void;
   /** Called when a member goes down, serves again or fails permanently. */
   readonly onMember?: (event: MemberNotice) => void;
-  /** Called regularly while the start takes long, with a line about its progress. */
+  /** Called periodically with a progress message during a slow startup. */
   readonly onWaiting?: (awaited: string) => void;
   /** Abort it to cancel the start of the cluster. */
   readonly signal?: AbortSignal;
@@ -93,11 +88,13 @@ export interface ClusterOptions {
 export interface MemberNotice {
   readonly name: string;
   readonly kind: "down" | "serving" | "failed" | "removed";
-  /** The reason for being down: one line or a stack. */
+  /** The cause of the change: a message or a stack trace. Empty for "serving". */
+  readonly reason: string;
+  /** @deprecated Use `reason`. */
   readonly why: string;
 }
 
-/** One member, for the owner of the cluster. */
+/** A member of an embedded cluster. `state` and `role` are as of the creation of the handle. */
 export interface MemberHandle {
   readonly name: string;
   readonly id: bigint;
@@ -111,22 +108,79 @@ export interface MemberHandle {
   restart(): Promise<void>;
 }
 
-/** @throws {RangeError} for an option that cannot be meant. */
+/** @internal */
+export const clusterOptions: OptionsOf<ClusterOptions> = {
+  members: true,
+  dataDir: true,
+  walDir: true,
+  clientPorts: true,
+  host: true,
+  cors: true,
+  ui: true,
+  leaseReads: true,
+  warmUp: true,
+  storeEngine: true,
+  watchProgressMs: true,
+  snapshotEntries: true,
+  catchUpEntries: true,
+  logLevel: true,
+  logFormat: true,
+  onLog: true,
+  onMember: true,
+  onWaiting: true,
+  signal: true,
+  tls: {
+    certFile: true,
+    keyFile: true,
+    trustedCaFile: true,
+    clientCertAuth: true,
+  } satisfies OptionsOf<ClusterTls>,
+  timing: {
+    tickMs: true,
+    electionTicks: true,
+    heartbeatTicks: true,
+  } satisfies OptionsOf<MemberTiming>,
+  changePolicy: {
+    strict: true,
+    learnersMax: true,
+    promoteLearners: true,
+  } satisfies OptionsOf<ChangePolicy>,
+  quota: { bytes: true, isManual: true } satisfies OptionsOf<QuotaSettings>,
+  requests: { txnOpsMax: true, requestBytesMax: true } satisfies OptionsOf<RequestLimits>,
+  autoCompaction: { mode: true, periodMs: true, revisions: true },
+  auth: {
+    bcryptCost: true,
+    tokenTtlSec: true,
+    jwt: {
+      method: true,
+      privateKeyFile: true,
+      publicKeyFile: true,
+      ttlSec: true,
+    } satisfies OptionsOf<AuthSettings["jwt"]>,
+  } satisfies OptionsOf<AuthSettings>,
+};
+
+/** @throws {RangeError} for an invalid option value. */
 export function checkOptions(options: ClusterOptions): void {
+  warnUnknownOptions("Cluster.start", options, clusterOptions);
   const { members = 1, storeEngine = "auto" } = options;
   if (!Number.isInteger(members) || members < 1) {
-    throw new RangeError(`a cluster has at least 1 member, not ${members}`);
+    throw new RangeError(`members must be an integer of at least 1; received ${describe(members)}`);
   }
   if (storeEngineOf(storeEngine) === undefined) {
-    throw new RangeError(`storeEngine is one of ${storeEngines.join(", ")}, not ${storeEngine}`);
+    throw new RangeError(
+      `storeEngine must be one of ${storeEngines.join(", ")}; received ${describe(storeEngine)}`,
+    );
   }
   if (!uiModes.includes(options.ui ?? "off")) {
-    throw new RangeError(`ui is one of ${uiModes.join(", ")}, not ${options.ui}`);
+    throw new RangeError(
+      `ui must be one of ${uiModes.join(", ")}; received ${describe(options.ui)}`,
+    );
   }
   for (const name of ["dataDir", "walDir"] as const) {
-    if (options[name] === "") throw new RangeError(`${name} names no folder: it is empty`);
+    if (options[name] === "") throw new RangeError(`${name} must be a directory path; received ""`);
   }
   if (options.walDir !== undefined && options.dataDir === undefined) {
-    throw new RangeError("walDir is for the logs of a dataDir");
+    throw new RangeError("walDir requires dataDir");
   }
 }

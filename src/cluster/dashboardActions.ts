@@ -1,4 +1,4 @@
-// Carries out what the buttons of the live page order. The member has checked mode and user.
+// Executes the actions of the dashboard buttons. The member has checked mode and user.
 
 import type { OrderOutcome } from "../server/host/control.ts";
 import type { Order } from "../server/inspect/protocol.ts";
@@ -10,47 +10,52 @@ const membersMax = 9;
 /** Longer than an election. */
 const pauseMs = 5_000;
 
-interface Ordered {
+interface ActionTarget {
   readonly members: readonly MemberHandle[];
   readonly faults: Faults;
   addMember(): Promise<unknown>;
   removeMember(id: bigint): Promise<void>;
 }
 
-/** @param order undefined: only tell the faults in force. */
-export async function obey(cluster: Ordered, order: Order | undefined): Promise<OrderOutcome> {
+/** @param order undefined: only report the active faults. */
+export async function runDashboardAction(
+  cluster: ActionTarget,
+  order: Order | undefined,
+): Promise<OrderOutcome> {
   try {
-    if (order !== undefined) await carryOut(cluster, order);
+    if (order !== undefined) await execute(cluster, order);
     return { kind: "done", harm: cluster.faults.inForce() };
   } catch (error) {
     return { kind: "refused", why: error instanceof Error ? error.message : String(error) };
   }
 }
 
-async function carryOut(cluster: Ordered, order: Order): Promise<unknown> {
+async function execute(cluster: ActionTarget, order: Order): Promise<unknown> {
   const { faults, members } = cluster;
   if (!("member" in order)) {
-    if (order.kind === "mend") return faults.mend();
+    if (order.kind === "mend") return faults.heal();
     if (members.length < membersMax) return cluster.addMember();
-    throw new RangeError(`one process runs at most ${membersMax} members`);
+    throw new RangeError(`cannot add a member: one process runs at most ${membersMax} members`);
   }
   const member = find(members, order.member);
   const others = members.filter((other) => other !== member);
   switch (order.kind) {
     case "kill":
       if (others.some(({ state }) => state === "serving")) return member.kill();
-      throw new RangeError(`${member.name} is the last member that runs: the page needs it`);
+      throw new RangeError(
+        `cannot kill ${member.name}: the dashboard needs at least one running member`,
+      );
     case "restart":
       return member.restart();
     case "pause":
       return faults.pause(member.name, pauseMs);
     case "isolate":
-      for (const { name } of others) faults.cut(member.name, name);
+      for (const { name } of others) faults.partition(member.name, name);
       return;
     case "cut":
-      return faults.cut(member.name, find(members, order.peer).name);
+      return faults.partition(member.name, find(members, order.peer).name);
     case "cutOneWay":
-      return faults.cut(member.name, find(members, order.peer).name, "oneWay");
+      return faults.partition(member.name, find(members, order.peer).name, "oneWay");
     case "remove":
       return cluster.removeMember(member.id);
   }
@@ -58,6 +63,6 @@ async function carryOut(cluster: Ordered, order: Order): Promise<unknown> {
 
 function find(members: readonly MemberHandle[], id: string): MemberHandle {
   const found = members.find((member) => member.id.toString(16) === id);
-  if (found === undefined) throw new RangeError("there is no such member");
+  if (found === undefined) throw new RangeError(`unknown member ID ${JSON.stringify(id)}`);
   return found;
 }

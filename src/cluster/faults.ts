@@ -1,13 +1,15 @@
 // Fault injection for a cluster in this process, for tests and demonstrations: crashed threads,
 // paused members, lost frames. It never changes the data.
+
 import type { MemberId } from "../base/brand.ts";
+import { describe } from "../client/numbers.ts";
 import type { Harm } from "../server/inspect/protocol.ts";
 import type { Supervisor } from "./supervisor.ts";
 
 /** Longest duration of `pause`. */
 export const pauseMsMax = 60_000;
 
-export type CutDirection = "both" | "oneWay";
+export type PartitionDirection = "both" | "oneWay";
 
 /**
  * Members are identified by name, such as "m1". Every method throws RangeError for an unknown name.
@@ -45,7 +47,9 @@ export class Faults {
   pause(name: string, ms: number): void {
     const supervisor = this.#named(name);
     if (!(ms >= 1 && ms <= pauseMsMax)) {
-      throw new RangeError(`a pause takes 1 to ${pauseMsMax} ms, not ${ms}`);
+      throw new RangeError(
+        `pause duration must be between 1 and ${pauseMsMax} ms; received ${describe(ms)}`,
+      );
     }
     const fromMs = Math.max(performance.now(), this.#pausedUntilMs.get(supervisor.id) ?? 0);
     this.#pausedUntilMs.set(supervisor.id, fromMs + ms);
@@ -55,21 +59,37 @@ export class Faults {
   }
 
   /**
-   * Drops every frame from `from` to `to` until `mend`, even after restarts; with "both", also the
-   * frames from `to` to `from`. Frames already sent still arrive, and clients stay connected.
+   * Drops all messages between two members until `heal` is called, even across restarts. With
+   * "oneWay", drops only those from `from` to `to`. Clients stay connected.
    */
-  cut(from: string, to: string, direction: CutDirection = "both"): void {
+  partition(from: string, to: string, direction: PartitionDirection = "both"): void {
     const [a, b] = [this.#named(from), this.#named(to)];
-    if (a === b) throw new RangeError(`${from} has no link to itself`);
+    if (a === b)
+      throw new RangeError(
+        `a partition requires two different members; received ${describe(from)} twice`,
+      );
+    if (direction !== "both" && direction !== "oneWay") {
+      throw new RangeError(`direction must be "both" or "oneWay"; received ${describe(direction)}`);
+    }
     this.#mute(a, b);
     if (direction === "both") this.#mute(b, a);
   }
 
-  /** Restores all links and ends all pauses. Members that were killed stay down. */
-  mend(): void {
+  /** Removes all partitions and resumes paused members. Killed members stay down. */
+  heal(): void {
     for (const id of [...this.#gates.keys()]) this.#open(id);
     const muted = this.#supervisors.filter(({ id }) => this.#mutedPeers.delete(id));
-    for (const supervisor of muted) this.#tell(supervisor);
+    for (const supervisor of muted) this.#sendMutedPeers(supervisor);
+  }
+
+  /** @deprecated Use `partition`. */
+  cut(from: string, to: string, direction: PartitionDirection = "both"): void {
+    this.partition(from, to, direction === "both" ? "both" : "oneWay");
+  }
+
+  /** @deprecated Use `heal`. */
+  mend(): void {
+    this.heal();
   }
 
   /** @internal */
@@ -92,16 +112,16 @@ export class Faults {
 
   /** Tells a restarted member which of its links are cut. @internal */
   onBound(supervisor: Supervisor): void {
-    if (this.#mutedPeers.has(supervisor.id)) this.#tell(supervisor);
+    if (this.#mutedPeers.has(supervisor.id)) this.#sendMutedPeers(supervisor);
   }
 
   #mute(from: Supervisor, to: Supervisor): void {
     const peers = this.#mutedPeers.get(from.id) ?? new Set();
     this.#mutedPeers.set(from.id, peers.add(to.id));
-    this.#tell(from);
+    this.#sendMutedPeers(from);
   }
 
-  #tell(supervisor: Supervisor): void {
+  #sendMutedPeers(supervisor: Supervisor): void {
     const peers = this.#mutedPeers.get(supervisor.id) ?? [];
     supervisor.post({ kind: "mute", peers: [...peers] });
   }
@@ -117,7 +137,8 @@ export class Faults {
 
   #named(name: string): Supervisor {
     const found = this.#supervisors.find((supervisor) => supervisor.name === name);
-    if (found === undefined) throw new RangeError(`there is no member ${name}`);
-    return found;
+    if (found !== undefined) return found;
+    const names = this.#supervisors.map((supervisor) => supervisor.name).join(", ");
+    throw new RangeError(`unknown member ${describe(name)}; expected one of ${names}`);
   }
 }

@@ -312,7 +312,7 @@ export class SoloMember {
 
   #notify(kind: MemberNotice["kind"], why: string): void {
     if (!this.#served || this.#closing !== undefined) return;
-    this.#options.onMember?.({ name: this.#options.self.name, kind, why });
+    this.#options.onMember?.({ name: this.#options.self.name, kind, reason: why, why });
   }
 
   #untilStarted(reached: () => boolean): Promise<void> {

@@ -232,7 +232,7 @@ test("a transaction is built, sent once and answered", async () => {
 test("awaiting a transaction that was not committed is told, not hung", async () => {
   // Unknown, as the compiler refuses what this is about.
   const txn: unknown = new Client(new FakeChannel()).txn();
-  await assert.rejects(async () => txn, /sent by commit/);
+  await assert.rejects(async () => txn, /call commit/);
 });
 
 test("the cluster is described", async () => {

@@ -12,7 +12,7 @@ const wrong = [-1, Number.NaN, Number.NEGATIVE_INFINITY, "5", null] as unknown a
 test("bounds of a client leave room for something", () => {
   for (const name of Object.keys(defaultBatchChannelLimits)) {
     for (const value of wrong) {
-      const expected = new RegExp(`limits\\.${name} is a number from [01], not `);
+      const expected = new RegExp(`limits\\.${name} must be a number of at least [01]; received `);
       assert.throws(() => new BatchChannel({ limits: { [name]: value } }), expected);
     }
     new BatchChannel({ limits: { [name]: Number.POSITIVE_INFINITY } }).close();
@@ -25,12 +25,12 @@ test("every call refuses what is no number, by a rejection", async () => {
     ["timeoutMs", (timeoutMs) => client.get("a", { timeoutMs })],
     ["retryForMs", (retryForMs) => client.get("a", { retryForMs })],
     ["limit", (limit) => client.getAll("a", { limit })],
-    ["a page", (size) => client.pages("a", { size }).next()],
+    ["size", (size) => client.pages("a", { size }).next()],
     ["ttl", (ttl) => client.lease({ ttl })],
-    ["a revision", (revision) => client.update("a", "", { revision })],
-    ["the id of a lease", (id) => client.keepLease(id as unknown as bigint)],
-    ["the id of a lease", (id) => client.renewLease(id as unknown as bigint)],
-    ["the id of a lease", (id) => client.timeToLive(id as unknown as bigint)],
+    ["revision", (revision) => client.update("a", "", { revision })],
+    ["lease ID", (id) => client.keepLease(id as unknown as bigint)],
+    ["lease ID", (id) => client.renewLease(id as unknown as bigint)],
+    ["lease ID", (id) => client.timeToLive(id as unknown as bigint)],
   ];
   for (const [name, call] of rows) {
     const isRefused = (error: Error): boolean =>
@@ -40,7 +40,10 @@ test("every call refuses what is no number, by a rejection", async () => {
   }
   for (const value of wrong) {
     if (value === null) continue;
-    assert.throws(() => client.watch("a", { bufferBytesMax: value }), /bufferBytesMax is a number/);
+    assert.throws(
+      () => client.watch("a", { bufferBytesMax: value }),
+      /bufferBytesMax must be a number/,
+    );
   }
   client.close();
 });

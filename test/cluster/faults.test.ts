@@ -51,7 +51,7 @@ test("a leader that stands still is replaced, answers nobody, and obeys when it 
     });
     for (let i = 0; i < 20; i++) await soon(() => at(followers[0]).put("k", `${i}`));
     assert.equal(answered, false, "a thread that stands still answers nothing");
-    cluster.faults.mend();
+    cluster.faults.heal();
     assert.equal((await read)?.value, "19");
   }));
 
@@ -81,18 +81,18 @@ test("a paused member can be killed, and comes back", () =>
 test("a leader that is cut off is replaced; healed, it has what the others wrote", () =>
   play(async ({ cluster, leader, followers, at }) => {
     await at(leader).put("k", "before");
-    for (const peer of followers) cluster.faults.cut(leader, peer);
+    for (const peer of followers) cluster.faults.partition(leader, peer);
     const lost = assert.rejects(at(leader).put("k", "lost"), "no quorum hears of it");
     for (let i = 0; i < 20; i++) await soon(() => at(followers[1]).put("k", `${i}`));
     await lost;
-    cluster.faults.mend();
+    cluster.faults.heal();
     assert.equal((await soon(() => at(leader).get("k")))?.value, "19");
   }));
 
 test("a cut in one direction lets the other one through, and outlives restarts", () =>
   play(async ({ cluster, leader, followers: [mute, other], at }) => {
-    cluster.faults.cut(mute, leader, "oneWay");
-    cluster.faults.cut(mute, other, "oneWay");
+    cluster.faults.partition(mute, leader, "oneWay");
+    cluster.faults.partition(mute, other, "oneWay");
     await cluster.faults.kill(mute);
     await handleOf(cluster, mute).restart();
     // It hears the leader, which alone can have told it who leads.
@@ -102,18 +102,33 @@ test("a cut in one direction lets the other one through, and outlives restarts",
     // It is not heard: with the third one gone the leader has no majority.
     await cluster.faults.kill(other);
     await assert.rejects(at(leader).put("k", "w"), "one of three is no majority");
-    cluster.faults.mend();
+    cluster.faults.heal();
     await soon(() => at(leader).put("k", "x"));
   }));
 
 test("names and durations that make no sense are refused", () =>
   play(async ({ cluster: { faults }, leader, followers: [peer], at }) => {
-    assert.throws(() => faults.pause("m9", 10), /^RangeError: there is no member m9$/);
-    assert.throws(() => faults.cut(leader, "m9"), /^RangeError: there is no member m9$/);
-    assert.throws(() => faults.cut(leader, leader), /^RangeError: \w+ has no link to itself$/);
-    await assert.rejects(faults.kill("m9"), /^RangeError: there is no member m9$/);
+    assert.throws(
+      () => faults.pause("m9", 10),
+      /^RangeError: unknown member "m9"; expected one of m1, m2, m3$/,
+    );
+    assert.throws(
+      () => faults.partition(leader, "m9"),
+      /^RangeError: unknown member "m9"; expected one of m1, m2, m3$/,
+    );
+    assert.throws(
+      () => faults.partition(leader, leader),
+      /^RangeError: a partition requires two different members/,
+    );
+    await assert.rejects(
+      faults.kill("m9"),
+      /^RangeError: unknown member "m9"; expected one of m1, m2, m3$/,
+    );
     for (const ms of [0, -1, Number.NaN, 60_001, Number.POSITIVE_INFINITY]) {
-      assert.throws(() => faults.pause(peer, ms), /^RangeError: a pause takes 1 to 60000 ms/);
+      assert.throws(
+        () => faults.pause(peer, ms),
+        /^RangeError: pause duration must be between 1 and 60000 ms/,
+      );
     }
     await at(peer).put("k", "unharmed");
   }));

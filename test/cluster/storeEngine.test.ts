@@ -57,7 +57,7 @@ test("an engine that nobody knows is refused before anything is made", async () 
   const options: object = { dataDir, storeEngine: "rocksdb" };
   await assert.rejects(Cluster.start(options), {
     name: "RangeError",
-    message: "storeEngine is one of auto, node-lmdb, lmdb, not rocksdb",
+    message: 'storeEngine must be one of auto, node-lmdb, lmdb; received "rocksdb"',
   });
   assert.throws(() => readFileSync(join(dataDir, "quorlet.json")), { code: "ENOENT" });
 });

@@ -23,5 +23,5 @@ test("each member has a folder for its log below walDir, and remembers it", asyn
 });
 
 test("without a dataDir there is no log to put anywhere", async () => {
-  await assert.rejects(Cluster.start({ walDir: folder }), /walDir is for the logs of a dataDir/);
+  await assert.rejects(Cluster.start({ walDir: folder }), /walDir requires dataDir/);
 });

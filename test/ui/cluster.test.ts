@@ -113,7 +113,7 @@ describe("the live cluster", { skip }, () => {
       ignoreHTTPSErrors: true,
     });
     await tab.button("Kill").click();
-    await tab.sees("m1 is the last member that runs");
+    await tab.sees("cannot kill m1");
     await cluster.member(0).kill();
     await tab.sees("No member answers");
     await cluster.member(0).restart();

@@ -1,17 +1,21 @@
 // An election has one leader at a time, which publishes a value that all clients can read.
+
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { queuePrefix } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { CallOptions } from "../connection/channel.ts";
 import { untilAnswered } from "../connection/retry.ts";
+import { callOptions, lockOptions, onlyCallOptions, signalOptions } from "../options.ts";
 import { type Bytes, toBytes } from "../requests.ts";
-import type { Pair } from "../results.ts";
-import { compare, op } from "../txn.ts";
+import type { KeyValue } from "../results.ts";
+import { op } from "../txn.ts";
+import { warnUnknownOptions } from "../unknownOptions.ts";
 import { CompactedError } from "../watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
-import { type Held, type HoldOptions, holdPlace, leave } from "./lock.ts";
-import { awaitFirst, enterQueue, type Place } from "./queue.ts";
+import { type LockOptions, withQueueEntry } from "./lock.ts";
+import { Ownership } from "./ownership.ts";
+import { awaitFirst, enterQueue } from "./queue.ts";
 
 /** The same message as in etcd's Go client. */
 export const errNotElected = new EtcdError(StatusCode.failedPrecondition, "election: not leader");
@@ -27,36 +31,41 @@ export class Election {
   }
 
   /** Waits until this client is the leader. `value` is published then. */
-  async campaign(value: Bytes, options: HoldOptions = {}): Promise<Leadership> {
+  async campaign(value: Bytes, options: LockOptions = {}): Promise<Leadership> {
+    warnUnknownOptions("election.campaign", options, lockOptions);
     const client = this.#client;
     const name = this.#name;
-    return await holdPlace(client, name, options, async (held, signal) => {
-      const place = await enterQueue(client, { name, lease: held.lease, value }, signal);
-      const leadership = new Leadership(client, place, held);
-      if (place.found !== undefined && !isSame(place.found.value, toBytes(value))) {
+    return await withQueueEntry(client, name, options, async (held, signal) => {
+      const entry = await enterQueue(client, { name, lease: held.lease, value }, signal);
+      const ownership = new Ownership(client, entry, held);
+      const leadership = new Leadership(client, ownership);
+      if (entry.found !== undefined && !isSame(entry.found.value, toBytes(value))) {
         await leadership.proclaim(value, { signal });
       }
-      await awaitFirst(client, name, { place, signal });
+      ownership.monitor(await awaitFirst(client, name, { entry, signal }));
       return leadership;
     });
   }
 
   /** The leader's key and value; undefined if there is no leader. */
-  async leader(options: CallOptions = {}): Promise<Pair | undefined> {
-    return (await this.#look(options)).pair;
+  async leader(options: CallOptions = {}): Promise<KeyValue | undefined> {
+    warnUnknownOptions("election.leader", options, callOptions);
+    return (await this.#look(onlyCallOptions(options))).pair;
   }
 
   /**
    * Yields the current value of the leader and all later ones, also those of later leaders.
    * Continues if members fail.
    */
-  async *observe({ signal }: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Pair, void> {
+  async *observe(given: { readonly signal?: AbortSignal } = {}): AsyncGenerator<KeyValue, void> {
+    warnUnknownOptions("election.observe", given, signalOptions);
+    const { signal } = given;
     const options = signal && { signal };
     for (;;) {
       const { pair, revision } = await untilAnswered(() => this.#look(options), signal);
       try {
-        if (pair !== undefined) yield* this.#reign(pair, { from: revision + 1, ...options });
-        else await this.#firstComer({ from: revision + 1, ...options });
+        if (pair !== undefined) yield* this.#valuesOf(pair, { from: revision + 1, ...options });
+        else await this.#firstCandidate({ from: revision + 1, ...options });
       } catch (error) {
         // Read the current state again, since events are missing.
         if (!(error instanceof CompactedError)) throw error;
@@ -64,17 +73,19 @@ export class Election {
     }
   }
 
-  async #look(options: CallOptions = {}): Promise<{ pair: Pair | undefined; revision: number }> {
+  async #look(
+    options: CallOptions = {},
+  ): Promise<{ pair: KeyValue | undefined; revision: number }> {
     const first = { sortBy: "create", order: "ascend", limit: 1, ...options } as const;
-    const answer = await this.#client.getAll({ prefix: queuePrefix(toBytes(this.#name)) }, first);
-    return { pair: answer.pairs[0], revision: answer.header.revision };
+    const response = await this.#client.getAll({ prefix: queuePrefix(toBytes(this.#name)) }, first);
+    return { pair: response.pairs[0], revision: response.header.revision };
   }
 
   /** Yields all values of one leader until its end. */
-  async *#reign(
-    leader: Pair,
+  async *#valuesOf(
+    leader: KeyValue,
     options: { readonly from: number; readonly signal?: AbortSignal },
-  ): AsyncGenerator<Pair, void> {
+  ): AsyncGenerator<KeyValue, void> {
     const watch = this.#client.watch(leader.key, options);
     try {
       yield leader;
@@ -87,7 +98,7 @@ export class Election {
     }
   }
 
-  async #firstComer(options: { readonly from: number; readonly signal?: AbortSignal }) {
+  async #firstCandidate(options: { readonly from: number; readonly signal?: AbortSignal }) {
     const prefix = queuePrefix(toBytes(this.#name));
     const watch = this.#client.watch({ prefix }, { ...options, filters: ["noDelete"] });
     for await (const _ of watch) return;
@@ -101,25 +112,30 @@ export class Leadership implements AsyncDisposable {
   readonly revision: number;
   readonly lease: Lease;
   readonly #client: KeyStore;
-  readonly #held: Held;
+  readonly #ownership: Ownership;
 
   /** @internal */
-  constructor(client: KeyStore, place: Place, held: Held) {
+  constructor(client: KeyStore, ownership: Ownership) {
     this.#client = client;
-    this.key = place.key;
-    this.revision = place.revision;
-    this.lease = held.lease;
-    this.#held = held;
+    this.key = ownership.key;
+    this.revision = ownership.revision;
+    this.lease = ownership.lease;
+    this.#ownership = ownership;
   }
 
-  /** Aborted if the lease could not be kept alive. Another client may be the leader then. */
+  /**
+   * Aborts when the leadership is lost. If the lease expires, this happens before another client
+   * can take over, provided that this process is running. If the key is deleted or overwritten, or
+   * the lease is revoked, it happens within one round trip, so protect writes with `held` or
+   * `revision`.
+   */
   get lost(): AbortSignal {
-    return this.lease.lost;
+    return this.#ownership.lost;
   }
 
   /** A condition for transactions that only the leader may commit: `txn().if(leadership.held)`. */
   get held(): Compare {
-    return compare(this.key).createRevision("=", this.revision);
+    return this.#ownership.held;
   }
 
   /**
@@ -127,21 +143,24 @@ export class Leadership implements AsyncDisposable {
    * @throws {EtcdError} if this client is no longer the leader.
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
+    warnUnknownOptions("leadership.proclaim", options, callOptions);
     const { succeeded } = await untilAnswered(
       () =>
         this.#client
           .txn()
           .if(this.held)
           .then(op.put(this.key, value, { lease: this.lease.id }))
-          .commit(options),
+          .commit(onlyCallOptions(options)),
       options.signal,
     );
-    if (!succeeded) throw errNotElected;
+    if (succeeded) return;
+    this.#ownership.verify(undefined);
+    throw errNotElected;
   }
 
   /** Ends the leadership. The next client in the queue becomes the leader. */
   resign(): Promise<void> {
-    return leave(this.#client, this.key, this.#held);
+    return this.#ownership.release();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

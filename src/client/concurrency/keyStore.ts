@@ -1,13 +1,13 @@
 // The part of the client that locks and elections use.
 import type { CallOptions } from "../connection/channel.ts";
 import type { Bytes, DeleteOptions, KeyRange, RangeOptions } from "../requests.ts";
-import type { DeleteResult, Pair, RangeResult } from "../results.ts";
+import type { DeleteResult, KeyValue, RangeResult } from "../results.ts";
 import type { Txn } from "../txn.ts";
 import type { Watch, WatchOptions } from "../watch.ts";
 import type { Lease, LeaseOptions } from "./lease.ts";
 
 export interface KeyStore {
-  get(key: Bytes, options?: RangeOptions & CallOptions): Promise<Pair | undefined>;
+  get(key: Bytes, options?: RangeOptions & CallOptions): Promise<KeyValue | undefined>;
   getAll(range: KeyRange, options?: RangeOptions & CallOptions): Promise<RangeResult>;
   delete(range: KeyRange, options?: DeleteOptions & CallOptions): Promise<DeleteResult>;
   txn(): Txn;

@@ -1,9 +1,13 @@
 // A lease of this client. It is kept alive until it is revoked, released or lost.
+
 import { LeaseId } from "../../base/brand.ts";
+import { errLeaseNotFound } from "../../base/errors.ts";
 import type { CallOptions } from "../connection/channel.ts";
+import { callOptions, timeToLiveOptions } from "../options.ts";
+import { warnUnknownOptions } from "../unknownOptions.ts";
 
 export interface LeaseOptions {
-  /** Seconds until the lease expires without its holder. The cluster may raise a short one. */
+  /** Time to live in seconds. The cluster raises a TTL that is below its minimum. */
   readonly ttl: number;
   /** The lease's id. Default: the cluster chooses one. */
   readonly id?: bigint;
@@ -21,10 +25,16 @@ export interface TimeToLive {
 /** Keeps leases alive. */
 export interface LeaseHost {
   /** Stops keeping the lease alive, so that it expires. */
-  letGo(lease: Lease): void;
+  stopKeepAlive(lease: Lease): void;
   /** Succeeds even if the lease no longer exists. */
   revoke(lease: Lease, options: CallOptions): Promise<void>;
   timeToLive(id: LeaseId, options: { readonly keys: boolean } & CallOptions): Promise<TimeToLive>;
+}
+
+/** A lock or leadership that depends on a lease. */
+export interface LeaseDependent {
+  onLost(reason: Error): void;
+  onKeepAliveStopped(): void;
 }
 
 export class Lease implements AsyncDisposable {
@@ -41,6 +51,8 @@ export class Lease implements AsyncDisposable {
   deadlineMs: number;
   /** @internal */
   nextKeepAliveMs: number;
+  /** @internal */
+  readonly dependents = new Set<LeaseDependent>();
 
   /** @internal */
   constructor(
@@ -56,7 +68,7 @@ export class Lease implements AsyncDisposable {
 
   /**
    * Aborted if the lease has expired, was revoked by another client, may have expired because no
-   * answer came in time, or is no longer kept alive because the client was closed. Not aborted by
+   * response came in time, or is no longer kept alive because the client was closed. Not aborted by
    * `revoke`.
    */
   get lost(): AbortSignal {
@@ -65,15 +77,24 @@ export class Lease implements AsyncDisposable {
 
   /** Revokes the lease. When this resolves, the lease and its keys no longer exist. */
   revoke(options: CallOptions = {}): Promise<void> {
+    warnUnknownOptions("lease.revoke", options, callOptions);
+    for (const dependent of this.dependents) dependent.onLost(errLeaseNotFound);
     return this.#host.revoke(this, options);
   }
 
   /** Stops keeping the lease alive. It expires unless another client keeps it. */
+  stopKeepAlive(): void {
+    this.#host.stopKeepAlive(this);
+    for (const dependent of this.dependents) dependent.onKeepAliveStopped();
+  }
+
+  /** @deprecated Use `stopKeepAlive`. */
   letGo(): void {
-    this.#host.letGo(this);
+    this.stopKeepAlive();
   }
 
   timeToLive(options: { readonly keys?: boolean } & CallOptions = {}): Promise<TimeToLive> {
+    warnUnknownOptions("lease.timeToLive", options, timeToLiveOptions);
     return this.#host.timeToLive(this.id, { ...options, keys: options.keys ?? false });
   }
 
@@ -86,6 +107,7 @@ export class Lease implements AsyncDisposable {
   /** @internal */
   onLost(reason: Error): void {
     this.#lost.abort(reason);
+    for (const dependent of this.dependents) dependent.onLost(reason);
   }
 
   /** Revokes the lease unless it is lost. A lost one needs no call, which might not be answered. */

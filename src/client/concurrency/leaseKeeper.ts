@@ -33,8 +33,8 @@ export class LeaseKeeper implements LeaseHost {
   readonly #leases = new Map<LeaseId, Lease>();
   /** Released leases that have not expired yet. */
   readonly #left = new Set<Lease>();
-  /** When each unanswered keep-alive was sent. */
-  readonly #sentMs = new Map<LeaseId, number>();
+  /** Send times of pending keep-alives, oldest first. A response confirms only the oldest. */
+  readonly #sentMs = new Map<LeaseId, number[]>();
   readonly #backoff = new Backoff();
   #stream: ClientStream | undefined;
   #reopenMs = 0;
@@ -42,23 +42,23 @@ export class LeaseKeeper implements LeaseHost {
 
   constructor(channel: Channel) {
     this.#channel = channel;
-    channel.listen?.({ onClose: () => this.close(), onTimePassed: () => this.#findOver() });
+    channel.listen?.({ onClose: () => this.close(), onTimePassed: () => this.#findExpired() });
   }
 
   async grant({ ttl, id, signal }: LeaseOptions): Promise<Lease> {
     const request = { ttlSec: ttlSecOf(ttl), id: leaseIdOf(id) };
     const grant = async (): Promise<Lease> => {
       const sentMs = performance.now();
-      const answer = await ask(
+      const response = await ask(
         this.#channel,
         { path: "/etcdserverpb.Lease/LeaseGrant", name: "lease", isWrite: true },
         encodeLeaseGrantRequest(this.#writer, request),
         signal && { signal },
       );
-      const granted = parsed(decodeLeaseTtlResponse(answer));
+      const granted = parsed(decodeLeaseTtlResponse(response));
       return new Lease(this, { id: granted.id, ttl: granted.ttlSec, sentMs });
     };
-    // Do not repeat a request with a chosen id: if the first answer was lost, the second request
+    // Do not repeat a request with a chosen id: if the first response was lost, the second request
     // would fail because the lease exists.
     const lease = await (id === undefined ? untilAnswered(grant, signal) : grant());
     if (this.#channel.closed) throw clientClosed(true);
@@ -90,9 +90,9 @@ export class LeaseKeeper implements LeaseHost {
         const reader = {
           onMessage: (message: Uint8Array) => {
             stream.cancel();
-            const answer = decodeLeaseTtlResponse(message);
-            if (answer instanceof Malformed) reject(errMalformed(answer.why));
-            else resolve(answer.ttlSec > 0 ? answer.ttlSec : -1);
+            const response = decodeLeaseTtlResponse(message);
+            if (response instanceof Malformed) reject(errMalformed(response.why));
+            else resolve(response.ttlSec > 0 ? response.ttlSec : -1);
           },
           onEnd: (error: EtcdError | undefined) => reject(error ?? errStreamEnded),
         };
@@ -104,27 +104,27 @@ export class LeaseKeeper implements LeaseHost {
   }
 
   async list(options: CallOptions): Promise<readonly bigint[]> {
-    const question = { path: "/etcdserverpb.Lease/LeaseLeases", name: "leases" };
-    const answer = await ask(this.#channel, question, emptyBytes, options);
-    return parsed(decodeLeaseLeasesResponse(answer)).leases;
+    const info = { path: "/etcdserverpb.Lease/LeaseLeases", name: "leases" };
+    const response = await ask(this.#channel, info, emptyBytes, options);
+    return parsed(decodeLeaseLeasesResponse(response)).leases;
   }
 
-  letGo(lease: Lease): void {
+  stopKeepAlive(lease: Lease): void {
     if (!this.#forget(lease)) return;
     this.#left.add(lease);
     this.#arm();
   }
 
   async revoke(lease: Lease, options: CallOptions): Promise<void> {
-    this.letGo(lease);
+    this.stopKeepAlive(lease);
     await this.revokeId(lease.id, options);
     this.#left.delete(lease);
   }
 
   async revokeId(id: LeaseId, options: CallOptions): Promise<void> {
-    const question = { path: "/etcdserverpb.Lease/LeaseRevoke", name: "revoke", isWrite: true };
+    const info = { path: "/etcdserverpb.Lease/LeaseRevoke", name: "revoke", isWrite: true };
     const revoke = (): Promise<Uint8Array> =>
-      ask(this.#channel, question, encodeLeaseIdRequest(this.#writer, { id }), options);
+      ask(this.#channel, info, encodeLeaseIdRequest(this.#writer, { id }), options);
     try {
       await untilAnswered(revoke, options.signal);
     } catch (error) {
@@ -146,9 +146,9 @@ export class LeaseKeeper implements LeaseHost {
     options: { readonly keys: boolean } & CallOptions,
   ): Promise<TimeToLive> {
     const request = encodeLeaseTimeToLiveRequest(this.#writer, { id, keys: options.keys });
-    const question = { path: "/etcdserverpb.Lease/LeaseTimeToLive", name: "timeToLive" };
-    const answer = await ask(this.#channel, question, request, options);
-    const { ttlSec, grantedTtlSec, keys } = parsed(decodeLeaseTimeToLiveResponse(answer));
+    const info = { path: "/etcdserverpb.Lease/LeaseTimeToLive", name: "timeToLive" };
+    const response = await ask(this.#channel, info, request, options);
+    const { ttlSec, grantedTtlSec, keys } = parsed(decodeLeaseTimeToLiveResponse(response));
     return { ttl: ttlSec, grantedTtl: grantedTtlSec, keys: keys.map((key) => key.slice()) };
   }
 
@@ -179,8 +179,8 @@ export class LeaseKeeper implements LeaseHost {
 
   #keepAlive(lease: Lease, nowMs: number): void {
     this.#stream ??= this.#open();
-    this.#sentMs.set(lease.id, nowMs);
-    // Repeat it after a ninth of the TTL if no answer comes.
+    this.#sentMs.set(lease.id, [...(this.#sentMs.get(lease.id) ?? []), nowMs]);
+    // Repeat it after a ninth of the TTL if no response comes.
     lease.nextKeepAliveMs = nowMs + (lease.ttl * 1_000) / 9;
     this.#stream.send(encodeLeaseIdRequest(this.#writer, { id: lease.id }));
   }
@@ -201,17 +201,18 @@ export class LeaseKeeper implements LeaseHost {
   }
 
   #onAnswer(message: Uint8Array): void {
-    const answer = decodeLeaseTtlResponse(message);
-    if (answer instanceof Malformed) return;
+    const response = decodeLeaseTtlResponse(message);
+    if (response instanceof Malformed) return;
     this.#backoff.succeeded();
-    const lease = this.#leases.get(answer.id);
-    const sentMs = this.#sentMs.get(answer.id);
+    const lease = this.#leases.get(response.id);
+    const pending = this.#sentMs.get(response.id) ?? [];
+    const sentMs = pending.shift();
     if (lease === undefined || sentMs === undefined) return;
-    if (answer.ttlSec <= 0) this.#lose(lease);
+    if (response.ttlSec <= 0) this.#lose(lease);
     else {
-      this.#sentMs.delete(answer.id);
+      if (pending.length === 0) this.#sentMs.delete(response.id);
       lease.nextKeepAliveMs = 0;
-      lease.onRenewed(answer.ttlSec, sentMs);
+      lease.onRenewed(response.ttlSec, sentMs);
     }
   }
 
@@ -233,11 +234,12 @@ export class LeaseKeeper implements LeaseHost {
       const lease = this.#leases.get(id);
       if (lease !== undefined) lease.nextKeepAliveMs = Math.min(lease.nextKeepAliveMs, nowMs);
     }
+    this.#sentMs.clear();
     this.#arm();
   }
 
   /** Checks all leases, since they may have expired before their next keep-alive. */
-  async #findOver(): Promise<void> {
+  async #findExpired(): Promise<void> {
     const look = async (lease: Lease): Promise<void> => {
       const { ttl } = await this.timeToLive(lease.id, { keys: false });
       if (ttl < 0) this.#lose(lease);
@@ -266,8 +268,8 @@ export class LeaseKeeper implements LeaseHost {
   }
 
   #closeStream(): void {
-    this.#timer?.stop();
-    this.#timer = undefined;
+    // Leases that are no longer renewed still need the timer to report their expiry.
+    this.#arm();
     this.#stream?.cancel();
     this.#stream = undefined;
   }

@@ -1,22 +1,16 @@
-// A lock in the cluster. Its holder has a lease, and loses the lock if it loses the lease.
+// A lock in the cluster. The holder owns the oldest key in the queue of the lock.
+
 import { placeKey } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { pause, untilAnswered } from "../connection/retry.ts";
+import { describe } from "../numbers.ts";
 import { type Bytes, toBytes } from "../requests.ts";
-import { compare } from "../txn.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
-import {
-  anyOf,
-  awaitFirst,
-  enterQueue,
-  isFirst,
-  isLeaseGone,
-  type Place,
-  reasonOf,
-} from "./queue.ts";
+import { Ownership, type QueueLease } from "./ownership.ts";
+import { anyOf, awaitFirst, enterQueue, isFirst, isLeaseGone, reasonOf } from "./queue.ts";
 
-export interface HoldOptions {
+export interface LockOptions {
   /** Seconds until others can acquire the lock if the holder fails. Default 10. */
   readonly ttl?: number;
   /** An existing lease to use instead of a new one. It is not revoked with the lock. */
@@ -32,36 +26,38 @@ export const ttlDefault = 10;
 export class Lock implements AsyncDisposable {
   readonly key: Uint8Array;
   /**
-   * Increases from holder to holder. A program can store it with its data, and refuse writes with a
-   * lower one from earlier holders.
+   * A fencing token that increases with each holder. An external system can store it and reject
+   * writes that carry a lower one.
    */
   readonly revision: number;
   readonly lease: Lease;
-  readonly #client: KeyStore;
-  readonly #ownsLease: boolean;
+  readonly #ownership: Ownership;
 
   /** @internal */
-  constructor(client: KeyStore, place: Place, { lease, owns }: { lease: Lease; owns: boolean }) {
-    this.#client = client;
-    this.key = place.key;
-    this.revision = place.revision;
-    this.lease = lease;
-    this.#ownsLease = owns;
+  constructor(ownership: Ownership) {
+    this.key = ownership.key;
+    this.revision = ownership.revision;
+    this.lease = ownership.lease;
+    this.#ownership = ownership;
   }
 
-  /** Aborted if the lease could not be kept alive. Another client may have the lock then. */
+  /**
+   * Aborts when the lock is lost. If the lease expires, this happens before another client can take
+   * over, provided that this process is running. If the key is deleted or overwritten, or the lease
+   * is revoked, it happens within one round trip, so protect writes with `held` or `revision`.
+   */
   get lost(): AbortSignal {
-    return this.lease.lost;
+    return this.#ownership.lost;
   }
 
   /** A condition for transactions that only the holder may commit: `txn().if(lock.held)`. */
   get held(): Compare {
-    return compare(this.key).createRevision("=", this.revision);
+    return this.#ownership.held;
   }
 
   /** Releases the lock. The next client in the queue acquires it. */
   async unlock(): Promise<void> {
-    await leave(this.#client, this.key, { lease: this.lease, owns: this.#ownsLease });
+    await this.#ownership.release();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -70,26 +66,26 @@ export class Lock implements AsyncDisposable {
 }
 
 /** Waits in the queue until this client has the lock. */
-export function acquireLock(client: KeyStore, name: Bytes, options: HoldOptions): Promise<Lock> {
-  return holdPlace(client, name, options, async (held, signal) => {
-    const place = await enterQueue(client, { name, lease: held.lease, value: "" }, signal);
-    await awaitFirst(client, name, { place, signal });
-    return new Lock(client, place, held);
+export function acquireLock(client: KeyStore, name: Bytes, options: LockOptions): Promise<Lock> {
+  return withQueueEntry(client, name, options, async (held, signal) => {
+    const entry = await enterQueue(client, { name, lease: held.lease, value: "" }, signal);
+    const revision = await awaitFirst(client, name, { entry, signal });
+    return new Lock(new Ownership(client, entry, held).monitor(revision));
   });
 }
 
 /** @returns undefined if another client has the lock or waits for it. */
-export async function acquireAtOnce(
+export async function tryAcquireLock(
   client: KeyStore,
   name: Bytes,
-  options: HoldOptions,
+  options: LockOptions,
 ): Promise<Lock | undefined> {
   const busy = new BusyError();
   try {
-    return await holdPlace(client, name, options, async (held, signal) => {
-      const place = await enterQueue(client, { name, lease: held.lease, value: "" }, signal);
-      if (!(await isFirst(client, name, { place, signal }))) throw busy;
-      return new Lock(client, place, held);
+    return await withQueueEntry(client, name, options, async (held, signal) => {
+      const entry = await enterQueue(client, { name, lease: held.lease, value: "" }, signal);
+      if (!(await isFirst(client, name, { entry, signal }))) throw busy;
+      return new Lock(new Ownership(client, entry, held).monitor(entry.revision));
     });
   } catch (error) {
     if (error === busy) return undefined;
@@ -100,33 +96,31 @@ export async function acquireAtOnce(
 /** Thrown to leave the queue if the lock is not free. */
 class BusyError extends Error {}
 
-/** The lease of a key in the queue, and whether it is revoked with the key. */
-export interface Held {
-  readonly lease: Lease;
-  readonly owns: boolean;
-}
-
 /**
- * Calls `stand`, which enters the queue and waits in it. If the lease expires during the wait, the
+ * Calls `acquire`, which enters the queue and waits in it. If the lease expires during the wait, the
  * client enters again at the end of the queue with a new lease. A lease from the caller cannot be
  * replaced.
  */
-export async function holdPlace<T>(
+export async function withQueueEntry<T>(
   client: KeyStore,
   name: Bytes,
-  { ttl = ttlDefault, lease: given, signal }: HoldOptions,
-  stand: (held: Held, signal: AbortSignal) => Promise<T>,
+  { ttl = ttlDefault, lease: given, signal }: LockOptions,
+  acquire: (held: QueueLease, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
+  const nameBytes = toBytes(name, "name");
+  if (given && typeof given.id !== "bigint") {
+    throw new TypeError(`lease must be a Lease from client.lease(); received ${describe(given)}`);
+  }
   for (;;) {
     const lease = given ?? (await client.lease({ ttl, ...(signal && { signal }) }));
     const held = { lease, owns: given === undefined };
     const ended = anyOf([signal, lease.lost]);
     try {
-      return await stand(held, ended.signal);
+      return await acquire(held, ended.signal);
     } catch (error) {
-      const why = reasonOf(error, lease);
-      await leaveQuietly(client, placeKey(toBytes(name), lease.id), held);
-      if (!held.owns || signal?.aborted || !isLeaseGone(why)) throw why;
+      const reason = reasonOf(error, lease);
+      await leaveQuietly(client, placeKey(nameBytes, lease.id), held);
+      if (!held.owns || signal?.aborted || !isLeaseGone(reason)) throw reason;
     } finally {
       ended.dispose();
     }
@@ -134,10 +128,10 @@ export async function holdPlace<T>(
 }
 
 /** Deletes the key. Revokes the lease instead if it was created for this key. */
-export async function leave(
+async function leave(
   client: KeyStore,
   key: Uint8Array,
-  { lease, owns }: Held,
+  { lease, owns }: QueueLease,
 ): Promise<void> {
   if (lease.lost.aborted) return;
   if (owns) await lease.revoke();
@@ -148,10 +142,10 @@ export async function leave(
  * Leaves the queue after a failure, and waits only a limited time for that. If the key cannot be
  * deleted, it expires with the lease.
  */
-export async function leaveQuietly(client: KeyStore, key: Uint8Array, held: Held): Promise<void> {
+async function leaveQuietly(client: KeyStore, key: Uint8Array, held: QueueLease): Promise<void> {
   const done = new AbortController();
   leave(client, key, held)
-    .catch(() => held.owns && held.lease.letGo())
+    .catch(() => held.owns && held.lease.stopKeepAlive())
     .finally(() => done.abort());
   await pause(leaveMsMax, done.signal);
 }

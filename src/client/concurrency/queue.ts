@@ -6,14 +6,14 @@ import { placeKey, queuePrefix } from "../../base/queueKeys.ts";
 import { untilAnswered } from "../connection/retry.ts";
 import type { Bytes } from "../requests.ts";
 import { toBytes } from "../requests.ts";
-import type { Pair, RangeResult } from "../results.ts";
+import type { KeyValue, RangeResult } from "../results.ts";
 import { compare, op } from "../txn.ts";
 import { CompactedError } from "../watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 
 /** A client's key in the queue. */
-export interface Place {
+export interface QueueEntry {
   readonly key: Uint8Array;
   /**
    * Revision that created the key. It increases from holder to holder, so it can be used for
@@ -21,7 +21,7 @@ export interface Place {
    */
   readonly revision: number;
   /** The existing pair, if the key was already in the queue. */
-  readonly found: Pair | undefined;
+  readonly found: KeyValue | undefined;
 }
 
 /** Enters the queue, or finds the key that this lease already has. May be repeated. */
@@ -29,9 +29,9 @@ export async function enterQueue(
   client: KeyStore,
   { name, lease, value }: { readonly name: Bytes; readonly lease: Lease; readonly value: Bytes },
   signal: AbortSignal,
-): Promise<Place> {
+): Promise<QueueEntry> {
   const key = placeKey(toBytes(name), lease.id);
-  const answer = await untilAnswered(
+  const response = await untilAnswered(
     () =>
       client
         .txn()
@@ -41,50 +41,61 @@ export async function enterQueue(
         .commit({ signal }),
     signal,
   );
-  if (answer.succeeded) return { key, revision: answer.header.revision, found: undefined };
-  const [first] = answer.results;
+  if (response.succeeded) return { key, revision: response.header.revision, found: undefined };
+  const [first] = response.results;
   const found = first?.kind === "range" ? first.pairs[0] : undefined;
-  if (found === undefined) throw new EtcdError(StatusCode.internal, "the key of the queue is gone");
+  if (found === undefined)
+    throw new EtcdError(
+      StatusCode.internal,
+      "the transaction response does not contain the queue key",
+    );
   return { key, revision: found.createRevision, found };
 }
 
 /**
  * Waits until this key is the first.
+ * @returns a revision at which it was the first.
  * @throws {EtcdError} if the key no longer exists.
  */
 export async function awaitFirst(
   client: KeyStore,
   name: Bytes,
-  { place, signal }: { readonly place: Place; readonly signal: AbortSignal },
-): Promise<void> {
+  { entry, signal }: { readonly entry: QueueEntry; readonly signal: AbortSignal },
+): Promise<number> {
   for (;;) {
-    const before = await whoIsBefore(client, name, { place, signal });
+    const before = await predecessorOf(client, name, { entry, signal });
     const [last] = before.pairs;
     if (last === undefined) break;
     await untilDeleted(client, last.key, { from: before.header.revision + 1, signal });
   }
   // The lease may have expired during the wait, which deletes the key.
-  const own = await untilAnswered(() => client.get(place.key, { keysOnly: true, signal }), signal);
-  if (own?.createRevision !== place.revision) throw errLeaseNotFound;
+  const own = await untilAnswered(
+    () => client.getAll(entry.key, { keysOnly: true, signal }),
+    signal,
+  );
+  const [pair] = own.pairs;
+  if (pair?.createRevision !== entry.revision) throw errLeaseNotFound;
+  // If the key was modified during the wait, the holder's watch must see that change.
+  return pair.modRevision === entry.revision ? own.header.revision : pair.modRevision - 1;
 }
 
 /** Whether this key is the first in the queue. */
 export async function isFirst(
   client: KeyStore,
   name: Bytes,
-  at: { readonly place: Place; readonly signal: AbortSignal },
+  at: { readonly entry: QueueEntry; readonly signal: AbortSignal },
 ): Promise<boolean> {
-  return (await whoIsBefore(client, name, at)).pairs.length === 0;
+  return (await predecessorOf(client, name, at)).pairs.length === 0;
 }
 
 /** Reads the key directly before this one. */
-function whoIsBefore(
+function predecessorOf(
   client: KeyStore,
   name: Bytes,
-  { place, signal }: { readonly place: Place; readonly signal: AbortSignal },
+  { entry, signal }: { readonly entry: QueueEntry; readonly signal: AbortSignal },
 ): Promise<RangeResult> {
   const options = {
-    maxCreateRevision: place.revision - 1,
+    maxCreateRevision: entry.revision - 1,
     sortBy: "create",
     order: "descend",
     limit: 1,

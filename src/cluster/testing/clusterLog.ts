@@ -4,10 +4,10 @@ import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readSync, rmSync, statSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, tellOf } from "./runner.ts";
+import { printInTest, type TestContext } from "./runner.ts";
 
 /** Only the end of a longer log is printed. */
-const toldBytesMax = 64 << 10;
+const printedBytesMax = 64 << 10;
 
 export class ClusterLog {
   readonly path = join(tmpdir(), `quorlet-test-${randomUUID()}.log`);
@@ -39,17 +39,17 @@ export interface LogPart {
 }
 
 /** Prints a part of the log in the output of a test. */
-export async function tellLog(context: TestContext | undefined, part: LogPart): Promise<void> {
+export async function printLog(context: TestContext | undefined, part: LogPart): Promise<void> {
   // Wait for lines that other threads have written.
   await new Promise((resolve) => setImmediate(resolve));
   const text = textOf(part);
-  if (text !== "") tellOf(context, `The cluster's log during this test:\n${text}`);
+  if (text !== "") printInTest(context, `The cluster's log during this test:\n${text}`);
 }
 
 function textOf({ path, from }: LogPart): string {
   const end = logEndOf(path);
   if (path === undefined || end <= from) return "";
-  const bytes = Buffer.alloc(Math.min(end - from, toldBytesMax));
+  const bytes = Buffer.alloc(Math.min(end - from, printedBytesMax));
   const file = openSync(path, "r");
   try {
     return bytes.toString("utf8", 0, readSync(file, bytes, 0, bytes.length, end - bytes.length));

@@ -1,12 +1,19 @@
 // A key space for one test. It is empty at the start, isolated from other tests, and deleted after
 // the test.
+
 import { randomUUID } from "node:crypto";
 import { CallError } from "../../client/callError.ts";
 import type { Client } from "../../client/client.ts";
 import type { Bytes } from "../../client/requests.ts";
-import { tellLog } from "./clusterLog.ts";
-import { atEnd, hasFailed, type TestContext } from "./runner.ts";
-import { type Reached, reach, type TestCluster, type TestClusterHandle } from "./testCluster.ts";
+import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
+import { printLog } from "./clusterLog.ts";
+import { atEnd, checkContext, hasFailed, type TestContext } from "./runner.ts";
+import {
+  connectToTestCluster,
+  type TestCluster,
+  type TestClusterHandle,
+  type TestConnection,
+} from "./testCluster.ts";
 
 export interface KeySpaceOptions {
   /** Pairs that are written before the test starts. */
@@ -14,6 +21,8 @@ export interface KeySpaceOptions {
   /** Default: the cluster of the test run. */
   readonly cluster?: Pick<TestCluster, "handle"> | TestClusterHandle;
 }
+
+const keySpaceOptions: OptionsOf<KeySpaceOptions> = { seed: true, cluster: true };
 
 export interface KeySpace extends AsyncDisposable {
   /** Can access only this key space. */
@@ -35,9 +44,11 @@ export async function keySpace(
   context: TestContext | undefined = undefined,
   options: KeySpaceOptions = {},
 ): Promise<KeySpace> {
+  checkContext("keySpace", context, keySpaceOptions);
+  warnUnknownOptions("keySpace", options, keySpaceOptions);
   const { log, ...space } = await open(options);
   atEnd(context, async () => {
-    if (hasFailed(context)) await tellLog(context, log);
+    if (hasFailed(context)) await printLog(context, log);
     await space.close();
   });
   return space;
@@ -51,12 +62,13 @@ export function inKeySpace(
   run: (space: KeySpace) => Promise<void> | void,
   options: KeySpaceOptions = {},
 ): () => Promise<void> {
+  warnUnknownOptions("inKeySpace", options, keySpaceOptions);
   return async () => {
     const { log, ...space } = await open(options);
     try {
       await run(space);
     } catch (error) {
-      await tellLog(undefined, log);
+      await printLog(undefined, log);
       throw error;
     } finally {
       await space.close();
@@ -76,7 +88,7 @@ export const fixtures = {
   ): Promise<void> => {
     const { log, ...space } = await open({});
     await use(space.client);
-    if (hasFailed({ task })) await tellLog(undefined, log);
+    if (hasFailed({ task })) await printLog(undefined, log);
     await space.close();
   },
 };
@@ -84,11 +96,11 @@ export const fixtures = {
 async function open({
   seed = {},
   cluster,
-}: KeySpaceOptions): Promise<KeySpace & Pick<Reached, "log">> {
-  const reached = await reach(
+}: KeySpaceOptions): Promise<KeySpace & Pick<TestConnection, "log">> {
+  const connection = await connectToTestCluster(
     cluster === undefined || !("handle" in cluster) ? cluster : cluster.handle,
   );
-  const client = reached.client.namespace(`test-${randomUUID()}/`);
+  const client = connection.client.namespace(`test-${randomUUID()}/`);
   const write = async (): Promise<void> => {
     await Promise.all(Object.entries(seed).map(([key, value]) => client.put(key, value)));
   };
@@ -99,7 +111,7 @@ async function open({
     try {
       await clear();
     } catch (error) {
-      // The test has closed the client or harmed its cluster. The remaining keys disturb no other
+      // The test has closed the client or injected a fault. The remaining keys disturb no other
       // test.
       if (!(error instanceof CallError)) throw error;
     } finally {
@@ -111,5 +123,5 @@ async function open({
     await clear();
     await write();
   };
-  return { log: reached.log, client, reset, close, [Symbol.asyncDispose]: close };
+  return { log: connection.log, client, reset, close, [Symbol.asyncDispose]: close };
 }

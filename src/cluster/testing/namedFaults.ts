@@ -1,41 +1,42 @@
 // Named faults of a cluster. A test selects one by its name and need not know how it is caused.
 
 import type { Client } from "../../client/client.ts";
+import { describe } from "../../client/numbers.ts";
 import type { Cluster } from "../cluster.ts";
 import type { MemberHandle } from "../clusterOptions.ts";
 
-const harms = {
+const faults = {
   /** The leader's thread crashes, and the others elect a new leader. */
-  leaderDies: async ({ cluster }: Patient) => {
+  leaderCrash: async ({ cluster }: FaultTarget) => {
     const leader = await cluster.leader();
     await leader.kill();
-    await othersLead(cluster, leader);
+    await awaitFailover(cluster, leader);
     return () => leader.restart();
   },
   /**
    * The leader is paused for up to a minute, like a suspended machine, and the others elect a new
    * one.
    */
-  leaderFreezes: async ({ cluster }: Patient) => {
+  leaderPause: async ({ cluster }: FaultTarget) => {
     const leader = await cluster.leader();
     cluster.faults.pause(leader.name, frozenMs);
-    await othersLead(cluster, leader);
-    return () => cluster.faults.mend();
+    await awaitFailover(cluster, leader);
+    return () => cluster.faults.heal();
   },
   /**
    * Clients can reach the leader, but it is disconnected from the other members, which elect a new
    * one.
    */
-  leaderIsCutOff: async ({ cluster }: Patient) => {
+  leaderPartition: async ({ cluster }: FaultTarget) => {
     const leader = await cluster.leader();
     for (const { name } of cluster.members) {
-      if (name !== leader.name) cluster.faults.cut(leader.name, name);
+      if (name !== leader.name) cluster.faults.partition(leader.name, name);
     }
-    await othersLead(cluster, leader);
-    return () => cluster.faults.mend();
+    await awaitFailover(cluster, leader);
+    return () => cluster.faults.heal();
   },
-  /** No member answers. All acknowledged data are still there after the end of the fault. */
-  allDie: async ({ cluster }: Patient) => {
+  /** All members crash. Acknowledged writes survive. */
+  clusterCrash: async ({ cluster }: FaultTarget) => {
     const { members } = cluster;
     await Promise.all(members.map((member) => member.kill()));
     return async () => {
@@ -44,27 +45,43 @@ const harms = {
     };
   },
   /** All leases expire, and with them all locks, leaderships and registrations. */
-  leasesEnd: async ({ client }: Patient) => {
+  leaseExpiry: async ({ client }: FaultTarget) => {
     const ids = await client.leases();
     await Promise.all(ids.map((id) => client.revokeLease(id)));
     return () => {};
   },
   /** The history is compacted for clients that read the past or were disconnected for long. */
-  historyIsGone: async ({ client }: Patient) => {
+  compaction: async ({ client }: FaultTarget) => {
     const { header } = await client.getAll("x", { countOnly: true });
     await client.compact(header.revision);
     return () => {};
   },
 } as const;
 
-export type HarmName = keyof typeof harms;
+export type FaultName = keyof typeof faults;
 
-export interface Harm extends AsyncDisposable {
+const aliases = {
+  leaderDies: "leaderCrash",
+  leaderFreezes: "leaderPause",
+  leaderIsCutOff: "leaderPartition",
+  allDie: "clusterCrash",
+  leasesEnd: "leaseExpiry",
+  historyIsGone: "compaction",
+} as const;
+
+/** @deprecated Use `FaultName`. */
+export type LegacyFaultName = keyof typeof aliases;
+
+const isAlias = (name: string): name is LegacyFaultName => Object.hasOwn(aliases, name);
+
+export interface Fault extends AsyncDisposable {
   /** Ends the fault. Resolves when the cluster works again. */
+  heal(): Promise<void>;
+  /** @deprecated Use `heal`. */
   mend(): Promise<void>;
 }
 
-interface Patient {
+interface FaultTarget {
   readonly cluster: Cluster;
   /** Has all permissions. */
   readonly client: Client;
@@ -76,20 +93,26 @@ const frozenMs = 60_000;
  * Resolves when the fault has happened.
  * @throws {RangeError} if the name is unknown.
  */
-export async function inflict(name: HarmName, patient: Patient): Promise<Harm> {
-  if (!Object.hasOwn(harms, name)) {
-    throw new RangeError(`what goes wrong is one of ${Object.keys(harms).join(", ")}, not ${name}`);
+export async function injectFault(
+  given: FaultName | LegacyFaultName,
+  target: FaultTarget,
+): Promise<Fault> {
+  const name = isAlias(given) ? aliases[given] : given;
+  if (!Object.hasOwn(faults, name)) {
+    throw new RangeError(
+      `unknown fault ${describe(name)}; expected one of ${Object.keys(faults).join(", ")}`,
+    );
   }
-  const heal = await harms[name](patient);
-  let mended: Promise<void> | undefined;
-  const mend = (): Promise<void> => {
-    mended ??= Promise.resolve(heal());
-    return mended;
+  const undo = await faults[name](target);
+  let healed: Promise<void> | undefined;
+  const heal = (): Promise<void> => {
+    healed ??= Promise.resolve(undo());
+    return healed;
   };
-  return { mend, [Symbol.asyncDispose]: mend };
+  return { heal, mend: heal, [Symbol.asyncDispose]: heal };
 }
 
 /** Waits for a new leader. With one or two members, the others cannot elect one. */
-async function othersLead(cluster: Cluster, { name }: MemberHandle): Promise<void> {
+async function awaitFailover(cluster: Cluster, { name }: MemberHandle): Promise<void> {
   if (cluster.members.length > 2) await cluster.leader({ except: name });
 }

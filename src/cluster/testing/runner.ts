@@ -1,4 +1,5 @@
 // The common features of test runners: a test ends with success or failure, and has its own output.
+import { type OptionTable, warnOnce } from "../../client/unknownOptions.ts";
 
 /** The context of a test: `t` in node:test, the context in Vitest. */
 export interface TestContext {
@@ -20,11 +21,25 @@ export const hasFailed = (context: TestContext | undefined): boolean =>
   context?.passed === false || context?.task?.result?.state === "fail";
 
 /** Prints text in the output of the test. */
-export function tellOf(context: TestContext | undefined, text: string): void {
+export function printInTest(context: TestContext | undefined, text: string): void {
   if (context?.diagnostic !== undefined) {
     for (const line of text.trimEnd().split("\n")) context.diagnostic(line);
     return;
   }
   // Vitest and Jest show it with the running test.
   console.error(text);
+}
+
+/** Warns if options were passed in place of the test context, where they have no effect. */
+export function checkContext(
+  method: string,
+  context: TestContext | undefined,
+  options: OptionTable,
+): void {
+  if (!context || context.after !== undefined || context.onTestFinished !== undefined) return;
+  if (!Object.keys(context).some((name) => Object.hasOwn(options, name))) return;
+  warnOnce(
+    `${method}: the first argument must be the test context`,
+    () => `did you mean ${method}(undefined, options)?`,
+  );
 }

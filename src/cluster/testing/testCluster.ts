@@ -5,12 +5,15 @@ import { randomUUID } from "node:crypto";
 import type { Client } from "../../client/client.ts";
 import { connect } from "../../client/connect.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
+import { describe } from "../../client/numbers.ts";
+import { toBytes } from "../../client/requests.ts";
+import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
 import { Cluster } from "../cluster.ts";
 import type { ClusterClock } from "../clusterClock.ts";
-import type { ClusterOptions } from "../clusterOptions.ts";
-import { ClusterLog, type LogPart, logEndOf, tellLog } from "./clusterLog.ts";
-import { type Harm, type HarmName, inflict } from "./namedFaults.ts";
-import { atEnd, hasFailed, type TestContext } from "./runner.ts";
+import { type ClusterOptions, clusterOptions } from "../clusterOptions.ts";
+import { ClusterLog, type LogPart, logEndOf, printLog } from "./clusterLog.ts";
+import { type Fault, type FaultName, injectFault, type LegacyFaultName } from "./namedFaults.ts";
+import { atEnd, checkContext, hasFailed, type TestContext } from "./runner.ts";
 import { root, switchUsersOn, type TestUser } from "./users.ts";
 
 const variable = "QUORLET_TEST_CLUSTER";
@@ -39,7 +42,7 @@ export interface TestClusterHandle {
 }
 
 export interface TestCluster extends AsyncDisposable {
-  /** Can stop, pause and disconnect single members: `cluster.faults`. */
+  /** The underlying cluster. Use `cluster.faults` to kill, pause or partition single members. */
   readonly cluster: Cluster;
   /** Makes leases expire and compacts history without waiting: `await clock.advance("1h")`. */
   readonly clock: ClusterClock;
@@ -50,10 +53,12 @@ export interface TestCluster extends AsyncDisposable {
    */
   client(who?: Credentials): Client;
   /**
-   * Causes a fault until `mend` is called. Resolves when it has happened and another member leads,
-   * if possible.
+   * Injects a fault, which lasts until its `heal` method is called. A leader fault resolves after
+   * the failover if the cluster has at least three members.
    */
-  harm(name: HarmName): Promise<Harm>;
+  injectFault(name: FaultName | LegacyFaultName): Promise<Fault>;
+  /** @deprecated Use `injectFault`. */
+  harm(name: FaultName | LegacyFaultName): Promise<Fault>;
   close(): Promise<void>;
 }
 
@@ -71,16 +76,17 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
 }
 
 /**
- * Starts a cluster for a single test, which may harm it and move its clock. The cluster closes with
+ * Starts a cluster for a single test, which may inject faults and advance the clock. The cluster closes with
  * the test; without a context, use `close` or `await using`.
  */
 export async function testCluster(
   context: TestContext | undefined = undefined,
   options: TestClusterOptions = {},
 ): Promise<TestCluster> {
+  checkContext("testCluster", context, testClusterOptions);
   const started = withEnd(await startCluster(options), () => {});
   atEnd(context, async () => {
-    if (hasFailed(context)) await tellLog(context, { path: started.handle.log, from: 0 });
+    if (hasFailed(context)) await printLog(context, { path: started.handle.log, from: 0 });
     await started.close();
   });
   return started;
@@ -90,14 +96,16 @@ export async function testCluster(
 const here = new Map<string, TestCluster>();
 const own: { cluster?: Promise<TestCluster> } = {};
 
-export interface Reached {
+export interface TestConnection {
   readonly client: Client;
   /** The cluster's log from now on. */
   readonly log: LogPart;
 }
 
 /** Connects to the run's cluster. If there is none, this process starts one, which ends with it. */
-export async function reach(wanted: TestClusterHandle | undefined): Promise<Reached> {
+export async function connectToTestCluster(
+  wanted: TestClusterHandle | undefined,
+): Promise<TestConnection> {
   const { endpoints, ca, credentials, log } = wanted ?? (await handleOfRun());
   const near = here.get(endpoints.join());
   const client =
@@ -113,7 +121,29 @@ async function handleOfRun(): Promise<TestClusterHandle> {
   return (await own.cluster).handle;
 }
 
-async function startCluster({ users, ...options }: TestClusterOptions): Promise<TestCluster> {
+const testClusterOptions: OptionsOf<TestClusterOptions> = { ...clusterOptions, users: true };
+const userOptions: OptionsOf<TestUser> = { password: true, read: true, write: true };
+
+function checkUser(name: string, user: TestUser): void {
+  warnUnknownOptions("testCluster", user, userOptions, `users.${name}.`);
+  for (const access of ["read", "write"] as const) {
+    const prefixes = user[access] ?? [];
+    const path = `users.${name}.${access}`;
+    if (!Array.isArray(prefixes)) {
+      throw new TypeError(`${path} must be an array of prefixes; received ${describe(prefixes)}`);
+    }
+    for (const [i, prefix] of prefixes.entries()) toBytes(prefix, `${path}[${i}]`);
+  }
+}
+
+async function startCluster({ users, ...given }: TestClusterOptions): Promise<TestCluster> {
+  const options: ClusterOptions = {};
+  for (const [name, value] of Object.entries(given)) {
+    // Cluster.start checks its own options, but could not suggest `users`.
+    if (Object.hasOwn(clusterOptions, name)) Reflect.set(options, name, value);
+    else warnUnknownOptions("testCluster", { [name]: value }, testClusterOptions);
+  }
+  for (const [name, user] of Object.entries(users ?? {})) checkUser(name, user);
   const log = new ClusterLog();
   const cluster = await Cluster.start({
     members: 1,
@@ -137,7 +167,8 @@ async function startCluster({ users, ...options }: TestClusterOptions): Promise<
     clock: cluster.clock,
     handle: { endpoints, log: log.path, ...(ca && { ca }), ...(credentials && { credentials }) },
     client,
-    harm: async (name) => await inflict(name, { cluster, client: client() }),
+    harm: (name) => started.injectFault(name),
+    injectFault: async (name) => await injectFault(name, { cluster, client: client() }),
     close: async () => {
       here.delete(endpoints.join());
       process.off("exit", log.close);
@@ -153,7 +184,7 @@ async function startCluster({ users, ...options }: TestClusterOptions): Promise<
 /** Prints a warning at the end of the process if the cluster was not closed. */
 function withEnd(started: TestCluster, onClose: () => void): TestCluster {
   const complain = (): void => {
-    process.stderr.write("quorlet: the test cluster was not closed, and ended with its process\n");
+    process.stderr.write("quorlet: the test cluster was not closed before the process exited\n");
   };
   process.once("exit", complain);
   const close = async (): Promise<void> => {

@@ -36,7 +36,10 @@ test("each harm happens, and is over when it is mended", async (t) => {
     await lease.revoke();
   }
   await assert.rejects(client.get("a", { revision }), /compacted/);
-  await assert.rejects(run.harm("flood" as HarmName), /is one of leaderDies, .*not flood/);
+  await assert.rejects(
+    run.harm("flood" as HarmName),
+    /unknown fault "flood"; expected one of leaderCrash, /,
+  );
 });
 
 test("clients come with certificates and users where the cluster wants them", async (t) => {

@@ -1,5 +1,5 @@
 // What the test process and the process of the cluster say to each other, over the channel of a fork.
-import type { CutDirection } from "../../../src/cluster/faults.ts";
+import type { PartitionDirection } from "../../../src/cluster/faults.ts";
 
 /** Fast enough for an election within a round, slow enough for a starved machine. */
 export const chaosTiming = { tickMs: 25, electionTicks: 10, heartbeatTicks: 1 };
@@ -20,7 +20,7 @@ export type Order =
       readonly kind: "cut";
       readonly target: Target;
       readonly peer: Target | undefined;
-      readonly direction: CutDirection | "deaf";
+      readonly direction: PartitionDirection | "deaf";
     }
   | { readonly kind: "mend" }
   /** One more member, a thread with an empty log. Done at once: it comes when the cluster lets it. */

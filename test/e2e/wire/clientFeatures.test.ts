@@ -23,8 +23,8 @@ const servers = [
   },
 ] as const;
 
-const told = ({ isWhole, events }: FollowBatch): string =>
-  `${isWhole ? "all" : "then"}: ${events.map(({ kind, pair }) => `${kind} ${pair.keyText()}=${pair.text()}`).join(", ")}`;
+const told = ({ isSnapshot, events }: FollowBatch): string =>
+  `${isSnapshot ? "all" : "then"}: ${events.map(({ kind, pair }) => `${kind} ${pair.keyText()}=${pair.text()}`).join(", ")}`;
 
 for (const { name, skip, start } of servers) {
   describe(`with ${name}`, { skip }, () => {
@@ -171,7 +171,7 @@ for (const { name, skip, start } of servers) {
   });
 }
 
-test("values have a type, and a schema judges them", async () => {
+test("values have a type, and a schema validates them", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const client = cluster.client();
   interface Config {
@@ -211,7 +211,7 @@ test("a pair shows itself as text, and what is no text as base64", async () => {
     version: 1,
     lease: "0",
   });
-  assert.match(inspect(pair), /^Pair \{\s+key: 'k',\s+valueBase64: '\/wA='/);
+  assert.match(inspect(pair), /^KeyValue \{\s+key: 'k',\s+valueBase64: '\/wA='/);
 });
 
 test("a program hears of connections, and calls may wait for one", async () => {

@@ -1,0 +1,128 @@
+// Tracks whether this client still holds a lock or a leadership, and releases it.
+import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
+import type { Compare } from "../../protocol/proto/kv.ts";
+import { isClosed } from "../callError.ts";
+import { Backoff, pause, untilAnswered } from "../connection/retry.ts";
+import { quoteKey } from "../requests.ts";
+import type { KeyValue } from "../results.ts";
+import { compare, op } from "../txn.ts";
+import type { KeyStore } from "./keyStore.ts";
+import type { Lease, LeaseDependent } from "./lease.ts";
+import type { QueueEntry } from "./queue.ts";
+
+/** The lease of a key in the queue. */
+export interface QueueLease {
+  readonly lease: Lease;
+  /** Whether the lease was created for this key, and is revoked with it. */
+  readonly owns: boolean;
+}
+
+export class Ownership implements LeaseDependent {
+  readonly key: Uint8Array;
+  readonly revision: number;
+  readonly lease: Lease;
+  readonly #client: KeyStore;
+  readonly #ownsLease: boolean;
+  readonly #lost = new AbortController();
+  readonly #watching = new AbortController();
+  #isReleased = false;
+  /** Whether the key was overwritten without our lease, so that revoking would not delete it. */
+  #isDetached = false;
+
+  constructor(client: KeyStore, { key, revision }: QueueEntry, { lease, owns }: QueueLease) {
+    this.#client = client;
+    this.key = key;
+    this.revision = revision;
+    this.lease = lease;
+    this.#ownsLease = owns;
+  }
+
+  get lost(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  get held(): Compare {
+    return compare(this.key).createRevision("=", this.revision);
+  }
+
+  /** Starts to detect a loss. The key must have been ours at `revision`. */
+  monitor(revision: number): this {
+    if (this.lease.lost.aborted) this.onLost(this.lease.lost.reason);
+    else {
+      this.lease.dependents.add(this);
+      void this.#watch(revision);
+    }
+    return this;
+  }
+
+  async release(): Promise<void> {
+    this.#isReleased = true;
+    this.#stop();
+    if (this.#isDetached || !(this.#ownsLease || this.lease.lost.aborted)) {
+      // The condition protects a later acquisition with the same lease, which has the same key.
+      const txn = this.#client.txn().if(this.held).then(op.delete(this.key));
+      await untilAnswered(() => txn.commit(), undefined);
+    }
+    if (this.#ownsLease && !this.lease.lost.aborted) await this.lease.revoke();
+  }
+
+  onLost(reason: unknown): void {
+    this.#stop();
+    this.#lost.abort(reason);
+  }
+
+  /** An open watch would keep the process alive. The expiry of the lease is still reported. */
+  onKeepAliveStopped(): void {
+    this.#watching.abort();
+  }
+
+  /** Reports a loss unless `pair`, the current state of the key, shows that it is still ours. */
+  verify(pair: KeyValue | undefined): void {
+    if (this.#isReleased || this.lost.aborted) return;
+    const exists = pair?.createRevision === this.revision;
+    if (exists && pair.lease === this.lease.id) return;
+    this.#isDetached = exists;
+    const change = exists ? "overwritten without its lease" : "deleted";
+    this.onLost(new EtcdError(StatusCode.notFound, `key ${quoteKey(this.key)} was ${change}`));
+    if (this.#ownsLease) void this.#abandonLease();
+  }
+
+  #stop(): void {
+    this.lease.dependents.delete(this);
+    this.#watching.abort();
+  }
+
+  async #watch(verifiedAt: number): Promise<void> {
+    const { signal } = this.#watching;
+    const backoff = new Backoff();
+    for (let revision: number | undefined = verifiedAt; !signal.aborted; revision = undefined) {
+      try {
+        const from = (revision ?? (await this.#read(signal))) + 1;
+        for await (const { kind, pair } of this.#client.watch(this.key, { from, signal })) {
+          this.verify(kind === "put" ? pair : undefined);
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        // After a compaction or a rejected watch, events may be missing: read the key again.
+        if (isClosed(error)) this.onLost(error);
+        else await pause(backoff.failed(), signal);
+      }
+    }
+  }
+
+  async #read(signal: AbortSignal): Promise<number> {
+    const { pairs, header } = await this.#client.getAll(this.key, { signal });
+    this.verify(pairs[0]);
+    return header.revision;
+  }
+
+  /** A program need not release what it has lost, so the lease must not be renewed forever. */
+  async #abandonLease(): Promise<void> {
+    // The program has acquired other locks with this lease.
+    if (this.lease.dependents.size > 0) return;
+    this.lease.stopKeepAlive();
+    // If this request fails, the lease is reported as lost when its TTL has elapsed.
+    const remaining = await this.lease.timeToLive().catch(() => undefined);
+    if (remaining?.ttl === -1 && !this.#isReleased) this.lease.onLost(errLeaseNotFound);
+  }
+}

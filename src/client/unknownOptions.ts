@@ -1,0 +1,100 @@
+// Warns about unknown options. They are not errors, because existing programs may pass them.
+import { editsBetween } from "../base/editDistance.ts";
+import { describe } from "./numbers.ts";
+
+/** The valid option names. A nested table describes an option whose value has options itself. */
+export interface OptionTable {
+  readonly [name: string]: true | OptionTable;
+}
+
+/** A table that the compiler keeps complete when an option is added to `T`. */
+export type OptionsOf<T> = Readonly<Record<keyof NonNullable<T>, true | OptionTable>>;
+
+/** Limits memory and output if a program passes arbitrary data as options. */
+const warningsMax = 1_000;
+const reported = new Set<string>();
+
+/** Names from etcd and other libraries, normalized, with our equivalents. */
+const synonyms: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    prevkv: "previous",
+    startrevision: "from",
+    fromrevision: "from",
+    revision: "from",
+    start: "from",
+    end: "to",
+    until: "to",
+    sorttarget: "sortBy",
+    nodes: "members",
+    size: "members",
+    limit: "size",
+    deadline: "timeoutMs",
+  }),
+);
+
+const normalized = (name: string): string => name.toLowerCase().replace(/[-_]/g, "");
+const letters = (name: string): string => [...name].sort().join("");
+
+/** Returns the valid name that was probably intended. */
+export function suggestName(name: string, names: readonly string[]): string | undefined {
+  const given = normalized(name);
+  const synonym = synonyms.get(given);
+  if (synonym !== undefined && names.includes(synonym)) return synonym;
+  let best: string | undefined;
+  let least = given.length > 5 ? 3 : 2;
+  for (const candidate of names) {
+    const edits = editsBetween(given, normalized(candidate), least);
+    if (edits < least) [best, least] = [candidate, edits];
+  }
+  const isSimilar = (valid: string): boolean =>
+    letters(valid) === letters(given) ||
+    (Math.min(valid.length, given.length) > 2 && (valid.includes(given) || given.includes(valid)));
+  return best ?? names.find((candidate) => isSimilar(normalized(candidate)));
+}
+
+/** Emits one warning per process for each unknown option of a method. Never prints their values. */
+export function warnUnknownOptions(
+  method: string,
+  options: unknown,
+  table: OptionTable,
+  path = "",
+): void {
+  if (typeof options !== "object" || options === null) return;
+  for (const name of Object.keys(options)) {
+    const entry = Object.hasOwn(table, name) ? table[name] : undefined;
+    if (entry === true) continue;
+    if (entry !== undefined) {
+      warnUnknownOptions(method, Reflect.get(options, name), entry, `${path}${name}.`);
+    } else {
+      warnOnce(`${method}: unknown option ${describe(path + name)}`, () => hint(name, table, path));
+    }
+  }
+}
+
+function hint(name: string, table: OptionTable, path: string): string {
+  const names = Object.keys(table);
+  const nested = Object.entries(table).flatMap(([parent, entry]) =>
+    Object.keys(entry)
+      .filter((child) => normalized(child).startsWith(normalized(name)))
+      .map((child) => `${parent}.${child}`),
+  );
+  const intended = suggestName(name, names) ?? nested[0];
+  return intended === undefined
+    ? `expected one of ${names.join(", ")}`
+    : `did you mean ${describe(path + intended)}?`;
+}
+
+interface Globals {
+  readonly process?: { emitWarning?(message: string, options: { code: string }): void };
+  readonly console: { warn(message: string): void };
+}
+
+/** Emits a process warning, or writes to the console in a browser. */
+export function warnOnce(problem: string, advice: () => string): void {
+  if (reported.has(problem) || reported.size >= warningsMax) return;
+  reported.add(problem);
+  const message = `${problem}; ${advice()}`;
+  const host: Globals = globalThis;
+  if (host.process?.emitWarning === undefined) host.console.warn(`quorlet: ${message}`);
+  else host.process.emitWarning(message, { code: "QUORLET_UNKNOWN_OPTION" });
+}
