@@ -4,7 +4,7 @@ import type { Cluster } from "./cluster.ts";
 import type { FlagTable } from "./flags/clientSyntax.ts";
 
 export const clusterFlag = {
-  cluster: { kind: "bool", help: "all members of the cluster, not only the endpoints" },
+  cluster: { kind: "bool", help: "use all members of the cluster as endpoints" },
 } as const satisfies FlagTable;
 
 export async function endpointsOf(

@@ -169,7 +169,7 @@ function writeValue(writer: Writer, field: FieldDescriptor, value: Input): void 
     else writer.bytes(delimited, bytes);
   } else {
     const mark = writer.mark();
-    writeMessage(writer, message ?? unreachable(`${field.name} is no message`), value as Fields);
+    writeMessage(writer, message ?? unreachable(`${field.name} is not a message`), value as Fields);
     writer.message(delimited, mark);
   }
 }

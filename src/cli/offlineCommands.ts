@@ -7,13 +7,13 @@ const snapshot = () => import("./commands/snapshot.ts");
 export const offlineCommands: CommandTable = {
   completion: {
     usage: "<bash|fish|powershell|zsh>",
-    summary: "Print what lets a shell complete lines",
+    summary: "Print a shell completion script",
     example: "completion bash",
     load: async () => (await import("./commands/completion.ts")).completion,
   },
   defrag: {
     usage: "",
-    summary: "Give the free pages of a stopped member back to the disk",
+    summary: "Defragment the data directory of a stopped member",
     example: "defrag --data-dir /var/lib/quorlet",
     load: async () => (await import("./commands/offlineDefrag.ts")).offlineDefrag,
   },
@@ -25,19 +25,19 @@ export const offlineCommands: CommandTable = {
   },
   "snapshot restore": {
     usage: "<file>",
-    summary: "Make the data directory of a member of a new cluster from such a file",
+    summary: "Restore a snapshot into a new data directory",
     example: "snapshot restore backup.db --data-dir /var/lib/quorlet",
     load: async () => (await import("./commands/snapshotRestore.ts")).restore,
   },
   "snapshot status": {
     usage: "<file>",
-    summary: "Tell what such a file holds",
+    summary: "Show the hash, revision and size of a snapshot",
     example: "snapshot status backup.db -w table",
     load: async () => (await snapshot()).status,
   },
   version: {
     usage: "",
-    summary: "Tell the versions of this tool and of the API",
+    summary: "Print the tool and API versions",
     example: "version",
     load: async () => (await import("./commands/version.ts")).version,
   },

@@ -1,4 +1,4 @@
-// Whether a cluster is fast enough: the loads and bounds of `etcdctl check`, and its lines.
+// The workloads, thresholds and output of `etcdctl check perf`.
 
 /** Writes per second and clients. */
 export const perfLoads = {
@@ -21,7 +21,7 @@ const longNames: Readonly<Record<string, LoadName>> = {
   xl: "xl",
 };
 
-/** @returns undefined for what is none. */
+/** @returns undefined for an unknown name. */
 export const loadNamed = (text: string): LoadName | undefined =>
   Object.hasOwn(longNames, text) ? longNames[text] : undefined;
 
@@ -32,7 +32,7 @@ const throughputShareMin = 0.9;
 export interface Measured {
   readonly perSec: number;
   readonly latencyMs: { readonly max: number; readonly stddev: number };
-  /** How often, by what went wrong. */
+  /** Number of failures by error message. */
   readonly errors: Readonly<Record<string, number>>;
 }
 

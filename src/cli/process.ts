@@ -22,7 +22,7 @@ export async function runInProcess(line: ClientLine): Promise<void> {
 }
 
 /** Streams are opened when they are first used, since each takes a millisecond. */
-function processIo(stdout: StandardOutput): CommandIo {
+export function processIo(stdout: StandardOutput): CommandIo {
   let interruption: AbortController | undefined;
   let lines: LineReader | undefined;
   const reader = async (): Promise<LineReader> => {

@@ -29,5 +29,5 @@ export async function discoverEndpoints(
     }
   }
   if (found.length > 0) return found;
-  throw badArguments(`no endpoints in DNS of ${domain}: ${failures.join("; ")}`);
+  throw badArguments(`no SRV records found for ${domain}: ${failures.join("; ")}`);
 }

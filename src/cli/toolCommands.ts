@@ -9,14 +9,14 @@ export const commandsOf = (tool: ClientLine["tool"]): CommandTable =>
   tool === "etcdutl" ? offlineCommands : { ...offlineCommands, ...commands };
 
 export const groups: Readonly<Record<string, string>> = {
-  alarm: "Alarms, which keep writes out",
-  auth: "Users and passwords as a whole",
-  check: "Checks of a cluster, which put load on it",
-  downgrade: "Going back to the version before",
-  endpoint: "Members, each asked by itself",
-  lease: "Leases, which keys may go with",
-  member: "The members of the cluster",
-  role: "Roles, which allow users to read and write",
-  snapshot: "Backups",
-  user: "Users",
+  alarm: "Manage alarms",
+  auth: "Enable or disable authentication",
+  check: "Check a cluster under load",
+  downgrade: "Manage a cluster downgrade",
+  endpoint: "Inspect individual endpoints",
+  lease: "Manage leases",
+  member: "Manage cluster membership",
+  role: "Manage roles and permissions",
+  snapshot: "Save and restore snapshots",
+  user: "Manage users",
 };

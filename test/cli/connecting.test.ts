@@ -167,7 +167,7 @@ test("DNS names the endpoints", async () => {
   const secureOnly = { ...flags, "insecure-discovery": false };
   await assert.rejects(
     discoverEndpoints(secureOnly, async () => []),
-    /no endpoints in DNS of example\.org/,
+    /no SRV records found for example\.org/,
   );
 });
 

@@ -14,9 +14,9 @@ import { errorLines, type LoadName, loadNamed, perfLines, perfLoads } from "../p
 import { putAll } from "../putLoad.ts";
 
 const commonFlags = {
-  "auto-compact": { kind: "bool", help: "compact afterwards" },
-  "auto-defrag": { kind: "bool", help: "defragment afterwards" },
-  load: { kind: "text", fallback: "s", help: "s, m, l or xl" },
+  "auto-compact": { kind: "bool", help: "compact the history after the check" },
+  "auto-defrag": { kind: "bool", help: "defragment each endpoint after the check" },
+  load: { kind: "text", fallback: "s", help: "workload size: s, m, l or xl" },
 } as const satisfies FlagTable;
 
 const perfFlags = {
@@ -24,9 +24,9 @@ const perfFlags = {
   prefix: {
     kind: "text",
     fallback: "/etcdctl-check-perf/",
-    help: "of the keys, deleted afterwards",
+    help: "prefix of the test keys, which are deleted afterwards",
   },
-  seconds: { kind: "integer", fallback: "60", help: "how long" },
+  seconds: { kind: "integer", fallback: "60", help: "duration of the check in seconds" },
 } as const satisfies FlagTable;
 
 const scaleFlags = {
@@ -34,7 +34,7 @@ const scaleFlags = {
   prefix: {
     kind: "text",
     fallback: "/etcdctl-check-datascale/",
-    help: "of the keys, deleted afterwards",
+    help: "prefix of the test keys, which are deleted afterwards",
   },
 } as const satisfies FlagTable;
 
@@ -110,7 +110,7 @@ interface Opened {
   readonly client: Client;
 }
 
-/** @throws {Failure} where the prefix has keys: they would be deleted. */
+/** @throws {Failure} if the prefix has keys, since the check would delete them. */
 async function open(call: Pick<Call, "cluster" | "client">, prefix: string): Promise<Opened> {
   const cluster = await call.cluster();
   const { key, rangeEnd } = rangeOf({ prefix: bytesOf(prefix) });

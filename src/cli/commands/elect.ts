@@ -13,7 +13,7 @@ import { encode } from "../message.ts";
 import { rangeReport } from "../output/keyValues.ts";
 
 const electFlags = {
-  listen: { kind: "bool", short: "l", help: "tell who leads, without standing" },
+  listen: { kind: "bool", short: "l", help: "print each leader instead of campaigning" },
 } as const satisfies FlagTable;
 
 /** Seconds until another candidate can lead if this command crashes. */

@@ -161,7 +161,7 @@ const statusFields = ({ endpoint, message }: EndpointResult): readonly string[] 
 
 const hashFlags = {
   ...clusterFlag,
-  rev: { kind: "integer", help: "last revision that counts; 0: all" },
+  rev: { kind: "integer", help: "hash the history up to this revision (0: the latest)" },
 } as const satisfies FlagTable;
 
 export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {

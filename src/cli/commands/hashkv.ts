@@ -9,7 +9,7 @@ import { fieldLine } from "../output/fieldLines.ts";
 import { withBolt } from "./snapshot.ts";
 
 const flags = {
-  rev: { kind: "integer", help: "last revision that counts; 0: the newest" },
+  rev: { kind: "integer", help: "hash the history up to this revision (0: the latest)" },
 } as const;
 const revisionBytes = 17;
 
@@ -106,7 +106,8 @@ function* keysOf(bolt: BoltFile): Generator<{ readonly key: Buffer; readonly val
 }
 
 function mainOf(revision: Buffer): number {
-  if (revision.length < revisionBytes) throw new BoltFileError("a revision of another length");
+  if (revision.length < revisionBytes)
+    throw new BoltFileError(`a revision must have ${revisionBytes} bytes, got ${revision.length}`);
   return Number(revision.readBigUInt64BE(0));
 }
 

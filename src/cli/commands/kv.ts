@@ -32,39 +32,46 @@ import { leaseIdOf } from "../leaseId.ts";
 import { deletedReport, type KeyValueStyle, putReport, rangeReport } from "../output/keyValues.ts";
 
 export const getFlags = {
-  consistency: { kind: "text", fallback: "l", help: "l: linearizable, s: serializable" },
-  "count-only": { kind: "bool", help: "only count the keys; for --write-out=fields" },
-  "from-key": { kind: "bool", help: "all keys from this one on" },
-  "keys-only": { kind: "bool", help: "leave out the values" },
-  limit: { kind: "integer", help: "most keys to get" },
-  "max-create-rev": { kind: "integer", help: "only keys created up to this revision" },
-  "max-mod-rev": { kind: "integer", help: "only keys changed up to this revision" },
-  "min-create-rev": { kind: "integer", help: "only keys created from this revision on" },
-  "min-mod-rev": { kind: "integer", help: "only keys changed from this revision on" },
-  order: { kind: "text", help: "ASCEND or DESCEND" },
-  prefix: { kind: "bool", help: "all keys that begin so" },
-  "print-value-only": { kind: "bool", help: "leave out the keys, in the simple form" },
-  rev: { kind: "integer", help: "as it was at this revision" },
-  "sort-by": { kind: "text", help: "CREATE, KEY, MODIFY, VALUE or VERSION" },
+  consistency: {
+    kind: "text",
+    fallback: "l",
+    help: "read consistency: l (linearizable) or s (serializable)",
+  },
+  "count-only": {
+    kind: "bool",
+    help: "return only the number of keys; requires --write-out=fields",
+  },
+  "from-key": { kind: "bool", help: "select all keys greater than or equal to the given key" },
+  "keys-only": { kind: "bool", help: "return keys without their values" },
+  limit: { kind: "integer", help: "maximum number of keys to return (0: no limit)" },
+  "max-create-rev": { kind: "integer", help: "select keys created at or before this revision" },
+  "max-mod-rev": { kind: "integer", help: "select keys last modified at or before this revision" },
+  "min-create-rev": { kind: "integer", help: "select keys created at or after this revision" },
+  "min-mod-rev": { kind: "integer", help: "select keys last modified at or after this revision" },
+  order: { kind: "text", help: "sort order: ASCEND or DESCEND" },
+  prefix: { kind: "bool", help: "select all keys that start with the given key" },
+  "print-value-only": { kind: "bool", help: "print only values; requires --write-out=simple" },
+  rev: { kind: "integer", help: "read at this revision (0: the latest)" },
+  "sort-by": { kind: "text", help: "sort field: CREATE, KEY, MODIFY, VALUE or VERSION" },
 } as const satisfies FlagTable;
 
 export const putFlags = {
-  "ignore-lease": { kind: "bool", help: "the key keeps its lease" },
-  "ignore-value": { kind: "bool", help: "the key keeps its value" },
-  lease: { kind: "text", fallback: "0", help: "id of the lease that the key goes with" },
-  "prev-kv": { kind: "bool", help: "also print what the key held before" },
+  "ignore-lease": { kind: "bool", help: "keep the key's current lease" },
+  "ignore-value": { kind: "bool", help: "keep the key's current value" },
+  lease: { kind: "text", fallback: "0", help: "hexadecimal ID of the lease to attach the key to" },
+  "prev-kv": { kind: "bool", help: "also print the previous key and value" },
 } as const satisfies FlagTable;
 
 export const delFlags = {
-  "from-key": { kind: "bool", help: "all keys from this one on" },
-  prefix: { kind: "bool", help: "all keys that begin so" },
-  "prev-kv": { kind: "bool", help: "also print what the keys held" },
-  range: { kind: "bool", help: "yes, delete a range" },
+  "from-key": { kind: "bool", help: "select all keys greater than or equal to the given key" },
+  prefix: { kind: "bool", help: "select all keys that start with the given key" },
+  "prev-kv": { kind: "bool", help: "also print the deleted keys and values" },
+  range: { kind: "bool", help: "confirm the deletion of a range" },
 } as const satisfies FlagTable;
 
 const getCommandFlags = {
   ...getFlags,
-  stream: { kind: "bool", help: "get a long range in parts, where the server can do that" },
+  stream: { kind: "bool", help: "stream a large range in parts if the server supports it" },
 } as const satisfies FlagTable;
 
 export const get = command(getCommandFlags, async ({ flags, words, ...call }) => {
@@ -169,7 +176,7 @@ export function getRequest(
     ...range,
     limit: flags.limit,
     revision: Math.max(0, flags.rev),
-    // Keys are in this order anyway. If a member is result to sort, it first reads all of them.
+    // Keys are in this order anyway. If a member is asked to sort, it first reads all of them.
     sortOrder: sortTarget === SortTarget.key && sortOrder === SortOrder.ascend ? 0 : sortOrder,
     sortTarget,
     serializable: consistency === "s",

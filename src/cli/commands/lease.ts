@@ -60,7 +60,7 @@ export const revoke = command({}, async ({ words, ...call }) => {
 });
 
 const timeToLiveFlags = {
-  keys: { kind: "bool", help: "also list the keys that go with it" },
+  keys: { kind: "bool", help: "also list the keys attached to the lease" },
 } as const satisfies FlagTable;
 
 export const timeToLive = command(timeToLiveFlags, async ({ flags, words, ...call }) => {
@@ -112,7 +112,7 @@ export const list = command({}, async (call) => {
 });
 
 const keepAliveFlags = {
-  once: { kind: "bool", help: "renew it a single time" },
+  once: { kind: "bool", help: "renew the lease once and exit" },
 } as const satisfies FlagTable;
 
 export const keepAlive = command(keepAliveFlags, async ({ flags, words, ...call }) => {

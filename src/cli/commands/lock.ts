@@ -6,7 +6,11 @@ import type { FlagTable } from "../flags/clientSyntax.ts";
 import { firstOf, showHeld } from "../holding.ts";
 
 const lockFlags = {
-  ttl: { kind: "integer", fallback: "10", help: "seconds until others get it when this one dies" },
+  ttl: {
+    kind: "integer",
+    fallback: "10",
+    help: "seconds until the lock expires if this process crashes",
+  },
 } as const satisfies FlagTable;
 
 export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => {

@@ -50,7 +50,7 @@ function alarmCommand(name: string, action: number): Command {
 
 const defragFlags = {
   ...clusterFlag,
-  "data-dir": { kind: "text", help: "work on this directory of a member that does not run" },
+  "data-dir": { kind: "text", help: "defragment this data directory of a stopped member" },
 } as const satisfies FlagTable;
 
 export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) => {
@@ -94,7 +94,7 @@ async function requireSameCluster(cluster: Cluster, member: Cluster): Promise<vo
 }
 
 const compactionFlags = {
-  physical: { kind: "bool", help: "wait until the disk has let go of what is gone" },
+  physical: { kind: "bool", help: "wait until the old revisions are removed from storage" },
 } as const satisfies FlagTable;
 
 export const compaction = command(compactionFlags, async ({ flags, words, io, ...call }) => {

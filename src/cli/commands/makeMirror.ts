@@ -12,26 +12,26 @@ import { ProgressLine } from "../output/progressLine.ts";
 const mirrorFlags = {
   "dest-cacert": {
     kind: "text",
-    help: "file with the authorities that the destination is checked by",
+    help: "CA bundle for verifying the destination's certificate",
   },
-  "dest-cert": { kind: "text", help: "file with the certificate for the destination" },
+  "dest-cert": { kind: "text", help: "client certificate file for the destination" },
   "dest-insecure-transport": {
     kind: "bool",
     fallback: "true",
-    help: "no TLS where the destination does not say",
+    help: "connect without TLS if the destination has no URL scheme",
   },
-  "dest-key": { kind: "text", help: "file with the key of that certificate" },
-  "dest-password": { kind: "text", help: "password of the user there" },
-  "dest-prefix": { kind: "text", help: "what stands there in place of the prefix" },
-  "dest-user": { kind: "text", help: "user there: name, or name:password" },
+  "dest-key": { kind: "text", help: "private key file for --dest-cert" },
+  "dest-password": { kind: "text", help: "password for --dest-user" },
+  "dest-prefix": { kind: "text", help: "prefix that replaces --prefix at the destination" },
+  "dest-user": { kind: "text", help: "user at the destination, as name or name:password" },
   "max-txn-ops": {
     kind: "integer",
     fallback: "128",
-    help: "writes that the destination takes at once",
+    help: "maximum number of writes in one destination transaction",
   },
-  "no-dest-prefix": { kind: "bool", help: "leave the prefix out there" },
-  prefix: { kind: "text", help: "only keys that begin so" },
-  rev: { kind: "integer", help: "go on from this revision, without what was there before" },
+  "no-dest-prefix": { kind: "bool", help: "remove --prefix from the keys at the destination" },
+  prefix: { kind: "text", help: "mirror only keys with this prefix" },
+  rev: { kind: "integer", help: "skip the initial copy and mirror changes from this revision" },
 } as const satisfies FlagTable;
 
 /** Interval at which the number of written keys is printed, as in etcdctl. */

@@ -11,12 +11,12 @@ import type { Json } from "../output/json.ts";
 import type { Line, Report } from "../output/report.ts";
 
 const urlFlags = {
-  "peer-urls": { kind: "text", help: "where the others reach it, with commas between" },
+  "peer-urls": { kind: "text", help: "comma-separated peer URLs of the member" },
 } as const satisfies FlagTable;
 
 const addFlags = {
   ...urlFlags,
-  learner: { kind: "bool", help: "it does not vote until it is promoted" },
+  learner: { kind: "bool", help: "add the member as a non-voting learner" },
 } as const satisfies FlagTable;
 
 export const add = command(addFlags, async ({ flags, words, ...call }) => {
@@ -85,7 +85,11 @@ function changeOf(method: "MemberRemove" | "MemberPromote", action: string): Com
 }
 
 const listFlags = {
-  consistency: { kind: "text", fallback: "l", help: "l: linearizable, s: as one member knows it" },
+  consistency: {
+    kind: "text",
+    fallback: "l",
+    help: "read consistency: l (linearizable) or s (serializable)",
+  },
 } as const satisfies FlagTable;
 
 export const list = command(listFlags, async ({ flags, ...call }) => {

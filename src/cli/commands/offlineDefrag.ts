@@ -10,7 +10,7 @@ import { sizeText } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
 const flags = {
-  "data-dir": { kind: "text", help: "data directory of a member that does not run" },
+  "data-dir": { kind: "text", help: "data directory of a stopped member" },
 } as const satisfies FlagTable;
 const mebibyte = 2 ** 20;
 

@@ -11,9 +11,9 @@ import { hexId, quoted } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
 const revertFlags = {
-  "dry-run": { kind: "bool", help: "write nothing, and only print what would change" },
-  prefix: { kind: "text", help: 'keys that begin so; "" for all keys' },
-  "to-revision": { kind: "integer", help: "revision to go back to, which must not be compacted" },
+  "dry-run": { kind: "bool", help: "print the changes without applying them" },
+  prefix: { kind: "text", help: "prefix of the keys to restore; an empty prefix selects all keys" },
+  "to-revision": { kind: "integer", help: "revision to restore; it must not be compacted" },
 } as const satisfies FlagTable;
 
 /** Longer values are cut in the output. */
@@ -26,12 +26,12 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
   }
   if (words.length > 0) throw badArguments("revert takes no arguments, only flags");
   const revision = flags["to-revision"];
-  if (revision < 1) throw badArguments("--to-revision must be 1 or more");
+  if (revision < 1) throw badArguments(`--to-revision must be at least 1, got ${revision}`);
   const dryRun = flags["dry-run"];
   // Refuses other formats before anything is written.
   await call.print({ simple: () => [] });
   const range = { prefix: bytesOf(flags.prefix) };
-  // The typed client would wait for a cluster that does not answer. This call ends with the reason.
+  // The typed client would wait for a cluster that does not respond. This call ends with the reason.
   const { key, rangeEnd } = rangeOf(range);
   const fields = { key, range_end: rangeEnd, revision, count_only: true };
   await callMethod(await call.cluster(), "/etcdserverpb.KV/Range", fields);

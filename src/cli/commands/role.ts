@@ -12,8 +12,8 @@ import { headerLines } from "../output/fieldLines.ts";
 import { roleReport } from "../output/roleReport.ts";
 
 const rangeFlags = {
-  "from-key": { kind: "bool", help: "all keys from this one on" },
-  prefix: { kind: "bool", help: "all keys that begin so" },
+  "from-key": { kind: "bool", help: "select all keys greater than or equal to the given key" },
+  prefix: { kind: "bool", help: "select all keys that start with the given key" },
 } as const satisfies FlagTable;
 
 const permissionTypes: Readonly<Record<string, number>> = { READ: 0, WRITE: 1, READWRITE: 2 };

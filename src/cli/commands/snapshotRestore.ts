@@ -20,8 +20,8 @@ import { systemText } from "./snapshot.ts";
 const bumpDefault = 1_000_000_000;
 
 const flags = {
-  "data-dir": { kind: "text", help: "folder for the member's data; missing or empty" },
-  "wal-dir": { kind: "text", help: "folder for its log; default: in the data directory" },
+  "data-dir": { kind: "text", help: "data directory to create; it must be absent or empty" },
+  "wal-dir": { kind: "text", help: "directory for the write-ahead log (default: in --data-dir)" },
   name: { kind: "text", fallback: "default", help: "name of the member" },
   "initial-cluster": {
     kind: "list",
@@ -31,7 +31,7 @@ const flags = {
   "initial-cluster-token": {
     kind: "text",
     fallback: "etcd-cluster",
-    help: "text that distinguishes clusters with the same URLs",
+    help: "token that distinguishes clusters with the same peer URLs",
   },
   "initial-advertise-peer-urls": {
     kind: "list",
@@ -44,13 +44,16 @@ const flags = {
   },
   "bump-revision": {
     kind: "integer",
-    help: `raise the revision by this much, so that caches of clients notice (quorlet: ${bumpDefault} if not set)`,
+    help: `amount to add to the revision, to invalidate client caches (quorlet: ${bumpDefault} if not set)`,
   },
   "mark-compacted": {
     kind: "bool",
-    help: "count everything before the raised revision as compacted; goes with --bump-revision",
+    help: "mark all earlier revisions as compacted; requires --bump-revision",
   },
-  "initial-memory-map-size": { kind: "integer", help: "accepted, without effect" },
+  "initial-memory-map-size": {
+    kind: "integer",
+    help: "ignored; accepted for compatibility with etcdutl",
+  },
 } as const satisfies FlagTable;
 
 type Flags = FlagValues<typeof flags>;
@@ -93,12 +96,12 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
   }
 });
 
-/** etcd keeps the revision unless result otherwise. */
+/** etcd keeps the revision by default. */
 function bumpOf({ tool, flags: said, line }: Pick<Call<typeof flags>, "tool" | "flags" | "line">) {
   const isOurs = tool === "quorlet";
   const bump = isOurs && !line.said.has("bump-revision") ? bumpDefault : said["bump-revision"];
   const isMarked = isOurs && !line.said.has("mark-compacted") ? bump > 0 : said["mark-compacted"];
-  if (bump < 0) throw new UsageError("--bump-revision must not be negative");
+  if (bump < 0) throw new UsageError(`--bump-revision must not be negative, got ${bump}`);
   if (bump > 0 !== isMarked) {
     throw badArguments("--mark-compacted required if --revision-bump > 0");
   }
@@ -120,7 +123,8 @@ function clusterOf(said: Flags): { readonly seed: ClusterSeed; readonly self: Me
     said["initial-cluster-token"],
   );
   const self = seed.members.find((member) => member.name === name);
-  if (self === undefined) throw new ConfigError(`no member is called ${name}`);
+  if (self === undefined)
+    throw new ConfigError(`--initial-cluster must contain the member ${quoted(name)}`);
   return { seed, self };
 }
 

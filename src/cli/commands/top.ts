@@ -14,10 +14,10 @@ import { Trend } from "../top/samples.ts";
 import { type Row, screenLines, sortNames, type View } from "../top/screen.ts";
 
 const topFlags = {
-  count: { kind: "integer", help: "end after so many looks; 0: when interrupted" },
-  interval: { kind: "duration", fallback: "2s", help: "between two looks" },
-  prefixes: { kind: "bool", help: "also show where most is written; it watches all keys for that" },
-  sort: { kind: "text", help: "lag, calls/s, read or size" },
+  count: { kind: "integer", help: "exit after this many updates (0: run until interrupted)" },
+  interval: { kind: "duration", fallback: "2s", help: "time between updates" },
+  prefixes: { kind: "bool", help: "also show the most written prefixes (watches all keys)" },
+  sort: { kind: "text", help: "sort column: lag, calls/s, read or size" },
 } as const satisfies FlagTable;
 
 const intervalMsMin = 100;
@@ -33,7 +33,9 @@ const home = "\x1b[H\x1b[J";
 export const top = command(topFlags, async ({ flags, io, ...call }) => {
   let sortBy = flags.sort.toLowerCase();
   if (!sortNames.includes(sortBy)) {
-    throw badArguments(`--sort must be one of ${sortNames.slice(1).join(", ")}`);
+    throw badArguments(
+      `--sort must be one of ${sortNames.slice(1).join(", ")}, got "${flags.sort}"`,
+    );
   }
   const everyMs = Math.max(intervalMsMin, flags.interval);
   const cluster = await call.cluster();

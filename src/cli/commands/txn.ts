@@ -21,7 +21,7 @@ import { trimSpace, wordsOf } from "../words.ts";
 import { deleteRequest, delFlags, getFlags, getRequest, putFlags, putRequest } from "./kv.ts";
 
 const flags = {
-  interactive: { kind: "bool", short: "i", help: "ask for each part" },
+  interactive: { kind: "bool", short: "i", help: "prompt for the comparisons and requests" },
 } as const satisfies FlagTable;
 
 export const txn = command(flags, async ({ flags, words, io, ...call }) => {

@@ -10,13 +10,17 @@ import { roleReport } from "../output/roleReport.ts";
 import { requireUtf8 } from "../words.ts";
 
 const passwordFlags = {
-  interactive: { kind: "bool", fallback: "true", help: "ask for the password, twice" },
+  interactive: {
+    kind: "bool",
+    fallback: "true",
+    help: "prompt for the password; if false, read it from standard input",
+  },
 } as const satisfies FlagTable;
 
 const addFlags = {
   ...passwordFlags,
-  "new-user-password": { kind: "text", help: "the password, for scripts" },
-  "no-password": { kind: "bool", help: "this user logs in by a certificate alone" },
+  "new-user-password": { kind: "text", help: "password of the new user, instead of a prompt" },
+  "no-password": { kind: "bool", help: "create a user who authenticates only with a certificate" },
 } as const satisfies FlagTable;
 
 export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
@@ -95,7 +99,7 @@ export const remove = command({}, async ({ words, ...call }) => {
 });
 
 const getFlags = {
-  detail: { kind: "bool", help: "also show what each role allows" },
+  detail: { kind: "bool", help: "also show the permissions of each role" },
 } as const satisfies FlagTable;
 
 export const get = command(getFlags, async ({ flags, words, io, ...call }) => {

@@ -31,11 +31,15 @@ import { keyValueFields, keyValueLines } from "../output/keyValues.ts";
 import { wordsOf } from "../words.ts";
 
 const watchFlags = {
-  interactive: { kind: "bool", short: "i", help: "read lines: watch …, progress" },
-  prefix: { kind: "bool", help: "all keys that begin so" },
-  "prev-kv": { kind: "bool", help: "also print what the key held before" },
-  "progress-notify": { kind: "bool", help: "tell from time to time how far it is" },
-  rev: { kind: "integer", help: "first revision to tell" },
+  interactive: {
+    kind: "bool",
+    short: "i",
+    help: "read watch and progress commands from standard input",
+  },
+  prefix: { kind: "bool", help: "select all keys that start with the given key" },
+  "prev-kv": { kind: "bool", help: "also print the previous key and value" },
+  "progress-notify": { kind: "bool", help: "periodically print the current revision" },
+  rev: { kind: "integer", help: "revision at which the watch starts" },
 } as const satisfies FlagTable;
 
 type WatchFlags = FlagValues<typeof watchFlags>;

@@ -22,7 +22,7 @@ export class HotPrefixes {
 
   /** @returns the writes per second since the last call. */
   rates(): readonly { readonly prefix: string; readonly perSec: number }[] {
-    if (this.#failure !== "") return [{ prefix: `cannot be result: ${this.#failure}`, perSec: 0 }];
+    if (this.#failure !== "") return [{ prefix: `watch failed: ${this.#failure}`, perSec: 0 }];
     const sec = Math.max(0.001, (performance.now() - this.#sinceMs) / 1_000);
     const most = [...this.#counts].sort((a, b) => b[1] - a[1]).slice(0, shownMax);
     this.#counts = new Map();

@@ -103,7 +103,7 @@ export function screenLines({ rows, alarms, prefixes }: View, sortBy: string): r
   );
   return [
     ...tableLines(columns, reachable),
-    ...silent.map(({ endpoint, reason }) => `${endpoint}  no answer: ${reason}`),
+    ...silent.map(({ endpoint, reason }) => `${endpoint}  unreachable: ${reason}`),
     ...(own.length > 0 ? ["", ...tableLines(ownColumns, own)] : []),
     ...(alarms.length + errors.length > 0 ? ["", ...alarms, ...errors] : []),
     ...(prefixes ? ["", "WRITES/S  PREFIX", ...prefixes.map(prefixLine)] : []),
