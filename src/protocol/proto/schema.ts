@@ -1,0 +1,186 @@
+// A typed, descriptor-driven protobuf codec for messages off the hot path. A descriptor lists the
+// fields in the order of their numbers, starting at 1, and determines the TypeScript type.
+import { type LeaseId, noLease } from "../../base/brand.ts";
+import { copyBytes, emptyBytes, utf8Text } from "../../base/bytes.ts";
+import { writeHeader } from "./encodeResponses.ts";
+import { Malformed, Reader, WireType } from "./reader.ts";
+import type { AnswerHeader } from "./responses.ts";
+import type { Writer } from "./writer.ts";
+
+export interface Field<T> {
+  readonly wireType: number;
+  /** The value of an absent field. */
+  readonly zero: T;
+  read(reader: Reader, previous: T): T;
+  write(writer: Writer, tag: number, value: T): void;
+}
+
+type Descriptor<T> = { readonly [Name in keyof T]: Field<T[Name]> };
+type Decoder<T> = (bytes: Uint8Array) => T | Malformed;
+export type ValueOf<Type extends { readonly zero: unknown }> = Readonly<Type["zero"]>;
+
+export interface MessageType<T> extends Field<T> {
+  /** Byte strings in the result are views into the input, except for `ownedBytes`. */
+  readonly decode: Decoder<T>;
+  /** @returns a view into the writer. */
+  readonly encode: (writer: Writer, value: T) => Uint8Array;
+}
+
+function scalar<T>(zero: T, read: Field<T>["read"], write: Field<T>["write"]): Field<T> {
+  const isDelimited = typeof zero === "string" || zero instanceof Uint8Array;
+  return { wireType: isDelimited ? WireType.bytes : WireType.varint, zero, read, write };
+}
+
+const writeBool: Field<boolean>["write"] = (writer, tag, value) => writer.bool(tag, value);
+const writeInteger: Field<number>["write"] = (writer, tag, value) => writer.integer(tag, value);
+const writeId: Field<bigint>["write"] = (writer, tag, value) => writer.id(tag, value);
+const writeString: Field<string>["write"] = (writer, tag, value) => writer.string(tag, value);
+const writeBytes: Field<Uint8Array>["write"] = (writer, tag, value) => writer.bytes(tag, value);
+
+export const bool = scalar<boolean>(false, (reader) => reader.bool(), writeBool);
+/** Numbers that the enum does not define are preserved. */
+export const enumeration = scalar<number>(0, (reader) => reader.int32(), writeInteger);
+/** A 64-bit counter, clamped to the safe integers. */
+export const integer = scalar<number>(0, (reader) => reader.int64(), writeInteger);
+export const id = scalar<bigint>(0n, (reader) => reader.uint64Exact(), writeId);
+export const leaseId = scalar<LeaseId>(noLease, (reader) => reader.leaseId(), writeId);
+export const string = scalar<string>("", (reader) => reader.string(), writeString);
+/** A bytes field that contains text. Invalid UTF-8 is replaced, not rejected. */
+export const bytesAsText = scalar<string>("", (reader) => utf8Text(reader.bytes()), writeString);
+export const bytes = scalar(emptyBytes, (reader) => reader.bytes(), writeBytes);
+export const ownedBytes = scalar(emptyBytes, (reader) => copyBytes(reader.bytes()), writeBytes);
+/** A string that is written even if it is empty, as in lists and map keys. */
+export const presentString = scalar("", string.read, (writer, tag, value) =>
+  writer.stringPresent(tag, value),
+);
+export const strings = repeated(presentString);
+
+export function repeated<T>(item: Field<T>): Field<readonly T[]> {
+  return {
+    wireType: item.wireType,
+    get zero() {
+      return [];
+    },
+    read(reader, list) {
+      (list as T[]).push(item.read(reader, item.zero));
+      return list;
+    },
+    write(writer, tag, list) {
+      for (const value of list.toReversed()) item.write(writer, tag, value);
+    },
+  };
+}
+
+/** A message that may be absent. If it occurs twice, the last one applies unless `merge` is set. */
+export function optional<T>(type: MessageType<T>, { merge = false } = {}): Field<T | undefined> {
+  return {
+    wireType: type.wireType,
+    zero: undefined,
+    read: (reader, previous) => type.read(reader, (merge ? previous : undefined) ?? type.zero),
+    write: (writer, tag, value) => value !== undefined && type.write(writer, tag, value),
+  };
+}
+
+/** A field whose type in the program differs from its type on the wire. */
+export function mapped<Wire, T>(
+  field: Field<Wire>,
+  from: (value: Wire) => T,
+  to: (value: T) => Wire,
+): Field<T> {
+  return {
+    wireType: field.wireType,
+    zero: from(field.zero),
+    read: (reader) => from(field.read(reader, field.zero)),
+    write: (writer, tag, value) => field.write(writer, tag, to(value)),
+  };
+}
+
+export function message<T>(descriptor: Descriptor<T>): MessageType<T> {
+  const names = Object.keys(descriptor) as (keyof T)[];
+  const empty = (): T =>
+    Object.fromEntries(names.map((name) => [name, descriptor[name].zero])) as T;
+  const readFields = (reader: Reader, value: T): T => {
+    for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+      const name = names[(tag >>> 3) - 1];
+      if (name !== undefined && descriptor[name].wireType === (tag & 7)) {
+        value[name] = descriptor[name].read(reader, value[name]);
+      } else reader.skip(tag, names.length);
+    }
+    return value;
+  };
+  return {
+    wireType: WireType.bytes,
+    get zero() {
+      return empty();
+    },
+    read(reader, value) {
+      const outer = reader.enter();
+      readFields(reader, value);
+      reader.leave(outer);
+      return value;
+    },
+    write(writer, tag, value) {
+      const mark = writer.mark();
+      writeFields(writer, descriptor, value, 1);
+      writer.message(tag, mark);
+    },
+    decode(input) {
+      const reader = new Reader(input);
+      const value = readFields(reader, empty());
+      return reader.fault ?? value;
+    },
+    encode(writer, value) {
+      writeFields(writer, descriptor, value, 1);
+      return writer.finish();
+    },
+  };
+}
+
+/** The writer fills its buffer backwards, so the last field comes first. */
+function writeFields<T>(writer: Writer, descriptor: Descriptor<T>, value: T, first: number): void {
+  const names = Object.keys(descriptor) as (keyof T)[];
+  let number = first + names.length;
+  for (const name of names.reverse()) {
+    descriptor[name].write(writer, (--number << 3) | descriptor[name].wireType, value[name]);
+  }
+}
+
+const header = message({ clusterId: id, memberId: id, revision: integer, term: integer });
+
+export interface ResponseType<T, Decoded = T & { header: ValueOf<typeof header> }> {
+  readonly decode: Decoder<Decoded>;
+  /** @returns a view into the writer; without `head`, the response has no header. */
+  readonly encode: (writer: Writer, head: AnswerHeader | undefined, value: T) => Uint8Array;
+}
+
+/** A response: field 1 is the header, and the descriptor starts at field 2. */
+export function response<T>(descriptor: Descriptor<T>): ResponseType<T> {
+  return {
+    decode: message<object>({ header, ...descriptor }).decode as ResponseType<T>["decode"],
+    encode(writer, head, value) {
+      writeFields(writer, descriptor, value, 2);
+      if (head !== undefined) writeHeader(writer, head);
+      return writer.finish();
+    },
+  };
+}
+
+/** A response with one field after the header, represented by the value of that field. */
+export function singleResponse<T>(field: Field<T>): ResponseType<T, T> {
+  const type = response<{ value: T }>({ value: field });
+  return {
+    decode: decodeAs(type, ({ value }) => value),
+    encode: (writer, head, value) => type.encode(writer, head, { value }),
+  };
+}
+
+/** A decoder that converts valid messages. */
+export function decodeAs<T, Result>(
+  { decode }: { readonly decode: Decoder<T> },
+  convert: (value: T) => Result,
+): Decoder<Result> {
+  return (input) => {
+    const value = decode(input);
+    return value instanceof Malformed ? value : convert(value);
+  };
+}
