@@ -106,6 +106,8 @@ if (!isCurrent()) {
     ...(await bundleForNode()),
     ...(await bundleMember()),
     ...(await bundleCommand()),
+    ...(await bundleLibrary("jwt", ["fast-jwt"])),
+    ...(await bundleLibrary("x509", ["@peculiar/asn1-schema", "@peculiar/asn1-x509"])),
     ...(await bundleForBrowsers()),
     ...(await bundlePage()),
   ]);
@@ -222,6 +224,22 @@ async function bundleScript(name, entry, plugins = []) {
   });
   const file = readdirSync(folder).find((one) => one.startsWith(`${name}-`) && one.endsWith(".cjs"));
   return { path: `import.meta.dirname + "/${file}"`, licenses };
+}
+
+/** A script that src/server/libraries.ts loads at first use. */
+async function bundleLibrary(name, packages) {
+  const contents = packages.map((one) => `export * from "${one}";`).join("");
+  return await bundle({
+    stdin: { contents, resolveDir: resolve() },
+    entryNames: name,
+    outExtension: { ".js": ".cjs" },
+    format: "cjs",
+    platform: "node",
+    target: "node20",
+    minifyWhitespace: true,
+    lineLimit: 120,
+    sourcemap: false,
+  });
 }
 
 async function bundleForBrowsers() {

@@ -82,13 +82,15 @@ export function readCertificates(path: string): readonly X509Certificate[] {
     /^(X509 |TRUSTED )?CERTIFICATE$/.test(label),
   );
   if (blocks.length === 0 && bytes[0] !== 0x30) {
-    throw new CertificateFileError(path, "it contains no certificate");
+    throw new CertificateFileError(path, "the file contains no certificate");
   }
   try {
     const found = blocks.length === 0 ? [bytes] : blocks.map(pemBytes);
     return found.map((der) => new X509Certificate(der));
   } catch (error) {
-    throw new CertificateFileError(path, "it contains a damaged certificate", { cause: error });
+    throw new CertificateFileError(path, "the file contains a malformed certificate", {
+      cause: error,
+    });
   }
 }
 
@@ -103,7 +105,7 @@ export function readPair(certFile: string, keyFile: string): CertificatePair {
   if (own === undefined) {
     throw new CertificateFileError(
       keyFile,
-      `the private key does not belong to a certificate in ${certFile}`,
+      `the private key does not match any certificate in ${certFile}`,
     );
   }
   return {
@@ -131,7 +133,7 @@ function readKey(path: string): KeyObject {
   const blocks = pemBlocks(path, readBytes(path));
   const block = blocks.find(({ label }) => label.endsWith("PRIVATE KEY"));
   if (block === undefined)
-    throw new CertificateFileError(path, "it contains no private key in PEM");
+    throw new CertificateFileError(path, "the file contains no private key in PEM");
   if (block.label.startsWith("ENCRYPTED") || /^Proc-Type:.*ENCRYPTED/m.test(block.text)) {
     throw new CertificateFileError(
       path,
@@ -141,6 +143,6 @@ function readKey(path: string): KeyObject {
   try {
     return createPrivateKey(block.text);
   } catch (error) {
-    throw new CertificateFileError(path, "its private key is damaged", { cause: error });
+    throw new CertificateFileError(path, "the private key is malformed", { cause: error });
   }
 }

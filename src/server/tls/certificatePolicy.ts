@@ -2,6 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { commonNameOf, remoteCertificate, remoteChain } from "./remoteCertificate.ts";
 import type { TlsFiles } from "./tlsFiles.ts";
 
 /** Rules for the certificates of callers. */
@@ -34,32 +35,48 @@ export function asksCallers(rules: CallerRules): boolean {
 export function callerFault(
   socket: TLSSocket,
   files: Pick<TlsFiles, "issuers" | "revocationFault">,
-  { allowedCn, allowedHostname }: CallerRules,
+  { allowedCn, allowedHostname, crlFile }: CallerRules,
 ): string | undefined {
-  const shown = certificatesOf(socket);
-  const [certificate] = shown;
+  const certificate = remoteCertificate(socket);
   if (certificate === undefined) return "client didn't provide a certificate";
-  if (!socket.authorized && !isGoodForGo(socket, certificate, files.issuers)) {
-    return `client certificate is not good: ${reasonOf(socket)}`;
+  if (!socket.authorized && !isAcceptedByGo(socket, certificate, files.issuers)) {
+    return `failed to verify client certificate: ${reasonOf(socket)}`;
   }
-  const revocationFault = files.revocationFault(shown);
+  const revocationFault = crlFile === undefined ? undefined : checkRevocation(socket, files);
   if (revocationFault !== undefined) return revocationFault;
   const isAllowed =
-    (allowedCn === undefined || partsOf(allowedCn).includes(commonName(socket))) &&
+    (allowedCn === undefined || hasCommonName(socket, partsOf(allowedCn))) &&
     (allowedHostname === undefined ||
       partsOf(allowedHostname).some((host) => isFor(certificate, host)));
   return isAllowed ? undefined : "client certificate authentication failed";
 }
 
-/** Certificates in the order in which the caller sent them: its own, then those of its issuers. */
-function certificatesOf(socket: TLSSocket): readonly X509Certificate[] {
-  const found: X509Certificate[] = [];
-  let next = socket.getPeerX509Certificate();
-  while (next !== undefined) {
-    found.push(next);
-    next = next.issuerCertificate;
+function checkRevocation(
+  socket: TLSSocket,
+  files: Pick<TlsFiles, "issuers" | "revocationFault">,
+): string | undefined {
+  const chain = remoteChain(socket);
+  if (!leadsToIssuer(chain, files.issuers)) {
+    return "cannot check revocation: the client's certificates must form one chain to a trusted CA";
   }
-  return found;
+  // A root chooses its own serial number, which may equal one that it has issued and revoked.
+  return files.revocationFault(chain.filter((one, at) => at === 0 || !one.checkIssued(one)));
+}
+
+/** Otherwise another certificate with the same name could take the place of a revoked issuer. */
+function leadsToIssuer(
+  chain: readonly X509Certificate[],
+  issuers: readonly X509Certificate[],
+): boolean {
+  for (const [at, certificate] of chain.entries()) {
+    if (issuers.some((ca) => ca.raw.equals(certificate.raw) || isSignedBy(certificate, ca)))
+      return true;
+    const next = chain[at + 1];
+    // Without a list of our own, Node.js has appended the root from its built-in list.
+    if (next === undefined) return issuers.length === 0 && certificate.checkIssued(certificate);
+    if (!isValidNow(next) || !certificate.verify(next.publicKey)) return false;
+  }
+  return false;
 }
 
 /**
@@ -67,13 +84,13 @@ function certificatesOf(socket: TLSSocket): readonly X509Certificate[] {
  * issuers contains itself, without its issuer; and one whose key usage lacks digitalSignature, as
  * the openssl recipe in the manual of Kubernetes makes them.
  */
-function isGoodForGo(
+function isAcceptedByGo(
   { authorizationError }: TLSSocket,
   certificate: X509Certificate,
   issuers: readonly X509Certificate[],
 ): boolean {
   const { keyUsage: extendedUsages = clientUsages } = certificate;
-  if (!isOfToday(certificate) || !extendedUsages.some((id) => clientUsages.includes(id))) {
+  if (!isValidNow(certificate) || !extendedUsages.some((id) => clientUsages.includes(id))) {
     return false;
   }
   const isOnlyPurpose = `${authorizationError}` === invalidPurpose;
@@ -85,22 +102,25 @@ function isGoodForGo(
 
 const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
   issuer.ca &&
-  isOfToday(issuer) &&
+  isValidNow(issuer) &&
   certificate.checkIssued(issuer) &&
   certificate.verify(issuer.publicKey);
 
-function isOfToday({ validFrom, validTo }: X509Certificate): boolean {
+function isValidNow({ validFrom, validTo }: X509Certificate): boolean {
   const now = Date.now();
   return Date.parse(validFrom) <= now && now <= Date.parse(validTo);
 }
 
 function reasonOf({ authorizationError }: TLSSocket): string {
   return `${authorizationError}` === invalidPurpose
-    ? "INVALID_PURPOSE: its extended key usage must name clientAuth; if its key usage leaves out digitalSignature, the trusted file must hold its very issuer"
+    ? "INVALID_PURPOSE: the extended key usage must include clientAuth; if the key usage omits digitalSignature, the trusted CA file must contain the direct issuer"
     : `${authorizationError}`;
 }
 
-const commonName = (socket: TLSSocket): string => `${socket.getPeerCertificate().subject?.CN}`;
+function hasCommonName(socket: TLSSocket, allowed: readonly string[]): boolean {
+  const name = commonNameOf(socket.getPeerCertificate().subject);
+  return name !== undefined && allowed.includes(name);
+}
 
 /** As in Go: the common name is no host name, and `*` stands for a whole label. */
 function isFor(certificate: X509Certificate, host: string): boolean {

@@ -1,6 +1,7 @@
 // TLS for clients, on connections that were accepted elsewhere.
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
+import { commonNameOf } from "./remoteCertificate.ts";
 import { type CallerGateOptions, TlsAcceptor } from "./tlsAcceptor.ts";
 
 export interface ClientTlsServerOptions extends CallerGateOptions {
@@ -30,7 +31,11 @@ export class ClientTlsServer {
     });
     gate.guard(this.#server);
     this.#server.on("secureConnection", (socket) => {
-      if (!socket.destroyed) onSecure(socket, namesUsers ? commonNameOf(socket) : undefined);
+      if (!socket.destroyed)
+        onSecure(
+          socket,
+          namesUsers ? commonNameOf(socket.getPeerCertificate().subject) : undefined,
+        );
     });
   }
 
@@ -38,10 +43,4 @@ export class ClientTlsServer {
   accept(socket: Socket): void {
     this.#server.emit("connection", socket);
   }
-}
-
-function commonNameOf(socket: TLSSocket): string | undefined {
-  // Several names are a list, which identifies no user.
-  const name: unknown = socket.getPeerCertificate().subject?.CN;
-  return typeof name === "string" ? name : undefined;
 }

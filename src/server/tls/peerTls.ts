@@ -5,6 +5,7 @@ import { type ConnectionOptions, TLSSocket } from "node:tls";
 import type { Log } from "../../base/ports.ts";
 import { steadyClock } from "../transport/steadyClock.ts";
 import { callerAddressFault } from "./peerAddress.ts";
+import { remoteCertificate } from "./remoteCertificate.ts";
 import { type AutoTls, type ServerTlsSettings, TlsAcceptor } from "./tlsAcceptor.ts";
 import { TlsFiles, type TlsSource } from "./tlsFiles.ts";
 
@@ -43,12 +44,12 @@ export class PeerTls {
     const isAsked = this.gate.asksCallers && !this.#fromAnywhere;
     if (!isAsked || !(socket instanceof TLSSocket)) return undefined;
     const { remoteAddress } = socket;
-    const certificate = socket.getPeerX509Certificate();
-    if (remoteAddress === undefined || certificate === undefined) return "the connection is gone";
+    const certificate = remoteCertificate(socket);
+    if (remoteAddress === undefined || certificate === undefined) return "connection closed";
     // Node throws for names that it cannot parse.
     const why = await callerAddressFault(certificate, remoteAddress).catch((error) => `${error}`);
     if (why === undefined) return undefined;
-    const fault = `${why} (${skipFlag} lets it in)`;
+    const fault = `${why} (${skipFlag} disables this check)`;
     this.gate.warn(socket, fault);
     return fault;
   }
@@ -64,8 +65,8 @@ export class PeerTls {
 }
 
 function forCalls(settings: PeerTlsSettings | AutoTls): TlsSource {
-  if ("auto" in settings) return { ...settings, judges: false };
+  if ("auto" in settings) return { ...settings, verifiesRemote: false };
   const { clientCertFile = settings.certFile, clientKeyFile = settings.keyFile } = settings;
   const { crlFile: _callersOnly, ...both } = settings;
-  return { ...both, certFile: clientCertFile, keyFile: clientKeyFile, judges: true };
+  return { ...both, certFile: clientCertFile, keyFile: clientKeyFile, verifiesRemote: true };
 }

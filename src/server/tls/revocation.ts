@@ -1,14 +1,13 @@
 // Certificate revocation lists (RFC 5280, section 5), used as in etcd: serials are looked up, but
 // neither the age nor the signature of a list is checked.
 import type { X509Certificate } from "node:crypto";
+import type { Name } from "@peculiar/asn1-x509";
+import { loadX509 } from "../libraries.ts";
 import { CertificateFileError, pemBlocks, pemBytes, readBytes } from "./certificateFiles.ts";
-import { DerTag, type DerValue, derSequence, derValues } from "./der.ts";
 
 interface RevocationList {
-  /** DER of the issuer's name, as latin1 text. */
   readonly issuer: string;
-  /** In hexadecimal, as in `X509Certificate`. */
-  readonly serials: ReadonlySet<string>;
+  readonly serials: ReadonlySet<bigint>;
 }
 
 export class RevocationLists {
@@ -29,68 +28,58 @@ export class RevocationLists {
       const found = blocks.length === 0 ? [bytes] : blocks.map(pemBytes);
       return new RevocationLists(found.map(listOf));
     } catch (error) {
-      throw new CertificateFileError(path, "it is not a revocation list", { cause: error });
+      throw new CertificateFileError(
+        path,
+        "not a certificate revocation list in PEM or DER format",
+        { cause: error },
+      );
     }
   }
 
   /**
-   * @param shown the other side's certificate, then those of its issuers, if any.
+   * @param chain the other side's certificate, then those of its issuers, if any.
    * @returns the first revoked one.
    */
-  revokedOf(shown: readonly X509Certificate[]): X509Certificate | undefined {
-    return shown.find((certificate, at) => this.#isRevoked(certificate, at === 0));
+  revokedOf(chain: readonly X509Certificate[]): X509Certificate | undefined {
+    return chain.find((certificate, at) => this.#isRevoked(certificate, at === 0));
   }
 
   // Serials are unique only for one issuer, so its own lists decide if there are any. Otherwise any
   // list with the serial revokes the certificate itself, as in etcd.
   #isRevoked(certificate: X509Certificate, isFirst: boolean): boolean {
+    const serial = serialOf(certificate);
+    const matches = this.#lists.filter(({ serials }) => serials.has(serial));
+    if (matches.length === 0) return false;
     const issuer = issuerOf(certificate);
-    const own = this.#lists.filter((list) => list.issuer === issuer);
-    const isAny = issuer === undefined || (own.length === 0 && isFirst);
-    return (isAny ? this.#lists : own).some(({ serials }) => serials.has(certificate.serialNumber));
+    const isOwn = (list: RevocationList): boolean => list.issuer === issuer;
+    return issuer === undefined || matches.some(isOwn) || (isFirst && !this.#lists.some(isOwn));
   }
 }
 
-/** @returns undefined for a certificate that OpenSSL accepts although it is not valid DER. */
+const serialOf = ({ serialNumber: hex }: X509Certificate): bigint =>
+  hex.startsWith("-") ? -BigInt(`0x${hex.slice(1)}`) : BigInt(`0x${hex}`);
+
+/** @returns undefined for a certificate that OpenSSL accepts although it is malformed. */
 function issuerOf({ raw }: X509Certificate): string | undefined {
+  const { AsnConvert, Certificate } = loadX509();
   try {
-    return issuerIn(bodyOf(raw));
-  } catch (error) {
-    if (error instanceof RangeError) return undefined;
-    throw error;
+    return nameKey(AsnConvert.parse(raw, Certificate).tbsCertificate.issuer);
+  } catch {
+    return undefined;
   }
 }
 
-// TBSCertList: [version], signature, issuer, thisUpdate, [nextUpdate], [revoked certificates], [extensions].
 function listOf(der: Buffer): RevocationList {
-  const body = bodyOf(der);
-  const [, , thisUpdate, ...more] = body.filter(({ tag }) => tag !== DerTag.integer);
-  if (thisUpdate?.tag !== DerTag.utcTime && thisUpdate?.tag !== DerTag.generalizedTime) {
-    throw new RangeError("it has no time");
-  }
-  const revoked = more.find(({ tag }) => tag === DerTag.sequence);
-  const entries = revoked === undefined ? [] : derSequence(revoked);
-  return { issuer: issuerIn(body), serials: new Set(entries.map(serialIn)) };
+  const { AsnConvert, CertificateList } = loadX509();
+  // The default limits would reject a list with more than about 3,000 entries.
+  const berOptions = { maxNodes: der.length, maxContentLength: der.length };
+  const { tbsCertList } = AsnConvert.parse(der, CertificateList, { berOptions });
+  const serials = (tbsCertList.revokedCertificates ?? []).map(({ userCertificate: bytes }) =>
+    BigInt.asIntN(8 * bytes.byteLength, BigInt(`0x${Buffer.from(bytes).toString("hex")}`)),
+  );
+  return { issuer: nameKey(tbsCertList.issuer), serials: new Set(serials) };
 }
 
-/** The signed part, which comes first in both certificates and lists. */
-function bodyOf(der: Buffer): readonly DerValue[] {
-  const [signed] = derValues(der);
-  return derSequence(derSequence(signed)[0]);
-}
-
-/** In both, the signature algorithm and the issuer are the first two sequences. */
-function issuerIn(body: readonly DerValue[]): string {
-  const [, issuer] = body.filter(({ tag }) => tag === DerTag.sequence);
-  if (issuer === undefined) throw new RangeError("it has no issuer");
-  return issuer.whole.toString("latin1");
-}
-
-function serialIn(entry: DerValue): string {
-  const [serial] = derSequence(entry);
-  if (serial?.tag !== DerTag.integer) throw new RangeError("a serial is missing");
-  return serial.content
-    .toString("hex")
-    .toUpperCase()
-    .replace(/^(00)+(?=.)/, "");
-}
+/** Equal for equal names, whichever ASN.1 string types encode them. */
+const nameKey = (name: Name): string =>
+  JSON.stringify([...name].map((part) => [...part].map(({ type, value }) => `${type}=${value}`)));

@@ -1,11 +1,13 @@
 // The TLS side of a server, for clients and peers alike: reloads certificates while it runs, and
 // checks those of callers.
+import type { Socket } from "node:net";
 import type { Server, TLSSocket, TlsOptions } from "node:tls";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
 import { asksCallers, type CallerRules, callerFault } from "./certificatePolicy.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
+import { commonNameOf } from "./remoteCertificate.ts";
 import { TlsFiles } from "./tlsFiles.ts";
 
 /** Paths of files, which are read again when they change, and the rules for callers. */
@@ -41,7 +43,7 @@ export class TlsAcceptor {
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
   constructor({ settings, log, clock }: CallerGateOptions) {
     this.#rules = "auto" in settings || !asksCallers(settings) ? undefined : settings;
-    this.#files = new TlsFiles({ ...settings, judges: this.asksCallers }, log);
+    this.#files = new TlsFiles({ ...settings, verifiesRemote: this.asksCallers }, log);
     this.#rejections = new RateLimitedLog(log, clock);
   }
 
@@ -62,7 +64,9 @@ export class TlsAcceptor {
   /** Call it before adding other listeners: they then see that a rejected socket is destroyed. */
   guard(server: Server): void {
     let { generation } = this.#files;
-    server.prependListener("connection", () => {
+    server.prependListener("connection", (socket: Socket) => {
+      // Node.js caches the address at its first use, and cannot get it from a closed socket.
+      void socket.remoteAddress;
       this.#files.refresh();
       if (generation === this.#files.generation) return;
       generation = this.#files.generation;
@@ -77,15 +81,15 @@ export class TlsAcceptor {
 
   /** Rate-limited, since any caller can cause it. */
   warn(socket: TLSSocket, error: string): void {
-    const from = `${socket.remoteAddress}`;
+    const from = remoteAddressOf(socket);
     const { subject, issuer, serialNumber } = socket.getPeerCertificate() ?? {};
     this.#rejections.warn(`${from} ${error}`, "rejected connection", {
       "remote-addr": from,
       "server-name": `${socket.servername || ""}`,
       error,
       ...(serialNumber !== undefined && {
-        subject: `${subject?.CN}`,
-        issuer: `${issuer?.CN}`,
+        subject: commonNameOf(subject) ?? "",
+        issuer: commonNameOf(issuer) ?? "",
         serial: serialNumber,
       }),
     });
@@ -96,3 +100,7 @@ export class TlsAcceptor {
     socket.destroy();
   }
 }
+
+/** After a failed handshake only the TCP socket has the address, and no public API leads to it. */
+const remoteAddressOf = (socket: TLSSocket & { readonly _parent?: Socket | null }): string =>
+  socket.remoteAddress ?? socket._parent?.remoteAddress ?? "unknown";

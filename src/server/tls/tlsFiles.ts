@@ -1,5 +1,5 @@
 // A TLS context from files, rebuilt when they change.
-import type { X509Certificate } from "node:crypto";
+import { constants, type X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import type { Log } from "../../base/ports.ts";
@@ -14,7 +14,7 @@ export interface TlsSource extends TlsLimits {
   readonly keyFile?: string | undefined;
   readonly own?: CertificatePair | undefined;
   /** Whether the other side's certificate is checked. */
-  readonly judges: boolean;
+  readonly verifiesRemote: boolean;
   /** File of trusted issuers; missing: the system's. */
   readonly trustedCaFile?: string | undefined;
   /** File of revocation lists. */
@@ -59,10 +59,7 @@ export class TlsFiles {
     return this.#contents.issuers;
   }
 
-  /**
-   * Increases when servers must apply `settings` again. That also ends earlier TLS sessions: a
-   * resumed session shows no issuers, and these may have been revoked since.
-   */
+  /** Increases when servers must apply `settings` again, which also ends earlier TLS sessions. */
   get generation(): number {
     return this.#generation;
   }
@@ -88,17 +85,17 @@ export class TlsFiles {
     if (this.#revoked instanceof CertificateFileError) {
       const why = this.#revoked.message;
       this.#log.error(
-        "cannot read the revocation lists: new connections are refused until they can be read",
+        "failed to read the CRL file; rejecting new connections until it is readable",
         { why },
       );
     }
     try {
       this.#contents = read(this.#source);
-      this.#log.info("read the certificates again");
+      this.#log.info("reloaded TLS certificates");
     } catch (error) {
       // A certificate may be replaced some moments before its key.
       const why = error instanceof Error ? error.message : `${error}`;
-      this.#log.error("cannot read the certificates: the previous ones stay in use", { why });
+      this.#log.error("failed to reload TLS certificates; keeping the previous ones", { why });
     }
   }
 }
@@ -113,9 +110,9 @@ function listsOf({ crlFile }: TlsSource): RevocationLists | CertificateFileError
 }
 
 function read(source: TlsSource): Contents {
-  const { certFile, keyFile, own, judges, trustedCaFile, cipherSuites = [] } = source;
+  const { certFile, keyFile, own, verifiesRemote, trustedCaFile, cipherSuites = [] } = source;
   const pair = certFile !== undefined && keyFile !== undefined ? readPair(certFile, keyFile) : own;
-  const issuers = judges ? issuersOf(trustedCaFile) : [];
+  const issuers = verifiesRemote ? issuersOf(trustedCaFile) : [];
   const settings: SecureContextOptions = {
     ...pair,
     // Node's servers ignore this option; `asAnchors` has the same effect, except for a certificate
@@ -125,6 +122,8 @@ function read(source: TlsSource): Contents {
       ciphers: opensslCiphers(cipherSuites),
       honorCipherOrder: true,
     }),
+    // A resumed session has no chain, so a revoked intermediate would go unnoticed.
+    ...(source.crlFile !== undefined && { secureOptions: constants.SSL_OP_NO_TICKET }),
     minVersion: source.minVersion ?? "TLSv1.2",
     ...(source.maxVersion !== undefined && { maxVersion: source.maxVersion }),
   };

@@ -93,20 +93,26 @@ test("files that cannot be used are refused by their names", { skip }, () => {
   const rows: readonly [read: () => unknown, message: RegExp][] = [
     [() => readPair(folder.file("none"), key), /none: no such file or directory$/],
     [() => readPair(folder.path, key), /^\S+: illegal operation on a directory$/],
-    [() => readPair(junk, key), /junk: it contains no certificate$/],
-    [() => readPair(damaged, key), /damaged: it contains a damaged certificate$/],
+    [() => readPair(junk, key), /junk: the file contains no certificate$/],
+    [() => readPair(damaged, key), /damaged: the file contains a malformed certificate$/],
     [() => readPair(cut, key), /cut: a PEM block has no END line$/],
     [() => readPair(utf32, key), /utf32: the file is UTF-32: save it as UTF-8$/],
     [() => RevocationLists.read(half), /half: a PEM block has no END line$/],
-    [() => readPair(cert, cert), /own\.crt: it contains no private key in PEM$/],
+    [() => readPair(cert, cert), /own\.crt: the file contains no private key in PEM$/],
     [() => readPair(cert, pkcs8), /pkcs8: the private key is encrypted/],
     [() => readPair(cert, legacy), /legacy: the private key is encrypted/],
     [
       () => readPair(cert, other.key),
-      /other\.key: the private key does not belong to a certificate in .*own\.crt$/,
+      /other\.key: the private key does not match any certificate in .*own\.crt$/,
     ],
-    [() => RevocationLists.read(junk), /junk: it is not a revocation list$/],
-    [() => RevocationLists.read(cert), /own\.crt: it is not a revocation list$/],
+    [
+      () => RevocationLists.read(junk),
+      /junk: not a certificate revocation list in PEM or DER format$/,
+    ],
+    [
+      () => RevocationLists.read(cert),
+      /own\.crt: not a certificate revocation list in PEM or DER format$/,
+    ],
   ];
   for (const [read, message] of rows) {
     assert.throws(read, { name: "CertificateFileError", message });

@@ -1,12 +1,15 @@
 // Whom certificates let in: the same callers knock at a clients' and at a peers' door with the same files.
 import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
 import { copyFileSync, readFileSync, rmSync, utimesSync } from "node:fs";
+import { createConnection } from "node:net";
 import { type TestContext, test } from "node:test";
-import { type ConnectionOptions, connect } from "node:tls";
-import { silentLog } from "../../../src/base/ports.ts";
+import { type ConnectionOptions, connect, TLSSocket } from "node:tls";
+import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { PeerTls, type PeerTlsSettings } from "../../../src/server/tls/peerTls.ts";
+import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
 import {
   CertificateFolder,
@@ -27,7 +30,7 @@ interface Caller extends Issued {
 type Callers = Readonly<Record<string, Caller>>;
 
 /** @returns a question: who of these gets in, at each door. Who comes again resumes its session. */
-async function openDoors(
+async function openListeners(
   t: TestContext,
   { cert, key }: Issued,
   rules: Rules,
@@ -117,8 +120,8 @@ test("any certificate among the trusted ones ends a chain, as in etcd", { skip }
     ["DER", folder.file("der"), all],
   ];
   for (const [why, trustedCaFile, wanted] of rows) {
-    const whoGetsIn = await openDoors(t, leaf, { trustedCaFile });
-    assert.deepEqual(await whoGetsIn(callers), atBoth(...wanted), why);
+    const acceptedOf = await openListeners(t, leaf, { trustedCaFile });
+    assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), why);
   }
 });
 
@@ -142,8 +145,8 @@ test("serials on a revocation list are kept out, and nobody else", { skip }, asy
     ["one with the intermediate itself", ofMiddle, ["other"]],
   ];
   for (const [why, crlFile, wanted] of rows) {
-    const whoGetsIn = await openDoors(t, good, { trustedCaFile: folder.ca.cert, crlFile });
-    assert.deepEqual(await whoGetsIn(callers), atBoth(...wanted), why);
+    const acceptedOf = await openListeners(t, good, { trustedCaFile: folder.ca.cert, crlFile });
+    assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), why);
   }
 });
 
@@ -162,18 +165,18 @@ test("a list that changes counts from then on, and nobody gets in without", { sk
     utimesSync(crlFile, count, count);
   };
   use(folder.revocationList("first", { revoked: [one] }), 1);
-  const whoGetsIn = await openDoors(t, one, { trustedCaFile: folder.ca.cert, crlFile });
-  assert.deepEqual(await whoGetsIn(callers), atBoth("two", "far"));
+  const acceptedOf = await openListeners(t, one, { trustedCaFile: folder.ca.cert, crlFile });
+  assert.deepEqual(await acceptedOf(callers), atBoth("two", "far"));
   use(folder.revocationList("second", { revoked: [two] }), 2);
-  assert.deepEqual(await whoGetsIn(callers), atBoth("one", "far"));
+  assert.deepEqual(await acceptedOf(callers), atBoth("one", "far"));
   use(folder.revocationList("third", { revoked: [middle] }), 3);
-  assert.deepEqual(await whoGetsIn(callers), atBoth("one", "two"));
+  assert.deepEqual(await acceptedOf(callers), atBoth("one", "two"));
   use(one.cert, 4);
-  assert.deepEqual(await whoGetsIn(callers), [], "it is no list");
+  assert.deepEqual(await acceptedOf(callers), [], "it is no list");
   rmSync(crlFile);
-  assert.deepEqual(await whoGetsIn(callers), [], "it is gone");
+  assert.deepEqual(await acceptedOf(callers), [], "it is gone");
   use(folder.file("first"), 5);
-  assert.deepEqual(await whoGetsIn(callers), atBoth("two", "far"));
+  assert.deepEqual(await acceptedOf(callers), atBoth("two", "far"));
 });
 
 test("serials count for the issuer that has a list, where two issuers use the same", {
@@ -190,8 +193,11 @@ test("serials count for the issuer that has a list, where two issuers use the sa
     folder.revocationList("other.crl", { by: other, revoked: [] }),
   ];
   const trustedCaFile = join("issuers", one.cert, other.cert);
-  const whoGetsIn = await openDoors(t, bad, { trustedCaFile, crlFile: join("lists", ...lists) });
-  assert.deepEqual(await whoGetsIn({ bad, good }), atBoth("good"));
+  const acceptedOf = await openListeners(t, bad, {
+    trustedCaFile,
+    crlFile: join("lists", ...lists),
+  });
+  assert.deepEqual(await acceptedOf({ bad, good }), atBoth("good"));
 });
 
 test("without a file of issuers those count that the system trusts", { skip }, async (t) => {
@@ -204,8 +210,8 @@ test("without a file of issuers those count that the system trusts", { skip }, a
     else process.env.SSL_CERT_FILE = before;
   });
   process.env.SSL_CERT_FILE = folder.ca.cert;
-  const whoGetsIn = await openDoors(t, callers.known, {});
-  assert.deepEqual(await whoGetsIn(callers), atBoth("known"));
+  const acceptedOf = await openListeners(t, callers.known, {});
+  assert.deepEqual(await acceptedOf(callers), atBoth("known"));
 });
 
 test("names of hosts that callers must have, one of several", { skip }, async (t) => {
@@ -226,8 +232,8 @@ test("names of hosts that callers must have, one of several", { skip }, async (t
   ];
   const rules = { trustedCaFile: folder.ca.cert, fromAnywhere: true };
   for (const [allowedHostname, wanted] of rows) {
-    const whoGetsIn = await openDoors(t, callers.name, { ...rules, allowedHostname });
-    assert.deepEqual(await whoGetsIn(callers), atBoth(...wanted), allowedHostname);
+    const acceptedOf = await openListeners(t, callers.name, { ...rules, allowedHostname });
+    assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), allowedHostname);
   }
 });
 
@@ -246,8 +252,8 @@ test("what a certificate may be used for counts as in Go", { skip }, async (t) =
     "encipherment of a server": issue("server2", `${encipherment}\nextendedKeyUsage=serverAuth`),
     "encipherment of a stranger": issue("stranger", encipherment, foreign.ca),
   };
-  const whoGetsIn = await openDoors(t, callers.none, { trustedCaFile: folder.ca.cert });
-  assert.deepEqual(await whoGetsIn(callers), atBoth("none", "client", "any", "encipherment"));
+  const acceptedOf = await openListeners(t, callers.none, { trustedCaFile: folder.ca.cert });
+  assert.deepEqual(await acceptedOf(callers), atBoth("none", "client", "any", "encipherment"));
 });
 
 test("versions and cipher suites hold at both doors", { skip }, async (t) => {
@@ -266,7 +272,80 @@ test("versions and cipher suites hold at both doors", { skip }, async (t) => {
     ],
   ];
   for (const [rules, offer, wanted] of rows) {
-    const whoGetsIn = await openDoors(t, callers.one, { trustedCaFile: folder.ca.cert, ...rules });
-    assert.deepEqual(await whoGetsIn(callers, offer), wanted, JSON.stringify([rules, offer]));
+    const acceptedOf = await openListeners(t, callers.one, {
+      trustedCaFile: folder.ca.cert,
+      ...rules,
+    });
+    assert.deepEqual(await acceptedOf(callers, offer), wanted, JSON.stringify([rules, offer]));
   }
+});
+
+test("serial numbers are compared by value, including zero", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  const revoked = [0, 1, 128, 4096].map((serial) => folder.issue(`n${serial}`, { serial }));
+  const good = folder.issue("good", { serial: -128 });
+  const rules = { trustedCaFile: folder.ca.cert, crlFile: folder.revoke(...revoked) };
+  const acceptedOf = await openListeners(t, good, rules);
+  assert.deepEqual(
+    await acceptedOf({ ...Object.fromEntries(revoked.entries()), good }),
+    atBoth("good"),
+  );
+});
+
+test("a revoked intermediate is rejected in any order and on reconnection", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  const [middle, other] = [folder.authority("middle"), folder.authority("other")];
+  const leaf = folder.issue("leaf", { by: middle });
+  const callers = {
+    ordered: { ...leaf, with: [middle] },
+    unordered: { ...leaf, with: [other, folder.ca, middle] },
+    good: { ...folder.issue("good", { by: other }), with: [folder.ca, other] },
+  };
+  const rules = { trustedCaFile: folder.ca.cert, crlFile: folder.revoke(middle) };
+  const acceptedOf = await openListeners(t, leaf, rules);
+  for (const maxVersion of ["TLSv1.2", "TLSv1.2", "TLSv1.3", "TLSv1.3"] as const) {
+    assert.deepEqual(await acceptedOf(callers, { maxVersion }), atBoth("good"));
+  }
+});
+
+test("the last common name counts, and the leaking API of Node.js is unused", {
+  skip,
+}, async (t) => {
+  using folder = new CertificateFolder();
+  const issue = (name: string, subject: string): Issued => {
+    const issued = folder.issue(name);
+    folder.openssl(`req -new -key ${name}.key -subj ${subject} -out request`);
+    folder.openssl(`x509 -req -in request -CA ca.crt -CAkey ca.key -out ${name}.crt`);
+    return issued;
+  };
+  const leaking = t.mock.method(TLSSocket.prototype, "getPeerX509Certificate");
+  const callers = {
+    last: issue("last", "/CN=Users/CN=alice"),
+    first: issue("first", "/CN=alice/CN=Users"),
+    none: issue("none", "/O=alice"),
+  };
+  const rules = {
+    trustedCaFile: folder.ca.cert,
+    crlFile: folder.revoke(),
+    allowedCn: "alice,undefined",
+  };
+  const acceptedOf = await openListeners(t, callers.last, rules);
+  assert.deepEqual(await acceptedOf(callers), atBoth("last"));
+  assert.equal(leaking.mock.callCount(), 0);
+});
+
+test("an aborted handshake is logged with the remote address", async (t) => {
+  const warnings = new EventEmitter();
+  const log: Log = { ...silentLog, warn: (...line) => void warnings.emit("line", ...line) };
+  const tls = new PeerTls({ auto: true, own: makeCertificate(["localhost"], Date.now()) }, log);
+  const peers = await listenForPeers(
+    { accept: () => assert.fail("unexpected upgrade") },
+    { host: "127.0.0.1", port: 0, tls },
+  );
+  t.after(() => peers.close());
+  createConnection(peers.port, "127.0.0.1")
+    .resume()
+    .end(Buffer.of(0x16, 3, 1));
+  const [message, fields] = await once(warnings, "line");
+  assert.deepEqual([message, fields["remote-addr"]], ["rejected connection", "127.0.0.1"]);
 });

@@ -1,0 +1,23 @@
+// Reads the certificates of a connection's remote end. Do not use `getPeerX509Certificate()`: on
+// Node.js 20 it leaks the chain of every connection.
+import { X509Certificate } from "node:crypto";
+import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:tls";
+
+export function remoteCertificate(socket: TLSSocket): X509Certificate | undefined {
+  const raw: Buffer | undefined = socket.getPeerCertificate()?.raw;
+  return raw && new X509Certificate(raw);
+}
+
+/** The remote certificate, then its issuers. Node.js links them by name, without verifying them. */
+export function remoteChain(socket: TLSSocket): readonly X509Certificate[] {
+  const chain = new Set<DetailedPeerCertificate>();
+  let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
+  // A root is its own issuer.
+  for (; next?.raw !== undefined && !chain.has(next); next = next.issuerCertificate)
+    chain.add(next);
+  return [...chain].map(({ raw }) => new X509Certificate(raw));
+}
+
+/** As in Go, the last of several common names counts. */
+export const commonNameOf = (name: PeerCertificate["subject"] | undefined): string | undefined =>
+  [name?.CN].flat().at(-1);
