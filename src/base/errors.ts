@@ -1,4 +1,4 @@
-// All refusals in one place. Codes and texts are exactly etcd's, since clients match them.
+// All errors that clients receive. Codes and texts are exactly etcd's, since clients match them.
 
 /** gRPC status codes. */
 export const StatusCode = {
@@ -43,7 +43,7 @@ export const statusNames: readonly string[] = [
   "Unauthenticated",
 ];
 
-/** A refused request; the client receives `code` and `message` unchanged. */
+/** A failed request; the client receives `code` and `message` unchanged. */
 export class EtcdError extends Error {
   override readonly name = "EtcdError";
   readonly code: StatusCode;
@@ -54,8 +54,8 @@ export class EtcdError extends Error {
   }
 }
 
-// Refusals are ordinary answers: one shared object each, created without a stack trace.
-function refusal(code: StatusCode, message: string): EtcdError {
+// Errors are ordinary responses: one shared object each, created without a stack trace.
+function statusError(code: StatusCode, message: string): EtcdError {
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 0;
   const error = new EtcdError(code, message);
@@ -67,69 +67,78 @@ const { invalidArgument, notFound, failedPrecondition, outOfRange } = StatusCode
 const { resourceExhausted, unavailable, unknown, unimplemented, dataLoss } = StatusCode;
 
 // Key-value.
-export const errEmptyKey = refusal(invalidArgument, "etcdserver: key is not provided");
-export const errKeyNotFound = refusal(invalidArgument, "etcdserver: key not found");
-export const errValueProvided = refusal(invalidArgument, "etcdserver: value is provided");
-export const errLeaseProvided = refusal(invalidArgument, "etcdserver: lease is provided");
-export const errTooManyOps = refusal(
+export const errEmptyKey = statusError(invalidArgument, "etcdserver: key is not provided");
+export const errKeyNotFound = statusError(invalidArgument, "etcdserver: key not found");
+export const errValueProvided = statusError(invalidArgument, "etcdserver: value is provided");
+export const errLeaseProvided = statusError(invalidArgument, "etcdserver: lease is provided");
+export const errTooManyOps = statusError(
   invalidArgument,
   "etcdserver: too many operations in txn request",
 );
-export const errDuplicateKey = refusal(
+export const errDuplicateKey = statusError(
   invalidArgument,
   "etcdserver: duplicate key given in txn request",
 );
-export const errInvalidSortOption = refusal(invalidArgument, "etcdserver: invalid sort option");
-export const errCompacted = refusal(
+export const errInvalidSortOption = statusError(invalidArgument, "etcdserver: invalid sort option");
+export const errCompacted = statusError(
   outOfRange,
   "etcdserver: mvcc: required revision has been compacted",
 );
-export const errFutureRevision = refusal(
+export const errFutureRevision = statusError(
   outOfRange,
   "etcdserver: mvcc: required revision is a future revision",
 );
-export const errNoSpace = refusal(resourceExhausted, "etcdserver: mvcc: database space exceeded");
-export const errCorrupt = refusal(dataLoss, "etcdserver: corrupt cluster");
-export const errRequestTooLarge = refusal(invalidArgument, "etcdserver: request is too large");
+export const errNoSpace = statusError(
+  resourceExhausted,
+  "etcdserver: mvcc: database space exceeded",
+);
+export const errCorrupt = statusError(dataLoss, "etcdserver: corrupt cluster");
+export const errRequestTooLarge = statusError(invalidArgument, "etcdserver: request is too large");
 // Declared as RESOURCE_EXHAUSTED, but etcd returns it as UNKNOWN; clients see code 2.
-export const errTooManyRequests = refusal(unknown, "etcdserver: too many requests");
+export const errTooManyRequests = statusError(unknown, "etcdserver: too many requests");
 
 // Leases.
-export const errLeaseNotFound = refusal(notFound, "etcdserver: requested lease not found");
-export const errLeaseExists = refusal(failedPrecondition, "etcdserver: lease already exists");
-export const errLeaseTtlTooLarge = refusal(outOfRange, "etcdserver: too large lease TTL");
+export const errLeaseNotFound = statusError(notFound, "etcdserver: requested lease not found");
+export const errLeaseExists = statusError(failedPrecondition, "etcdserver: lease already exists");
+export const errLeaseTtlTooLarge = statusError(outOfRange, "etcdserver: too large lease TTL");
 
 // Membership.
-export const errMemberExists = refusal(failedPrecondition, "etcdserver: member ID already exist");
-export const errPeerUrlExists = refusal(failedPrecondition, "etcdserver: Peer URLs already exists");
+export const errMemberExists = statusError(
+  failedPrecondition,
+  "etcdserver: member ID already exist",
+);
+export const errPeerUrlExists = statusError(
+  failedPrecondition,
+  "etcdserver: Peer URLs already exists",
+);
 // Declared as FAILED_PRECONDITION, but etcd returns it as UNKNOWN.
-export const errNotEnoughStarted = refusal(
+export const errNotEnoughStarted = statusError(
   unknown,
   "etcdserver: re-configuration failed due to not enough started members",
 );
-export const errMemberBadUrls = refusal(
+export const errMemberBadUrls = statusError(
   invalidArgument,
   "etcdserver: given member URLs are invalid",
 );
-export const errMemberNotFound = refusal(notFound, "etcdserver: member not found");
-export const errMemberNotLearner = refusal(
+export const errMemberNotFound = statusError(notFound, "etcdserver: member not found");
+export const errMemberNotLearner = statusError(
   failedPrecondition,
   "etcdserver: can only promote a learner member",
 );
-export const errLearnerNotReady = refusal(
+export const errLearnerNotReady = statusError(
   failedPrecondition,
   "etcdserver: can only promote a learner member which is in sync with leader",
 );
-export const errTooManyLearners = refusal(
+export const errTooManyLearners = statusError(
   failedPrecondition,
   "etcdserver: too many learner members in cluster",
 );
-export const errUnhealthy = refusal(unavailable, "etcdserver: unhealthy cluster");
-export const errBadLeaderTransferee = refusal(
+export const errUnhealthy = statusError(unavailable, "etcdserver: unhealthy cluster");
+export const errBadLeaderTransferee = statusError(
   failedPrecondition,
   "etcdserver: bad leader transferee",
 );
-export const errTimeoutLeaderTransfer = refusal(
+export const errTimeoutLeaderTransfer = statusError(
   unknown,
   "etcdserver: request timed out, leader transfer took too long",
 );
@@ -137,49 +146,52 @@ export const errTimeoutLeaderTransfer = refusal(
  * INVALID_ARGUMENT for an impossible change of several members; the text is ours, etcd has none.
  */
 export const errImpossibleChange = (why: string): EtcdError =>
-  refusal(invalidArgument, `etcdserver: impossible change of membership: ${why}`);
+  statusError(invalidArgument, `etcdserver: impossible change of membership: ${why}`);
 
 /** UNKNOWN, as etcd returns errors of its disk. */
 export const errDefragmentFailed = (why: string): EtcdError =>
-  refusal(unknown, `etcdserver: cannot defragment: ${why}`);
+  statusError(unknown, `etcdserver: cannot defragment: ${why}`);
 
 // Availability.
 /** UNAVAILABLE as in etcd 3.5, so that its clients try another member; FAILED_PRECONDITION since 3.6. */
-export const errLearnerRefuses = refusal(unavailable, "etcdserver: rpc not supported for learner");
+export const errLearnerRefuses = statusError(
+  unavailable,
+  "etcdserver: rpc not supported for learner",
+);
 /** The error of a method that is new in 3.7. It has only the newer code. */
-export const errLearnerRefusesStream = refusal(
+export const errLearnerRefusesStream = statusError(
   failedPrecondition,
   "etcdserver: rpc not supported for learner",
 );
 /** Clients use Range instead if they get this code. */
-export const errStreamOrder = refusal(
+export const errStreamOrder = statusError(
   unimplemented,
   "RangeStream does not support custom sort orders",
 );
-export const errStreamFilter = refusal(
+export const errStreamFilter = statusError(
   unimplemented,
   "RangeStream does not support revision filters",
 );
-export const errNoLeader = refusal(unavailable, "etcdserver: no leader");
-export const errNotLeader = refusal(failedPrecondition, "etcdserver: not leader");
-export const errLeaderChanged = refusal(unavailable, "etcdserver: leader changed");
-export const errStopped = refusal(unavailable, "etcdserver: server stopped");
-export const errTimeout = refusal(unavailable, "etcdserver: request timed out");
-export const errTimeoutLeaderFail = refusal(
+export const errNoLeader = statusError(unavailable, "etcdserver: no leader");
+export const errNotLeader = statusError(failedPrecondition, "etcdserver: not leader");
+export const errLeaderChanged = statusError(unavailable, "etcdserver: leader changed");
+export const errStopped = statusError(unavailable, "etcdserver: server stopped");
+export const errTimeout = statusError(unavailable, "etcdserver: request timed out");
+export const errTimeoutLeaderFail = statusError(
   unavailable,
   "etcdserver: request timed out, possibly due to previous leader failure",
 );
-export const errTimeoutConnectionLost = refusal(
+export const errTimeoutConnectionLost = statusError(
   unavailable,
   "etcdserver: request timed out, possibly due to connection lost",
 );
 
 /** The text of Go's contexts, which clients know. */
-export const errDeadlineExceeded = refusal(
+export const errDeadlineExceeded = statusError(
   StatusCode.deadlineExceeded,
   "context deadline exceeded",
 );
-export const errCanceled = refusal(StatusCode.canceled, "etcdserver: request canceled");
+export const errCanceled = statusError(StatusCode.canceled, "etcdserver: request canceled");
 
 // Reasons for cancelled watches; etcd sends them without its usual prefix.
 export const reasonEmptyRange = "mvcc: watcher range is empty";
@@ -188,131 +200,142 @@ export const reasonDuplicateId = "mvcc: duplicate watch ID provided on the Watch
 export const reasonTooManyWatchers = "etcdserver: too many watchers";
 
 // Locks and elections. etcd returns all errors within these services as UNKNOWN.
-export const errElectionNotLeader = refusal(unknown, "election: not leader");
-export const errElectionNoLeader = refusal(unknown, "election: no leader");
-export const errMutexExpired = refusal(unknown, "mutex: session is expired");
+export const errElectionNotLeader = statusError(unknown, "election: not leader");
+export const errElectionNoLeader = statusError(unknown, "election: no leader");
+export const errMutexExpired = statusError(unknown, "mutex: session is expired");
 /** The text is ours: etcd lets such a candidate win. */
-export const errElectionExpired = refusal(unknown, "election: session is expired");
-export const errNoLeaderKey = refusal(unknown, '"leader" field must be provided');
-/** UNKNOWN with the text of the inner refusal. */
-export const errInside = (error: EtcdError): EtcdError => refusal(unknown, error.message);
+export const errElectionExpired = statusError(unknown, "election: session is expired");
+export const errNoLeaderKey = statusError(unknown, '"leader" field must be provided');
+/** UNKNOWN with the text of the inner error. */
+export const errInside = (error: EtcdError): EtcdError => statusError(unknown, error.message);
 
 // Users and roles.
-export const errRootUserNotExist = refusal(
+export const errRootUserNotExist = statusError(
   failedPrecondition,
   "etcdserver: root user does not exist",
 );
-export const errUserEmpty = refusal(invalidArgument, "etcdserver: user name is empty");
-export const errUserNotFound = refusal(failedPrecondition, "etcdserver: user name not found");
-export const errRoleEmpty = refusal(invalidArgument, "etcdserver: role name is empty");
-export const errRoleNotFound = refusal(failedPrecondition, "etcdserver: role name not found");
-export const errPermissionNotGiven = refusal(invalidArgument, "etcdserver: permission not given");
-export const errInvalidAuthManagement = refusal(
+export const errUserEmpty = statusError(invalidArgument, "etcdserver: user name is empty");
+export const errUserNotFound = statusError(failedPrecondition, "etcdserver: user name not found");
+export const errRoleEmpty = statusError(invalidArgument, "etcdserver: role name is empty");
+export const errRoleNotFound = statusError(failedPrecondition, "etcdserver: role name not found");
+export const errPermissionNotGiven = statusError(
+  invalidArgument,
+  "etcdserver: permission not given",
+);
+export const errInvalidAuthManagement = statusError(
   invalidArgument,
   "etcdserver: invalid auth management",
 );
-export const errAuthNotEnabled = refusal(
+export const errAuthNotEnabled = statusError(
   failedPrecondition,
   "etcdserver: authentication is not enabled",
 );
-export const errRootRoleNotExist = refusal(
+export const errRootRoleNotExist = statusError(
   failedPrecondition,
   "etcdserver: root user does not have root role",
 );
-export const errUserAlreadyExist = refusal(
+export const errUserAlreadyExist = statusError(
   failedPrecondition,
   "etcdserver: user name already exists",
 );
-export const errRoleAlreadyExist = refusal(
+export const errRoleAlreadyExist = statusError(
   failedPrecondition,
   "etcdserver: role name already exists",
 );
-export const errRoleNotGranted = refusal(
+export const errRoleNotGranted = statusError(
   failedPrecondition,
   "etcdserver: role is not granted to the user",
 );
-export const errPermissionNotGranted = refusal(
+export const errPermissionNotGranted = statusError(
   failedPrecondition,
   "etcdserver: permission is not granted to the role",
 );
-export const errPermissionDenied = refusal(
+export const errPermissionDenied = statusError(
   StatusCode.permissionDenied,
   "etcdserver: permission denied",
 );
-export const errAuthFailed = refusal(
+export const errAuthFailed = statusError(
   invalidArgument,
   "etcdserver: authentication failed, invalid user ID or password",
 );
 /** UNKNOWN and without the usual prefix, as in etcd. */
-export const errNoPasswordUser = refusal(
+export const errNoPasswordUser = statusError(
   unknown,
   "auth: authentication failed, password was given for no password user",
 );
 /** UNKNOWN, as etcd returns bcrypt's errors. */
-export const errPasswordTooLong = refusal(unknown, "bcrypt: password length exceeds 72 bytes");
+export const errPasswordTooLong = statusError(unknown, "bcrypt: password length exceeds 72 bytes");
+/** The text is ours: etcd stores any bytes, which locks the user out. */
+export const errInvalidPasswordHash = statusError(
+  invalidArgument,
+  "etcdserver: hashedPassword must be a base64-encoded bcrypt hash",
+);
 /** The text is ours: this member has no key for signing tokens. */
-export const errAuthUnsigned = refusal(
+export const errAuthUnsigned = statusError(
   failedPrecondition,
   "etcdserver: this member can only verify tokens",
 );
-export const errInvalidAuthToken = refusal(
+export const errInvalidAuthToken = statusError(
   StatusCode.unauthenticated,
   "etcdserver: invalid auth token",
 );
-export const errAuthOldRevision = refusal(
+export const errAuthOldRevision = statusError(
   invalidArgument,
   "etcdserver: revision of auth store is old",
 );
 /** The text is ours: etcd's store takes longer keys. */
-export const errAuthNameTooLong = refusal(
+export const errAuthNameTooLong = statusError(
   invalidArgument,
   "etcdserver: name of a user or role is too long",
 );
 
 // Downgrades
-export const errDowngradeVersionFormat = refusal(
+export const errDowngradeVersionFormat = statusError(
   invalidArgument,
   "etcdserver: wrong downgrade target version format",
 );
-export const errDowngradeTarget = refusal(
+export const errDowngradeTarget = statusError(
   invalidArgument,
   "etcdserver: invalid downgrade target version",
 );
-export const errNoDowngrade = refusal(failedPrecondition, "etcdserver: no inflight downgrade job");
-export const errDowngradeAction = refusal(unknown, "etcdserver: unknown method");
-export const errDowngradeUnderWay = refusal(
+export const errNoDowngrade = statusError(
+  failedPrecondition,
+  "etcdserver: no inflight downgrade job",
+);
+export const errDowngradeAction = statusError(unknown, "etcdserver: unknown method");
+export const errDowngradeUnderWay = statusError(
   failedPrecondition,
   "etcdserver: cluster has a downgrade job in progress",
 );
 
 // Maintenance. The texts are ours: etcd's process exits for an unknown alarm, and etcd has no limit
 // of alarms.
-export const errUnknownAlarm = refusal(invalidArgument, "etcdserver: unknown alarm or action");
-export const errTooManyAlarms = refusal(resourceExhausted, "etcdserver: too many alarms");
+export const errUnknownAlarm = statusError(invalidArgument, "etcdserver: unknown alarm or action");
+export const errTooManyAlarms = statusError(resourceExhausted, "etcdserver: too many alarms");
 /**
  * UNAVAILABLE; the text is ours: the store had to grow, which released the state that was being
  * sent.
  */
-export const errBackupCut = refusal(unavailable, "etcdserver: snapshot cut off, ask again");
+export const errBackupCut = statusError(unavailable, "etcdserver: snapshot cut off, ask again");
 
 // Health service.
-export const errUnknownService = refusal(notFound, "unknown service");
+export const errUnknownService = statusError(notFound, "unknown service");
 
 /** UNIMPLEMENTED for a method of a known service. */
 export const errUnknownMethod = (service: string, method: string): EtcdError =>
-  refusal(unimplemented, `unknown method ${method} for service ${service}`);
+  statusError(unimplemented, `unknown method ${method} for service ${service}`);
 /** UNIMPLEMENTED for a service that is not served. */
 export const errServiceNotServed = (service: string): EtcdError =>
-  refusal(unimplemented, `unknown service ${service}`);
+  statusError(unimplemented, `unknown service ${service}`);
 /** RESOURCE_EXHAUSTED: a gRPC message above the receive limit; sizes in bytes. */
 export const errMessageTooLarge = (size: number, sizeMax: number): EtcdError =>
-  refusal(resourceExhausted, `grpc: received message larger than max (${size} vs. ${sizeMax})`);
-/** RESOURCE_EXHAUSTED: an answer above the send limit; sizes in bytes. */
+  statusError(resourceExhausted, `grpc: received message larger than max (${size} vs. ${sizeMax})`);
+/** RESOURCE_EXHAUSTED: a response above the send limit; sizes in bytes. */
 export const errResponseTooLarge = (size: number, sizeMax: number): EtcdError =>
-  refusal(
+  statusError(
     resourceExhausted,
     `grpc: trying to send message larger than max (${size} vs. ${sizeMax})`,
   );
 /** INTERNAL: the request bytes are not a message of the expected type. */
 export const errMalformed = (why: string): EtcdError =>
-  refusal(StatusCode.internal, `grpc: error unmarshalling request: ${why}`);
+  statusError(StatusCode.internal, `grpc: error unmarshalling request: ${why}`);

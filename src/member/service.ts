@@ -176,7 +176,10 @@ export interface MemberService {
   readonly state: StateReader;
   readonly times: ReadTimes;
   /** Users and roles, as applied on this member. */
-  readonly auth: Pick<AuthState, "isEnabled" | "revision" | "users" | "roles" | "tokens" | "judge">;
+  readonly auth: Pick<
+    AuthState,
+    "isEnabled" | "revision" | "users" | "roles" | "tokens" | "judge" | "passwordRevision"
+  >;
   /** The caller's permissions in the current state. */
   readonly access: Access;
   /**

@@ -10,6 +10,7 @@ export type WireAnswer =
 
 export interface WireStream {
   next(): Promise<WireAnswer>;
+  send(request: Uint8Array): void;
   cancel(): void;
 }
 
@@ -72,6 +73,7 @@ export class WireClient {
         const answer = said.shift();
         return answer ? Promise.resolve(answer) : new Promise((resolve) => waiting.push(resolve));
       },
+      send: (message) => void call.write(message),
       cancel: () => call.cancel(),
     };
   }

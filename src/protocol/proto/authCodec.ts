@@ -76,17 +76,18 @@ export function encodeUserAddRequest(writer: Writer, request: UserAddRequest): U
   return writer.finish();
 }
 
-/** Returns user and password; a hash sent by the client is ignored. */
-export function decodePasswordRequest(bytes: Uint8Array): readonly [string, string] | Malformed {
+export function decodePasswordRequest(
+  bytes: Uint8Array,
+): Omit<UserAddRequest, "hasNoPassword"> | Malformed {
   const reader = new Reader(bytes);
-  let [name, password] = ["", ""];
+  let [name, password, passwordHash] = ["", "", ""];
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) name = reader.string();
     else if (tag === 0x12) password = reader.string();
-    else if (tag === 0x1a) reader.string();
+    else if (tag === 0x1a) passwordHash = reader.string();
     else reader.skip(tag, 3);
   }
-  return reader.fault ?? [name, password];
+  return reader.fault ?? { name, password, passwordHash };
 }
 
 export function decodeGrantRequest(bytes: Uint8Array): GrantRequest | Malformed {

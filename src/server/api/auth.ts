@@ -6,6 +6,7 @@ import {
   errAuthFailed,
   errAuthNotEnabled,
   errAuthOldRevision,
+  errInvalidPasswordHash,
   errMalformed,
   errNoPasswordUser,
   errRoleNotFound,
@@ -36,7 +37,7 @@ import {
 import { byBytes, nothingToDo } from "../../state/auth/edit.ts";
 import type { UnaryCall, UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
-import type { Passwords } from "./passwords.ts";
+import { isBcryptHash, type Passwords } from "./passwords.ts";
 import type { Tokens } from "./tokens.ts";
 
 /** How often a password is checked if users or roles change during the check. */
@@ -62,7 +63,7 @@ export class AuthService {
   readonly status: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.why));
-    this.#look(call, () => {
+    this.#read(call, () => {
       const { isEnabled, revision } = this.#member.auth;
       const answer = { enabled: isEnabled, authRevision: revision };
       const header = this.#headers.current();
@@ -79,7 +80,7 @@ export class AuthService {
   readonly userGet: UnaryMethod = (call, message) => {
     const name = decodeNameRequest(message);
     if (name instanceof Malformed) return call.fail(errMalformed(name.why));
-    this.#look(call, () => {
+    this.#read(call, () => {
       const refusal = this.#access.user(name);
       if (refusal !== undefined) return refusal;
       const user = this.#member.auth.users.get(name);
@@ -90,7 +91,7 @@ export class AuthService {
   readonly roleGet: UnaryMethod = (call, message) => {
     const name = decodeNameRequest(message);
     if (name instanceof Malformed) return call.fail(errMalformed(name.why));
-    this.#look(call, () => {
+    this.#read(call, () => {
       const refusal = this.#access.role(name);
       if (refusal !== undefined) return refusal;
       const role = this.#member.auth.roles.get(name);
@@ -113,7 +114,7 @@ export class AuthService {
     const change = readChange(AuthAction.userAdd, message);
     if (change instanceof Malformed) return call.fail(errMalformed(change.why));
     if (change.kind !== "userAdd") return;
-    const { name, password, hasNoPassword } = change.request;
+    const { name, password, passwordHash: encodedHash, hasNoPassword } = change.request;
     const add = (passwordHash: string): void => {
       const request = { name, password: "", passwordHash, hasNoPassword };
       const body = encodeUserAddRequest(this.#writer, request);
@@ -121,6 +122,7 @@ export class AuthService {
     };
     this.#ifAllowed(call, change, () => {
       if (hasNoPassword) add("");
+      else if (password === "" && encodedHash !== "") decodeHash(call, encodedHash, add);
       else this.#hash(call, password, add);
     });
   };
@@ -128,13 +130,17 @@ export class AuthService {
   readonly userChangePassword: UnaryMethod = (call, message) => {
     const request = decodePasswordRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.why));
-    const [name, password] = request;
-    this.#ifAllowed(call, { kind: "userPassword", name, passwordHash: "" }, () =>
-      this.#hash(call, password, (hash) => {
-        const body = encodePairRequest(this.#writer, [name, hash]);
-        this.#propose(call, encodeAuthChange(AuthAction.userPassword, body));
-      }),
-    );
+    const { name, password, passwordHash: encodedHash } = request;
+    const store = (hash: string): void => {
+      const body = encodePairRequest(this.#writer, [name, hash]);
+      this.#propose(call, encodeAuthChange(AuthAction.userPassword, body));
+    };
+    this.#ifAllowed(call, { kind: "userPassword", name, passwordHash: "" }, () => {
+      if (password !== "") this.#hash(call, password, store);
+      else if (encodedHash !== "") decodeHash(call, encodedHash, store);
+      // As in etcd, an empty password stores no hash, so that no password matches.
+      else store("");
+    });
   };
 
   readonly authenticate: UnaryMethod = (call, message) => {
@@ -167,10 +173,10 @@ export class AuthService {
       if (!isEnabled) call.fail(errAuthNotEnabled);
       else if (user?.hasNoPassword) call.fail(errNoPasswordUser);
       else {
-        const asked = { password, hash: user?.passwordHash };
-        this.#parts.passwords.check(asked, call, (isRight) => {
+        const hash = user && isBcryptHash(user.passwordHash) ? user.passwordHash : undefined;
+        this.#parts.passwords.check({ password, hash }, call, (isRight) => {
           if (isRight instanceof EtcdError) call.fail(isRight);
-          else if (isRight && user !== undefined) issue(revision);
+          else if (isRight && hash !== undefined) issue(revision);
           else call.fail(errAuthFailed);
         });
       }
@@ -185,14 +191,14 @@ export class AuthService {
     });
   }
 
-  /** Calls `goOn` if the change would have an effect. Otherwise answers or refuses the call. */
-  #ifAllowed(call: UnaryCall, change: AuthChange, goOn: () => void): void {
+  /** Calls `proceed` if the change would have an effect. Otherwise answers or refuses the call. */
+  #ifAllowed(call: UnaryCall, change: AuthChange, proceed: () => void): void {
     this.#member.readIndex({
       onReady: () => {
         const edit = this.#access.root() ?? this.#member.auth.judge(change);
         if (edit instanceof EtcdError) call.fail(edit);
         else if (edit === nothingToDo) call.respond(this.#encodeHeader());
-        else goOn();
+        else proceed();
       },
       onRefused: (error) => call.fail(error),
     });
@@ -213,11 +219,11 @@ export class AuthService {
     const answerOf = (): Uint8Array | EtcdError =>
       this.#access.root() ?? this.#encodeNames([...names()].sort(byBytes));
     if (fault !== undefined) call.fail(errMalformed(fault.why));
-    else this.#look(call, answerOf);
+    else this.#read(call, answerOf);
   }
 
   /** Answers from a state that is at least as new as the call. */
-  #look(call: UnaryCall, answerOf: () => Uint8Array | EtcdError): void {
+  #read(call: UnaryCall, answerOf: () => Uint8Array | EtcdError): void {
     this.#member.readIndex({
       onReady: () => {
         const answer = answerOf();
@@ -235,4 +241,11 @@ export class AuthService {
   #encodeHeader(): Uint8Array {
     return encodeHeaderOnly(this.#writer, this.#headers.current());
   }
+}
+
+/** Passes on the hash in a request's `hashedPassword`, or fails the call. */
+function decodeHash(call: UnaryCall, base64: string, use: (hash: string) => void): void {
+  const hash = Buffer.from(base64, "base64").toString("latin1");
+  if (isBcryptHash(hash)) use(hash);
+  else call.fail(errInvalidPasswordHash);
 }

@@ -88,6 +88,11 @@ export const writeParts = (call: StreamCall, parts: readonly Uint8Array[]): bool
 export interface StreamHandler {
   /** `message` is valid only within the call. */
   onMessage(message: Uint8Array): void;
+  /**
+   * Replaces `onMessage` once the stream's token is no longer valid.
+   * @returns whether the stream stays open. Without this method it ends with the error.
+   */
+  onUnauthenticated?(message: Uint8Array, error: EtcdError): boolean;
   /** The client will send no more messages, but can still receive some. */
   onHalfClose(): void;
   onDrain(): void;

@@ -1,7 +1,7 @@
-// Identifies the caller of each call while authentication is enabled. A known user gets its own
-// methods, which act on the member in its name. Others get the methods for unidentified callers.
+// Validates the credentials of every request and stream message, for all protocols. Each user gets
+// a method table that acts on the member in that user's name.
 
-import { type EtcdError, errInvalidAuthToken } from "../../base/errors.ts";
+import { EtcdError, errAuthOldRevision, errInvalidAuthToken } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { anonymous, type Caller, memberItself } from "../../state/auth/access.ts";
 import type {
@@ -31,7 +31,6 @@ const openPaths: ReadonlySet<string> = new Set([
   "/grpc.health.v1.Health/List",
   "/grpc.health.v1.Health/Watch",
 ]);
-const impostor: Caller = { ...anonymous, refusal: errInvalidAuthToken };
 
 export class Callers {
   readonly #member: MemberService;
@@ -40,7 +39,8 @@ export class Callers {
   readonly #tables = new Map<string, MethodTable>();
   /** The same tables by caller, for tokens that are used repeatedly. */
   readonly #tablesOf = new WeakMap<Caller, MethodTable>();
-  #forImpostors: MethodTable | undefined;
+  readonly #rejectingTables = new Map<EtcdError, MethodTable>();
+  #ownerTable: MethodTable | undefined;
 
   constructor(
     member: MemberService,
@@ -54,9 +54,9 @@ export class Callers {
 
   /** @returns the user's name; empty if the caller is not identified. */
   nameOf(call: CallMetadata): string {
-    const shown = this.#member.auth.isEnabled ? shownBy(call) : undefined;
-    if (shown === undefined) return call.commonName?.() ?? "";
-    const caller = this.#tokens.callerOf(shown);
+    const token = this.#member.auth.isEnabled ? tokenOf(call) : undefined;
+    if (token === undefined) return call.commonName?.() ?? "";
+    const caller = this.#tokens.callerOf(token);
     return caller === undefined || caller === "later" ? "" : caller.user;
   }
 
@@ -74,46 +74,85 @@ export class Callers {
 
   #unary(path: string, open: UnaryMethod): UnaryMethod {
     return (call, message) => {
-      if (this.#isForAll(call)) return open(call, message);
+      if (this.#needsNoUser(call)) return open(call, message);
       const table = this.#tableOf(call);
       if (table !== "later") return (table?.unary.get(path) ?? open)(call, message);
       const kept = Buffer.from(message);
-      this.#whenHeard(call, () => (this.#tableNow(call)?.unary.get(path) ?? open)(call, kept));
+      this.#whenCurrent(call, () => (this.#tableNow(call)?.unary.get(path) ?? open)(call, kept));
     };
   }
 
   #stream(path: string, open: StreamMethod): StreamMethod {
     return (call) => {
-      if (this.#isForAll(call)) return open(call);
+      if (this.#needsNoUser(call)) return open(call);
+      const start = (table: MethodTable | undefined): StreamHandler =>
+        this.#validateMessages(call, (table?.stream.get(path) ?? open)(call));
       const table = this.#tableOf(call);
-      if (table !== "later") return (table?.stream.get(path) ?? open)(call);
+      if (table !== "later") return start(table);
       const early = new EarlyStream(call);
-      this.#whenHeard(call, () => early.start(this.#tableNow(call)?.stream.get(path) ?? open));
+      this.#whenCurrent(call, () => early.start(() => start(this.#tableNow(call))));
       return early;
     };
+  }
+
+  /** Validates a stream's token again for each message, which also refreshes a simple token. */
+  #validateMessages(call: StreamCall, handler: StreamHandler): StreamHandler {
+    const token = call.isOwner ? undefined : tokenOf(call);
+    if (token === undefined) return handler;
+    const errorNow = (): EtcdError | undefined => {
+      const result = this.#member.auth.isEnabled ? this.#validate(token) : undefined;
+      if (result === "later") return errInvalidAuthToken;
+      return result instanceof EtcdError ? result : undefined;
+    };
+    // The handler then comes from a table that rejects every request.
+    if (errorNow() !== undefined) return handler;
+    let open: StreamHandler | undefined = handler;
+    return {
+      onMessage: (message) => {
+        const error = errorNow();
+        if (error === undefined) open?.onMessage(message);
+        else if (open !== undefined && !open.onUnauthenticated?.(message, error)) {
+          open = undefined;
+          handler.onCancel();
+          call.fail(error);
+        }
+      },
+      onHalfClose: () => open?.onHalfClose(),
+      onDrain: () => open?.onDrain(),
+      onCancel: () => open?.onCancel(),
+    };
+  }
+
+  /** @returns "later" if this member may not know the token yet. */
+  #validate(token: string): Caller | EtcdError | "later" {
+    const caller = this.#tokens.callerOf(token);
+    if (caller === undefined) return errInvalidAuthToken;
+    if (caller === "later" || caller.authRevision === undefined) return caller;
+    const isRevoked = caller.authRevision < this.#member.auth.passwordRevision(caller.user);
+    return isRevoked ? errAuthOldRevision : caller;
   }
 
   /**
    * Whether the call needs no user. A valid token while authentication is disabled means that this
    * member may not have applied its enabling yet.
    */
-  #isForAll(call: CallMetadata): boolean {
+  #needsNoUser(call: CallMetadata): boolean {
     if (this.#member.auth.isEnabled) return false;
-    const shown = shownBy(call);
-    return shown === undefined || this.#tokens.callerOf(shown) === undefined;
+    const token = tokenOf(call);
+    return token === undefined || this.#tokens.callerOf(token) === undefined;
   }
 
   /**
    * Calls back when a quorum round has shown that this member has applied everything that was
    * answered before the call.
    */
-  #whenHeard(call: UnaryCall | StreamCall, onReady: () => void): void {
+  #whenCurrent(call: UnaryCall | StreamCall, onReady: () => void): void {
     this.#member.readIndex({ onReady, onRefused: (error) => call.fail(error) });
   }
 
   #tableNow(call: CallMetadata): MethodTable | undefined {
     const table = this.#tableOf(call);
-    return table === "later" ? this.#refusingAll() : table;
+    return table === "later" ? this.#rejecting(errInvalidAuthToken) : table;
   }
 
   /**
@@ -121,33 +160,41 @@ export class Callers {
    * yet.
    */
   #tableOf(call: CallMetadata): MethodTable | "later" | undefined {
-    if (call.isOwner) return this.#tableFor(memberItself);
-    const shown = shownBy(call);
-    if (shown === undefined) {
-      const name = call.commonName?.();
-      return name ? this.#tableFor({ user: name, authRevision: undefined }) : undefined;
+    if (call.isOwner) {
+      this.#ownerTable ??= this.#methodsOf(this.#member.as(memberItself));
+      return this.#ownerTable;
     }
-    const caller = this.#tokens.callerOf(shown);
-    if (caller === undefined) return this.#refusingAll();
+    const token = tokenOf(call);
+    if (token === undefined) {
+      const name = call.commonName?.();
+      return name ? this.#tableByName({ user: name, authRevision: undefined }) : undefined;
+    }
+    const caller = this.#validate(token);
+    if (caller instanceof EtcdError) return this.#rejecting(caller);
     // If authentication is disabled even after a quorum round, the call is allowed.
     return caller === "later" || !this.#member.auth.isEnabled ? "later" : this.#tableFor(caller);
   }
 
-  #refusingAll(): MethodTable {
-    this.#forImpostors ??= this.#methodsOf(this.#member.as(impostor));
-    return this.#forImpostors;
+  /** Methods that fail with this error, each in the form that its clients expect. */
+  #rejecting(refusal: EtcdError): MethodTable {
+    const table =
+      this.#rejectingTables.get(refusal) ??
+      this.#methodsOf(this.#member.as({ ...anonymous, refusal }));
+    this.#rejectingTables.set(refusal, table);
+    return table;
   }
 
   #tableFor(caller: Caller): MethodTable {
     const known = this.#tablesOf.get(caller);
     if (known !== undefined) return known;
-    const table = this.#tableByName(caller);
+    const passwordHash = this.#member.auth.users.get(caller.user)?.passwordHash;
+    const table = this.#tableByName({ ...caller, passwordHash });
     this.#tablesOf.set(caller, table);
     return table;
   }
 
   #tableByName(caller: Caller): MethodTable {
-    const name = `${caller.authRevision ?? ""}/${caller.user}`;
+    const name = `${caller.authRevision ?? ""} ${caller.passwordHash} ${caller.user}`;
     const known = this.#tables.get(name);
     if (known !== undefined) return known;
     const [oldest] = this.#tables.size >= callersMax ? this.#tables.keys() : [];
@@ -159,9 +206,9 @@ export class Callers {
 }
 
 /** @returns the token of a call. */
-function shownBy(call: CallMetadata): string | undefined {
-  const shown = call.metadata("token") ?? call.metadata("authorization");
-  return shown?.startsWith(bearer) ? shown.slice(bearer.length) : shown;
+function tokenOf(call: CallMetadata): string | undefined {
+  const token = call.metadata("token") ?? call.metadata("authorization");
+  return token?.startsWith(bearer) ? token.slice(bearer.length) : token;
 }
 
 const bearer = "Bearer ";

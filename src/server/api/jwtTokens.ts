@@ -1,18 +1,9 @@
-// Tokens that contain the user's name (RFC 7519), signed with a key that all members share. They
-// become invalid when users or roles change; then clients have to log in again.
-import {
-  constants,
-  createHmac,
-  createPrivateKey,
-  createPublicKey,
-  type KeyObject,
-  sign,
-  timingSafeEqual,
-  verify,
-} from "node:crypto";
+// JSON Web Tokens (RFC 7519) with etcd's claims, signed with a key that all members share.
+import { constants, createPrivateKey, createPublicKey, verify } from "node:crypto";
 import { errAuthUnsigned } from "../../base/errors.ts";
 import type { JwtMethod } from "../../base/jwtMethods.ts";
 import type { Caller } from "../../state/auth/access.ts";
+import { loadJwt } from "../libraries.ts";
 import type { Shown, TokenCompletion, Tokens } from "./tokens.ts";
 
 export interface JwtOptions {
@@ -31,64 +22,62 @@ const tokenCharsMax = 4_096;
 
 /** Most tokens whose verified signature is cached. */
 const knownMax = 10_000;
+/** The log has six bytes for it. External issuers use a huge revision that never becomes old. */
+const revisionMax = 2 ** 48 - 1;
 
-interface KnownToken {
+interface VerifiedToken {
   readonly caller: Caller;
-  readonly endsMs: number;
+  readonly notBeforeMs: number;
+  readonly expiresMs: number;
 }
+
+type Claims = Readonly<Record<string, unknown>>;
 
 export class JwtTokens implements Tokens {
   readonly #options: JwtOptions;
-  readonly #signer: Signer;
-  readonly #known = new Map<string, KnownToken>();
+  readonly #sign: ((claims: Claims) => string) | undefined;
+  readonly #verify: (token: string) => Claims | undefined;
+  readonly #verified = new Map<string, VerifiedToken>();
 
   /** @throws {Error} if a key is invalid or does not fit the method. */
   constructor(options: JwtOptions) {
+    const { method: algorithm } = options;
+    const { signing, verifying } = keysOf(options);
     this.#options = options;
-    this.#signer = signerOf(options);
-    // Find a mismatch of the keys now, not at the first login.
-    const probe = this.#signer.sign?.("probe");
-    if (probe !== undefined && !this.#signer.verify("probe", probe))
-      throw new Error("the public key does not belong to the private one");
-  }
-
-  issue(user: string, authRevision: number, { onToken, onRefused }: TokenCompletion): void {
-    if (this.#signer.sign === undefined) {
-      onRefused(errAuthUnsigned);
-      return;
+    this.#sign = signing && loadJwt().createSigner({ key: signing, algorithm, noTimestamp: true });
+    this.#verify = verifierOf(algorithm, verifying);
+    // Detect mismatched keys now, not at the first login.
+    if (this.#sign !== undefined && this.#verify(this.#sign({})) === undefined) {
+      throw new Error("pub-key does not match priv-key");
     }
-    const { method, ttlSec } = this.#options;
-    const exp = Math.floor(this.#nowMs() / 1000) + ttlSec;
-    const parts = [
-      { alg: method, typ: "JWT" },
-      { exp, revision: authRevision, username: user },
-    ];
-    const said = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
-    const text = said.join(".");
-    onToken(`${text}.${this.#signer.sign(text).toString("base64url")}`);
   }
 
-  callerOf(token: string): Shown {
-    const known = this.#known.get(token) ?? this.#read(token);
-    if (known === undefined || known.endsMs <= this.#nowMs()) return undefined;
-    return known.caller;
+  issue(username: string, revision: number, { onToken, onRefused }: TokenCompletion): void {
+    const exp = Math.floor(this.#nowMs() / 1000) + this.#options.ttlSec;
+    if (this.#sign === undefined) onRefused(errAuthUnsigned);
+    else onToken(this.#sign({ exp, revision, username }));
   }
 
-  /** Verifies the signature and caches the token if it is valid. */
-  #read(token: string): KnownToken | undefined {
-    const [head = "", claims = "", signature = "", more] = token.split(".", 4);
-    if (token.length > tokenCharsMax || signature === "" || more !== undefined) return undefined;
-    // Accept only the configured method, never the one that the token names.
-    if (jsonOf(head)?.alg !== this.#options.method) return undefined;
-    const isSigned = this.#signer.verify(`${head}.${claims}`, Buffer.from(signature, "base64url"));
-    const said = isSigned ? jsonOf(claims) : undefined;
-    const { username, revision, exp } = said ?? {};
-    if (typeof username !== "string" || username === "" || typeof revision !== "number") return;
-    if (typeof exp !== "number") return undefined;
-    const known = { caller: { user: username, authRevision: revision }, endsMs: exp * 1000 };
-    if (this.#known.size >= knownMax) this.#known.clear();
-    this.#known.set(token, known);
-    return known;
+  callerOf(text: string): Shown {
+    const token = this.#verified.get(text) ?? this.#read(text);
+    const nowMs = this.#nowMs();
+    return token && token.notBeforeMs <= nowMs && nowMs < token.expiresMs
+      ? token.caller
+      : undefined;
+  }
+
+  /** Verifies the signature and caches the token if it is well formed. */
+  #read(text: string): VerifiedToken | undefined {
+    const claims = text.length > tokenCharsMax ? undefined : this.#verify(text);
+    const { username, revision, nbf = 0, exp = Number.POSITIVE_INFINITY } = claims ?? {};
+    if (typeof username !== "string" || username === "") return undefined;
+    if (typeof revision !== "number" || revision < 0) return undefined;
+    if (typeof nbf !== "number" || typeof exp !== "number") return undefined;
+    const caller = { user: username, authRevision: Math.min(Math.floor(revision), revisionMax) };
+    const token = { caller, notBeforeMs: nbf * 1000, expiresMs: exp * 1000 };
+    if (this.#verified.size >= knownMax) this.#verified.clear();
+    this.#verified.set(text, token);
+    return token;
   }
 
   #nowMs(): number {
@@ -96,48 +85,61 @@ export class JwtTokens implements Tokens {
   }
 }
 
-interface Signer {
-  readonly sign?: (text: string) => Buffer;
-  readonly verify: (text: string, signature: Buffer) => boolean;
-}
-
-function signerOf({ method, privateKey, publicKey }: JwtOptions): Signer {
-  const digest = method === "EdDSA" ? undefined : `sha${method.slice(2)}`;
-  if (method.startsWith("HS")) return secretSigner(digest ?? "", privateKey);
-  const own = privateKey && createPrivateKey(Buffer.from(privateKey));
-  const open = publicKey ? createPublicKey(Buffer.from(publicKey)) : own && createPublicKey(own);
-  if (open === undefined) throw new Error("there is neither a public nor a private key");
-  const kind = { RS: "rsa", PS: "rsa", ES: "ec", Ed: "ed25519" }[method.slice(0, 2)];
-  if (open.asymmetricKeyType !== kind) throw new Error(`${method} needs a key of kind ${kind}`);
-  const keyOf = (key: KeyObject) => ({ key, ...manners[method.slice(0, 2)] });
-  return {
-    ...(own && { sign: (text: string) => sign(digest, Buffer.from(text), keyOf(own)) }),
-    verify: (text, signature) => verify(digest, Buffer.from(text), keyOf(open), signature),
-  };
-}
-
-function secretSigner(digest: string, secret: Uint8Array | undefined): Signer {
-  if (secret === undefined || secret.length === 0) throw new Error("there is no secret");
-  const signed = (text: string): Buffer => createHmac(digest, secret).update(text).digest();
-  return {
-    sign: signed,
-    verify: (text, signature) => {
-      const right = signed(text);
-      return right.length === signature.length && timingSafeEqual(right, signature);
-    },
-  };
-}
-
-const manners: Readonly<Record<string, object>> = {
-  PS: { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_AUTO },
-  ES: { dsaEncoding: "ieee-p1363" },
-};
-
-function jsonOf(part: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = JSON.parse(Buffer.from(part, "base64url").toString("utf8"));
-    return typeof value === "object" && value !== null ? { ...value } : undefined;
-  } catch {
-    return undefined;
+/** Converts any PEM that OpenSSL reads, including a certificate, to the forms that fast-jwt reads. */
+function keysOf({ method, privateKey, publicKey }: JwtOptions): {
+  readonly signing: Buffer | undefined;
+  readonly verifying: Buffer;
+} {
+  if (method.startsWith("HS")) {
+    const secret = Buffer.from(privateKey ?? []);
+    if (secret.length === 0) throw new Error(`${method} requires a non-empty secret in priv-key`);
+    return { signing: secret, verifying: secret };
   }
+  const signing = privateKey && createPrivateKey(Buffer.from(privateKey));
+  const source = publicKey ? Buffer.from(publicKey) : signing;
+  if (source === undefined) throw new Error(`${method} requires pub-key or priv-key`);
+  const verifying = createPublicKey(source);
+  const type = { RS: "rsa", PS: "rsa", ES: "ec", Ed: "ed25519" }[method.slice(0, 2)];
+  if (verifying.asymmetricKeyType !== type) {
+    throw new Error(`${method} requires a key of type ${type}, got ${verifying.asymmetricKeyType}`);
+  }
+  return {
+    signing: signing && Buffer.from(signing.export({ type: "pkcs8", format: "pem" })),
+    verifying: Buffer.from(verifying.export({ type: "spki", format: "pem" })),
+  };
+}
+
+/** The verifier ignores `nbf` and `exp`, since these are checked at each use of a cached token. */
+function verifierOf(method: JwtMethod, key: Buffer): (token: string) => Claims | undefined {
+  const { createDecoder, createVerifier, TokenError } = loadJwt();
+  const verifyStrictly = createVerifier({
+    key,
+    algorithms: [method],
+    ignoreExpiration: true,
+    ignoreNotBefore: true,
+  });
+  const decode = createDecoder({ complete: true });
+  return (token) => {
+    try {
+      return verifyStrictly(token);
+    } catch (error) {
+      const isMismatch =
+        error instanceof TokenError && error.code === TokenError.codes.invalidSignature;
+      if (!isMismatch || !method.startsWith("PS")) return undefined;
+      // Older members sign with a longer salt than RFC 7518 allows. Like etcd, accept any length.
+      const { header, input, signature, payload } = decode(token);
+      const pss = {
+        key,
+        padding: constants.RSA_PKCS1_PSS_PADDING,
+        saltLength: constants.RSA_PSS_SALTLEN_AUTO,
+      };
+      const isSigned = verify(
+        `sha${method.slice(2)}`,
+        Buffer.from(input),
+        pss,
+        Buffer.from(signature, "base64url"),
+      );
+      return isSigned && header.crit === undefined ? payload : undefined;
+    }
+  };
 }

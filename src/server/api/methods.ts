@@ -226,9 +226,24 @@ function withAccessRule(member: MemberService, path: string, method: UnaryMethod
 function forRoot(member: MemberService, method: StreamMethod): StreamMethod {
   return (call) => {
     const refusal = member.access.root();
-    if (refusal === undefined) return method(call);
-    call.fail(refusal);
-    return deaf;
+    if (refusal !== undefined) {
+      call.fail(refusal);
+      return deaf;
+    }
+    let handler = method(call);
+    return {
+      // The request can arrive long after the stream was opened.
+      onMessage: (message) => {
+        const error = handler === deaf ? undefined : member.access.root();
+        if (error === undefined) return handler.onMessage(message);
+        handler.onCancel();
+        handler = deaf;
+        call.fail(error);
+      },
+      onHalfClose: () => handler.onHalfClose(),
+      onDrain: () => handler.onDrain(),
+      onCancel: () => handler.onCancel(),
+    };
   };
 }
 

@@ -26,3 +26,6 @@ export const noPasswords: Passwords = {
   hash: (_password, _by, done) => done(errTooManyRequests),
   check: (_asked, _by, done) => done(errTooManyRequests),
 };
+
+export const isBcryptHash = (text: string): boolean =>
+  /^\$2[aby]\$(0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}$/.test(text);

@@ -69,6 +69,10 @@ class LedStream implements StreamCall, StreamHandler {
     if (!this.#over) this.#handler.onMessage(message);
   }
 
+  onUnauthenticated(message: Uint8Array, error: EtcdError): boolean {
+    return this.#over || this.#handler.onUnauthenticated?.(message, error) === true;
+  }
+
   onHalfClose(): void {
     if (!this.#over) this.#handler.onHalfClose();
   }

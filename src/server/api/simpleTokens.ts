@@ -2,8 +2,7 @@
 // token.
 //
 // The log contains their hashes, so that every member knows them after it has applied the entry,
-// even
-// after a restart. A token in use is renewed at most twice in the time for which it is valid.
+// even after a restart.
 import { createHash, randomInt } from "node:crypto";
 import { assert } from "../../base/assert.ts";
 import { toLatin1 } from "../../base/bytes.ts";
@@ -13,6 +12,11 @@ import { encodeTokenChange, type TokenRecord } from "../../state/auth/changes.ts
 import type { Shown, TokenCompletion, Tokens } from "./tokens.ts";
 
 export const tokenTtlSecDefault = 300;
+/**
+ * A token is granted this multiple of its TTL and renewed once less than the TTL remains. So it
+ * stays valid for a full TTL after every use, at the cost of at most ten log entries per TTL.
+ */
+const lifetimeFactor = 1.1;
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 const secretLetters = 16;
 /** Most cached hashes, which avoid computing one for each call. */
@@ -43,7 +47,7 @@ export class SimpleTokens implements Tokens {
     const secret = Array.from({ length: secretLetters }, () => letters[randomInt(letters.length)]);
     const text = secret.join("");
     const nowMs = this.#nowMs();
-    const token = { user, hash: hashOf(text), endsMs: nowMs + this.#ttlMs };
+    const token = { user, hash: hashOf(text), endsMs: nowMs + this.#ttlMs * lifetimeFactor };
     const body = encodeTokenChange({ kind: "logIn", token, nowMs, authRevision });
     this.#member.propose(CommandKind.auth, body, {
       onOutcome: (outcome) => {
@@ -67,14 +71,18 @@ export class SimpleTokens implements Tokens {
     if (known === undefined) this.#remember(text, hash);
     const leftMs = token.endsMs - this.#nowMs();
     if (leftMs <= 0) return undefined;
-    if (leftMs < this.#ttlMs / 2 && !token.isRenewing) this.#renew(token);
+    if (leftMs < this.#ttlMs && !token.isRenewing) this.#renew(token);
     return token.caller;
   }
 
   #renew(token: TokenRecord & { isRenewing: boolean }): void {
     token.isRenewing = true;
     const nowMs = this.#nowMs();
-    const renewed = { user: token.user, hash: token.hash, endsMs: nowMs + this.#ttlMs };
+    const renewed = {
+      user: token.user,
+      hash: token.hash,
+      endsMs: nowMs + this.#ttlMs * lifetimeFactor,
+    };
     const change = { kind: "renew", token: renewed, nowMs, authRevision: 0 } as const;
     const onRefused = (): void => {
       token.isRenewing = false;

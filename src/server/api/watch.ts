@@ -125,6 +125,14 @@ class WatchCall implements StreamHandler, WatchSink {
     }
   }
 
+  /** As in etcd, only new watches are rejected; running ones outlive the token's expiry. */
+  onUnauthenticated(message: Uint8Array, error: EtcdError): boolean {
+    const request = decodeWatchRequest(message);
+    if (request instanceof Malformed || request.kind !== "create") this.onMessage(message);
+    else if (!this.#over) this.#refuse(statusText(error));
+    return true;
+  }
+
   /** Keep sending events: the client may still listen. */
   onHalfClose(): void {}
 

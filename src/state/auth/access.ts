@@ -30,6 +30,11 @@ export interface Caller {
   readonly authRevision: number | undefined;
   /** The error for all requests of a caller with an invalid token. */
   readonly refusal?: EtcdError;
+  /**
+   * The user's password hash when the token was validated. If it changes, the caller's running
+   * requests and streams lose their access. Not set for commands in the log.
+   */
+  readonly passwordHash?: string | undefined;
 }
 
 export const anonymous: Caller = { user: "", authRevision: undefined };
@@ -60,7 +65,7 @@ export class Access {
   }
 
   get refusal(): EtcdError | undefined {
-    return this.isOpen ? undefined : this.#caller.refusal;
+    return this.isOpen ? undefined : (this.#caller.refusal ?? this.#revocation());
   }
 
   /** Refuses users without the role root. */
@@ -68,18 +73,18 @@ export class Access {
     if (this.isOpen) return undefined;
     if (this.#caller.user === "") return this.#caller.refusal ?? errUserEmpty;
     const rights = this.#state().rightsOf(this.#caller.user);
-    return rights?.isRoot ? undefined : errPermissionDenied;
+    return rights?.isRoot ? this.#revocation() : errPermissionDenied;
   }
 
   /** Refuses callers who are not logged in. */
   anyUser(): EtcdError | undefined {
-    if (this.isOpen || this.#caller.user !== "") return undefined;
-    return this.#caller.refusal ?? errUserEmpty;
+    if (this.isOpen) return undefined;
+    return this.#caller.user === "" ? (this.#caller.refusal ?? errUserEmpty) : this.#revocation();
   }
 
   /** Also refuses a user who was deleted after the login. */
   existingUser(): EtcdError | undefined {
-    if (this.isOpen || this.#state().users.has(this.#caller.user)) return undefined;
+    if (this.isOpen || this.#state().users.has(this.#caller.user)) return this.refusal;
     return this.anyUser() ?? errInvalidAuthToken;
   }
 
@@ -88,7 +93,7 @@ export class Access {
    * @throws {EtcdError} if the caller is not identified, or its token is too old.
    */
   readable(): readonly Interval[] {
-    const refusal = this.isOpen ? undefined : this.#oldness();
+    const refusal = this.isOpen ? undefined : this.#credentialError();
     if (refusal !== undefined) throw refusal;
     if (this.root() === undefined) return [{ from: "", to: undefined }];
     return this.#state().rightsOf(this.#caller.user)?.read.intervals ?? [];
@@ -96,13 +101,13 @@ export class Access {
 
   /** Allows the user itself and root. */
   user(name: string): EtcdError | undefined {
-    return this.#caller.user === name && name !== "" ? undefined : this.root();
+    return this.#caller.user === name && name !== "" ? this.refusal : this.root();
   }
 
   /** Allows users with this role and root. */
   role(name: string): EtcdError | undefined {
     const user = this.#state().users.get(this.#caller.user);
-    return user?.roles.includes(name) ? undefined : this.root();
+    return user?.roles.includes(name) ? this.refusal : this.root();
   }
 
   read(span: KeySpan): EtcdError | undefined {
@@ -150,10 +155,11 @@ export class Access {
 
   /**
    * Permission check for a running watch. It ignores the age of the caller's token, and fails only
-   * when the permission is gone.
+   * when the permission is revoked or the password changes.
    */
   guard(): (interval: Interval) => EtcdError | undefined {
-    return (interval) => (this.isOpen ? undefined : this.#lack(interval, "read"));
+    return (interval) =>
+      this.isOpen ? undefined : (this.#rangeError(interval, "read") ?? this.#revocation());
   }
 
   #op(op: RequestOp): EtcdError | undefined {
@@ -175,19 +181,19 @@ export class Access {
     // Almost all spans are single keys.
     return span.rangeEnd.length === 0
       ? this.#keyRefusal(toLatin1(span.key), right)
-      : (this.#oldness() ?? this.#lack(intervalOf(span), right));
+      : (this.#credentialError() ?? this.#rangeError(intervalOf(span), right));
   }
 
   /** A lease without keys is refused to nobody. */
   #leaseRefusal(id: LeaseId, right: Right): EtcdError | undefined {
-    const refusal = this.#oldness();
+    const refusal = this.#credentialError();
     const rights = refusal === undefined ? this.#state().rightsOf(this.#caller.user) : undefined;
     if (rights?.isRoot || this.#isLeaseWithin(id, rights?.[right] ?? noKeys)) return undefined;
     return refusal ?? errPermissionDenied;
   }
 
   #keyRefusal(key: string, right: Right): EtcdError | undefined {
-    const refusal = this.#oldness();
+    const refusal = this.#credentialError();
     if (refusal !== undefined) return refusal;
     const rights = this.#state().rightsOf(this.#caller.user);
     const isAllowed = rights !== undefined && (rights.isRoot || rights[right].has(key));
@@ -197,14 +203,25 @@ export class Access {
   /**
    * Refuses callers who are not identified, or whose token was issued for older users and roles.
    */
-  #oldness(): EtcdError | undefined {
+  #credentialError(): EtcdError | undefined {
     const { user, authRevision, refusal = errUserEmpty } = this.#caller;
     if (user === "") return refusal;
     const isOld = authRevision !== undefined && authRevision < this.#state().revision;
-    return isOld ? errAuthOldRevision : undefined;
+    return isOld ? errAuthOldRevision : this.#revocation();
   }
 
-  #lack(interval: Interval, right: Right): EtcdError | undefined {
+  /** Rejects a caller whose password has changed since its token was validated. */
+  #revocation(): EtcdError | undefined {
+    const { user, authRevision, passwordHash } = this.#caller;
+    if (passwordHash === undefined) return undefined;
+    const state = this.#state();
+    if (state.users.get(user)?.passwordHash === passwordHash) return undefined;
+    if (authRevision === undefined) return errInvalidAuthToken;
+    // A JWT for the new password can reach a lagging member before the change does.
+    return authRevision < state.passwordRevision(user) ? errAuthOldRevision : undefined;
+  }
+
+  #rangeError(interval: Interval, right: Right): EtcdError | undefined {
     const { user, refusal = errUserEmpty } = this.#caller;
     if (user === "") return refusal;
     const rights = this.#state().rightsOf(user);

@@ -46,6 +46,9 @@ export class AuthState implements AuthTables {
   #tokens = new TokenTable();
   /** Cached rights of the users that have made calls since the last change. */
   readonly #rights = new Map<string, Rights>();
+  /** The revision at which each user's password was set, if that was after `#baseRevision`. */
+  readonly #passwordRevisions = new Map<string, number>();
+  #baseRevision = firstAuthRevision;
 
   static load(engine: Engine): AuthState {
     const state = new AuthState();
@@ -62,6 +65,7 @@ export class AuthState implements AuthTables {
       return true;
     });
     state.#tokens = TokenTable.of(tokens);
+    state.#baseRevision = state.#revision;
     return state;
   }
 
@@ -101,6 +105,15 @@ export class AuthState implements AuthTables {
     return this.#tokens;
   }
 
+  /**
+   * A revision since which the user's password is known to be unchanged. It is not stored and
+   * differs between members, so applying a command must not depend on it.
+   */
+  passwordRevision(name: string): number {
+    if (!this.#users.has(name)) return this.#revision;
+    return this.#passwordRevisions.get(name) ?? this.#baseRevision;
+  }
+
   /** @returns undefined if the user is unknown. */
   rightsOf(name: string): Rights | undefined {
     const known = this.#rights.get(name);
@@ -125,6 +138,9 @@ export class AuthState implements AuthTables {
     const stageToken: StageToken = (hash, token) =>
       stage(Table.auth, tokenKey(hash), token && tokenRow(token));
     for (const [name, user] of users) {
+      if (name === edit.loggedOut || !this.#users.has(name)) {
+        replace(this.#passwordRevisions, name, user && this.#revision + 1);
+      }
       replace(this.#users, name, user);
       stage(Table.auth, userKey(name), user && userRow(user));
     }

@@ -2,7 +2,7 @@
 // etcd's order.
 import { asBuffer, compareBytes, equalBytes, utf8Bytes } from "../../base/bytes.ts";
 import {
-  EtcdError,
+  type EtcdError,
   errAuthNameTooLong,
   errAuthNotEnabled,
   errAuthOldRevision,
@@ -213,5 +213,3 @@ function isRange(span: KeySpan): boolean {
 /** Sorts as Go does. */
 export const byBytes = (a: string, b: string): number =>
   compareBytes(asBuffer(utf8Bytes(a)), asBuffer(utf8Bytes(b)));
-
-export const isRefusal = (edit: Edit | EtcdError): edit is EtcdError => edit instanceof EtcdError;

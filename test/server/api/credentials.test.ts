@@ -1,0 +1,83 @@
+// After a password change, no method and no open stream accepts the user's earlier token.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { hashSync } from "bcryptjs";
+import { methodDescriptors } from "../../../src/protocol/proto/descriptors.ts";
+import { decodeMessage, encodeMessage } from "../../support/messages.ts";
+import { serveMember } from "../../support/servedMember.ts";
+import { makeUsers, textOf, User } from "../../support/user.ts";
+import { type WireAnswer, WireClient } from "../../support/wireClient.ts";
+
+const key = Buffer.from("a");
+/** Enough to make a valid request of any type. */
+const fields = { key, name: "root", leader: { key }, create_request: { key }, TTL: 60 };
+
+const watchReason = (response: WireAnswer): string =>
+  response.kind === "ok"
+    ? `${decodeMessage("WatchResponse", response.message).cancel_reason}`
+    : textOf(response);
+const auth = (user: User, method: string, request: object): Promise<string> =>
+  user.ask(`Auth/${method}`, `Auth${method}Request`, request);
+
+for (const [kind, options, rejected] of [
+  ["simple", "", /invalid auth token/],
+  ["jwt", `,sign-method=HS256,priv-key=${import.meta.filename}`, /revision of auth store is old/],
+] as const) {
+  test(`credentials with ${kind} tokens`, async (t) => {
+    await using member = await serveMember(["--bcrypt-cost=4", `--auth-token=${kind}${options}`]);
+    const client = new WireClient(member.endpoint);
+    t.after(() => client.close());
+    await makeUsers(client);
+    const anonymous = new User(client);
+    const token = await anonymous.token("root");
+    const root = new User(client, token);
+    const logIn = (name: string, password: string): Promise<string> =>
+      anonymous.ask("Auth/Authenticate", "AuthenticateRequest", { name, password });
+    const watch = root.watch("a");
+    const renewal = encodeMessage("LeaseKeepAliveRequest", { ID: 1 });
+    const keepAlive = client.open("/etcdserverpb.Lease/LeaseKeepAlive", renewal, { token });
+    assert.deepEqual([await watch.next(), await keepAlive.next()].map(textOf), ["ok", "ok"]);
+
+    await t.test("an empty new password disables password login", async () => {
+      assert.equal(await auth(root, "UserChangePassword", { name: "ann" }), "ok");
+      for (const password of ["", "ann"])
+        assert.match(await logIn("ann", password), /authentication failed/);
+    });
+
+    await t.test("hashedPassword sets the password if it is a bcrypt hash", async () => {
+      for (const method of ["UserAdd", "UserChangePassword"]) {
+        const set = (hash: string): Promise<string> =>
+          auth(root, method, { name: "bob", hashedPassword: btoa(hash) });
+        assert.match(await set("x".repeat(60)), /must be a base64-encoded bcrypt hash/);
+        assert.equal(await set(hashSync(method, 4)), "ok");
+        assert.equal(await logIn("bob", method), "ok");
+        assert.match(await logIn("bob", ""), /authentication failed/);
+      }
+    });
+
+    assert.equal(await auth(root, "UserChangePassword", { name: "root", password: "root" }), "ok");
+    assert.equal(await (await anonymous.logIn("root")).put("a"), "ok");
+
+    await t.test("open streams lose their access", async () => {
+      assert.match(watchReason(await watch.next()), rejected);
+      watch.send(encodeMessage("WatchRequest", fields));
+      assert.match(watchReason(await watch.next()), rejected);
+      watch.cancel();
+      keepAlive.send(renewal);
+      assert.match(textOf(await keepAlive.next()), rejected);
+    });
+
+    await t.test("every method rejects the old token", async () => {
+      for (const [path, { request, serverStreaming }] of methodDescriptors()) {
+        if (/^\/grpc\.|Authenticate$/.test(path)) continue;
+        const response = await client[serverStreaming ? "first" : "call"](
+          path,
+          encodeMessage(request.name, fields),
+          { token },
+        );
+        const text = path.endsWith("/Watch") ? watchReason(response) : textOf(response);
+        assert.match(text, rejected, `${path}: ${text}`);
+      }
+    });
+  });
+}
