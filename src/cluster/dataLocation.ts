@@ -78,13 +78,13 @@ export async function openDataLocation(
   dataDir: string | undefined,
   { storeEngine = "auto", logDirectoryOf, ...options }: DataLocationOptions = {},
 ): Promise<DataLocation> {
-  if (dataDir === undefined) return new MemoryHome();
+  if (dataDir === undefined) return new MemoryLocation();
   const engine = await chooseEngine(dataDir, storeEngine);
   const format = formatOf[engine];
   const directory = await claimDataDir(dataDir, { ...marker, format }, options);
   try {
     if (format > (directory.marker.format ?? 1)) await directory.setFormat(format);
-    return new DiskHome(directory, { engine, logDirectoryOf });
+    return new DiskLocation(directory, { engine, logDirectoryOf });
   } catch (error) {
     await directory.release();
     throw error;
@@ -107,7 +107,7 @@ async function chooseEngine(dataDir: string, wanted: StoreEngine): Promise<Engin
   }
 }
 
-class DiskHome implements DataLocation {
+class DiskLocation implements DataLocation {
   readonly #directory: ClaimedDataDir;
   readonly #engine: EngineName;
   readonly #logDirectoryOf: DataLocationOptions["logDirectoryOf"];
@@ -163,7 +163,7 @@ class DiskHome implements DataLocation {
   }
 }
 
-class MemoryHome implements DataLocation {
+class MemoryLocation implements DataLocation {
   readonly #boots = new Map<MemberId, number>();
 
   async boot(id: MemberId): Promise<Boot> {

@@ -69,7 +69,7 @@ function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
 function begun({ name, members, token }: WantedMember): PlannedMember {
   const seed = seedMembers(members, token);
   const self = seed.members.find((member) => member.name === name);
-  if (self === undefined) throw new StartError(`--initial-cluster does not name ${name}`);
+  if (self === undefined) throw new StartError(`--initial-cluster must include the member ${name}`);
   return { seed, self };
 }
 
@@ -91,7 +91,7 @@ async function joining(wanted: WantedMember): Promise<PlannedMember> {
   const self = selfIn(running);
   if (self === undefined) {
     throw new StartError(
-      `the cluster does not know ${urls.join()}: add the member first, then start it`,
+      `the cluster has no member with peer URL ${urls.join()}: add the member first, then start it`,
     );
   }
   if (self.name !== "") {
@@ -112,11 +112,11 @@ async function askAll(
 ): Promise<ClusterSeed | undefined> {
   const answers = urls.map(async (url) => {
     const members = parseMembers(JSON.parse(await askForMembers(url, tls)));
-    return members ?? Promise.reject(new Error(`${url} says nothing about members`));
+    return members ?? Promise.reject(new Error(`${url} returned no member list`));
   });
   const best = answers.map(async (answer) => {
     const seed = await answer;
-    return isBest(seed) ? seed : Promise.reject(new Error("another one may know more"));
+    return isBest(seed) ? seed : Promise.reject(new Error("the member list may be outdated"));
   });
   return Promise.any(best).catch(() => Promise.any(answers).catch(() => undefined));
 }

@@ -3,7 +3,7 @@
 // usually is, unless it has a handler.
 import type { ServiceManager } from "./serviceManager.ts";
 
-export class Departure {
+export class GracefulShutdown {
   readonly #controller = new AbortController();
   readonly #manager: ServiceManager | undefined;
   #close: () => Promise<void> = () => Promise.resolve();

@@ -117,7 +117,7 @@ export class Supervisor {
     clearTimeout(this.#restartTimer);
     this.#wanted = true;
     this.#state = "binding";
-    this.#doing = "opens its ports";
+    this.#doing = "is binding its ports";
     this.#fault = undefined;
     const thread = new MemberThread(
       {
@@ -165,7 +165,7 @@ export class Supervisor {
     });
     if (boot === undefined || !isCurrent()) return false;
     this.#boot = boot;
-    this.#doing = "opens its data";
+    this.#doing = "is opening its data";
     const { incarnation, birth, folders, mayCreate } = boot;
     this.post({ kind: "start", incarnation, birth, folders, mayCreate, ...parameters() });
     return true;
@@ -220,7 +220,7 @@ export class Supervisor {
       case "bound":
         this.#port = message.port;
         this.#state = "bound";
-        this.#doing = "has its ports";
+        this.#doing = "has bound its ports";
         this.#hooks.onBound(this);
         break;
       case "progress":

@@ -83,7 +83,7 @@ export class Waiters {
         if (reached()) return true;
         if (still.seconds < standstillSec) return false;
         throw new StartError(
-          `the start was given up after ${standstillSec} s without progress: ${still.text}`,
+          `startup failed after ${standstillSec} s without progress: ${still.text}`,
         );
       });
     } finally {
@@ -92,7 +92,7 @@ export class Waiters {
   }
 
   #say(awaited: string, seconds: number): void {
-    this.#log.warn("the start is taking long", { seconds, awaited });
+    this.#log.warn("startup is slow", { seconds, awaited });
     this.#onWaiting?.(awaited);
   }
 }

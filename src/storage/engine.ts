@@ -15,7 +15,7 @@ export const Table = {
 export type Table = (typeof Table)[keyof typeof Table];
 export const tableCount = 6;
 
-/** Whether a write failed for want of room: then it may be tried again. */
+/** Whether a write failed because the disk was full, and can be retried. */
 export function isOutOfSpace(error: Error): boolean {
   const { trouble } = error as { readonly trouble?: { readonly kind?: unknown } };
   return trouble?.kind === "noSpace";

@@ -15,7 +15,7 @@ export interface MissingSpace {
   readonly freeBytes: number;
 }
 
-export type EngineTrouble =
+export type EngineFailure =
   /** The row fails its checksum, or is stored under another row's key. */
   | { readonly kind: "damaged"; readonly table: Table; readonly key: Uint8Array }
   /** Found by the check before the store is opened. */
@@ -36,15 +36,15 @@ export type EngineTrouble =
 
 export class EngineFault extends Error {
   override readonly name = "EngineFault";
-  readonly trouble: EngineTrouble;
+  readonly trouble: EngineFailure;
 
-  constructor(trouble: EngineTrouble, options?: ErrorOptions) {
-    super(describeTrouble(trouble), options);
+  constructor(trouble: EngineFailure, options?: ErrorOptions) {
+    super(describeFailure(trouble), options);
     this.trouble = trouble;
   }
 }
 
-function describeTrouble(trouble: EngineTrouble): string {
+function describeFailure(trouble: EngineFailure): string {
   switch (trouble.kind) {
     case "damaged": {
       const key = Buffer.from(trouble.key).toString("hex");
@@ -85,7 +85,7 @@ const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`
 function describeNoEngine(why: string): string {
   const { version, platform, arch } = process;
   return [
-    `a data directory needs LMDB, which does not load here (Node ${version}, ${platform} ${arch}): ${why}`,
+    `a data directory needs LMDB, which cannot be loaded (Node ${version}, ${platform} ${arch}): ${why}`,
     "Install again with optional packages (npm install --include=optional), or keep everything in memory (quorlet dev --memory; in a program, no dataDir).",
   ].join("\n");
 }

@@ -60,7 +60,7 @@ export interface IncomingStore {
 }
 
 /** What a start does with a store that was incoming when the member crashed. */
-export type IncomingFate = "take" | "remove";
+export type IncomingOutcome = "take" | "remove";
 
 /**
  * The log decides. It begins after the moment of a snapshot only once the member has accepted that
@@ -73,7 +73,7 @@ export type IncomingFate = "take" | "remove";
 export function incomingFate(
   finished: StoreMoment | undefined,
   logBase: StoreMoment,
-): IncomingFate {
+): IncomingOutcome {
   const isOurs = finished?.index === logBase.index && finished.term === logBase.term;
   return isOurs && logBase.index > 0 ? "take" : "remove";
 }

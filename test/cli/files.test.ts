@@ -66,7 +66,7 @@ test("a saved snapshot holds what etcdutl finds in it", {
     truncateSync(file, 5_000);
     const damaged = await ownCtl({ tool: "quorlet", args: ["snapshot", "status", file] });
     assert.equal(damaged.code, 1);
-    assert.match(damaged.stderr, /^Error: .*s\.db: the file is cut off: 5000 of \d+ bytes/);
+    assert.match(damaged.stderr, /^Error: .*s\.db: the file is truncated: 5000 of \d+ bytes/);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -49,7 +49,7 @@ class SlowStart {
   readonly time = new Seconds();
   readonly lines: LogFields[] = [];
   readonly #engine: Engine;
-  #doing = "opens its data";
+  #doing = "is opening its data";
   #isOpen = false;
   readonly done: Promise<void>;
   readonly #waiters: Waiters;
@@ -103,7 +103,7 @@ test("a start that comes further is not given up, and says how far it is", async
   assert.equal(start.lines.length, rows / 50 / waitingLineSec);
   assert.deepEqual(start.lines.at(19), {
     seconds: 200,
-    awaited: "m1 reads its keys: 8,192 of 20,000 revisions, 40 %",
+    awaited: "m1 is loading its keys: 8,192 of 20,000 revisions, 40 %",
   });
   // Nobody counts any more.
   start.time.pass(waitingLineSec);
@@ -125,7 +125,7 @@ test("a start that stands still ends, and names what it waited for", async () =>
   await assert.rejects(
     start.done,
     new StartError(
-      "the start was given up after 120 s without progress: m1 reads its keys: 8,192 of 20,000 revisions, 40 %",
+      "startup failed after 120 s without progress: m1 is loading its keys: 8,192 of 20,000 revisions, 40 %",
     ),
   );
 });
@@ -166,7 +166,7 @@ test("a member that comes back tells how far it is", async () => {
   await home.release();
   rmSync(join(dataDir, ".."), { recursive: true, force: true });
   // The last that it said before it served; what was put may still be in the log alone.
-  assert.match(supervisor.doing, /^(checks its store|reads its keys): 0 of \d+ /);
+  assert.match(supervisor.doing, /^(is checking its store|is loading its keys): 0 of \d+ /);
 });
 
 test("whoever waits for a store that is checked and written anew hears of it", {

@@ -56,14 +56,14 @@ test("a start that goes on has more time, until it is ready; then the end is tol
   };
   pass(extendEverySec - 1);
   assert.deepEqual(messages, [], "most starts are over by then");
-  manager.starting("m1 reads its keys: 8,192 of 20,000 revisions, 40 %");
+  manager.starting("m1 is loading its keys: 8,192 of 20,000 revisions, 40 %");
   await turn();
   pass(extendEverySec);
   manager.ready("serves");
   pass(extendEverySec);
   await manager.stopping();
   assert.deepEqual(messages, [
-    "systemd-notify: EXTEND_TIMEOUT_USEC=60000000 STATUS=m1 reads its keys: 8,192 of 20,000 revisions, 40 %",
+    "systemd-notify: EXTEND_TIMEOUT_USEC=60000000 STATUS=m1 is loading its keys: 8,192 of 20,000 revisions, 40 %",
     "systemd-notify: EXTEND_TIMEOUT_USEC=60000000",
     // What comes while a program runs goes together.
     "systemd-notify: READY=1 STATUS=stops STOPPING=1",
@@ -148,7 +148,7 @@ test("a member and a whole cluster say READY=1 once they serve, and STOPPING=1",
     });
     try {
       await systemd.line({ pattern: /^READY=1$/, timeoutMs });
-      await systemd.line({ pattern: /^STATUS=serves clients at /, timeoutMs });
+      await systemd.line({ pattern: /^STATUS=serving clients at /, timeoutMs });
       await server.line({ pattern: /^ready /, timeoutMs });
       await server.stop();
       await systemd.line({ pattern: /^STOPPING=1$/, timeoutMs });

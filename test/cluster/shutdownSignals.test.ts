@@ -13,8 +13,8 @@ const timeoutMs = 60_000;
 test("a signal closes what there is to close, and ends the process well", async () => {
   const module = runnable(new URL("../../src/cluster/shutdownSignals.ts", import.meta.url)).href;
   const program = `
-    const { Departure } = await import(${JSON.stringify(module)});
-    const departure = new Departure(undefined);
+    const { GracefulShutdown } = await import(${JSON.stringify(module)});
+    const departure = new GracefulShutdown(undefined);
     if (process.argv[1] === "closes") departure.closes(async () => console.log("closed"));
     departure.signal.addEventListener("abort", () => console.log("leaves"));
     setInterval(() => {}, 1_000);

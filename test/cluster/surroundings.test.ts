@@ -41,7 +41,7 @@ test("a directory that is gone, and too few files, are one line", async () => {
   const rows = [
     {
       script: `mkdir gone; cd gone; rmdir ../gone; exec "$@" ${dev}`,
-      line: "quorlet: the working directory is gone: change to another one, and start again",
+      line: "quorlet: the working directory no longer exists: change to another directory and retry",
     },
     {
       script: `ulimit -n 45; exec "$@" dev --members 3`,

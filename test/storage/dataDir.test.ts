@@ -122,7 +122,7 @@ test("what is not ours is refused in one line, and not touched", async () => {
         return directory;
       },
       kind: "foreign",
-      says: /it contains member, the data of an etcd; --from-etcd copies/,
+      says: /it contains member, which holds etcd data; use --from-etcd/,
     },
     {
       why: "a file in place of the directory",

@@ -13,7 +13,7 @@ import {
   integerKeys,
   metaMagic,
   PageFlag,
-  type PageForm,
+  type PageLayout,
   pageForms,
 } from "../../src/storage/lmdb/lmdbPages.ts";
 import { engines, homeOptions, numbered, submit } from "./storeFixture.ts";
@@ -21,7 +21,7 @@ import { engines, homeOptions, numbered, submit } from "./storeFixture.ts";
 const folder = tempDir();
 
 /** Both meta pages of a file without rows, as LMDB writes them (lmdbPages.ts has the drawing). */
-function emptyStore(pageBytes: number, form: PageForm): Buffer {
+function emptyStore(pageBytes: number, form: PageLayout): Buffer {
   const file = Buffer.alloc(2 * pageBytes);
   for (const number of [0, 1]) {
     const page = number * pageBytes;
@@ -42,7 +42,7 @@ function emptyStore(pageBytes: number, form: PageForm): Buffer {
 const cases = engines.flatMap((engine) =>
   [4096, 16_384, 32_768].map((pageBytes) => ({ engine, pageBytes })),
 );
-const formOf = (engine: EngineName): PageForm => pageForms[engine === "lmdb" ? 1 : 0];
+const formOf = (engine: EngineName): PageLayout => pageForms[engine === "lmdb" ? 1 : 0];
 
 for (const { engine, pageBytes } of cases) {
   test(`${engine}: a store with pages of ${pageBytes} bytes tells its size, grows and is checked`, async () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { LogIndex, MemberId, noMember, Term } from "../../src/base/brand.ts";
 import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
-import { LogFault, type LogTrouble } from "../../src/storage/wal/log.ts";
+import { type LogFailure, LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { batchHeadBytes, RecordBuilder, recordHeadBytes } from "../../src/storage/wal/record.ts";
 import { segmentHeadBytes, segmentSeed } from "../../src/storage/wal/segment.ts";
@@ -24,7 +24,7 @@ function open(disk: FaultyDisk, changed = {}): DiskRaftLog {
   return openRaftLog(options(disk, { mayCreate: false, ...changed }));
 }
 
-function troubleOf(run: () => unknown): LogTrouble {
+function troubleOf(run: () => unknown): LogFailure {
   try {
     run();
   } catch (error) {

@@ -9,7 +9,7 @@ import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { type Engine, Table } from "../../src/storage/engine.ts";
-import { EngineFault, type EngineTrouble } from "../../src/storage/engineFault.ts";
+import { type EngineFailure, EngineFault } from "../../src/storage/engineFault.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { asideStoresMax } from "../../src/storage/lmdb/lmdbBoot.ts";
@@ -175,7 +175,7 @@ function treeOf(directory: string): Record<string, string> {
   return tree;
 }
 
-function troubleOf(run: () => unknown): EngineTrouble & { message: string } {
+function troubleOf(run: () => unknown): EngineFailure & { message: string } {
   try {
     run();
   } catch (error) {

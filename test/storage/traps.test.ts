@@ -10,7 +10,7 @@ import { isPermanent } from "../../src/server/host/permanent.ts";
 import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
-import { LogFault, type LogTrouble } from "../../src/storage/wal/log.ts";
+import { type LogFailure, LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { batchHeadBytes, recordHeadBytes } from "../../src/storage/wal/record.ts";
 import { entries, entry, hardState, never, options, pictureOf } from "./logFixture.ts";
@@ -32,7 +32,7 @@ function faultOf(run: () => unknown): LogFault {
   return assert.fail("nothing was found");
 }
 
-const troubleOf = (run: () => unknown): LogTrouble => faultOf(run).trouble;
+const troubleOf = (run: () => unknown): LogFailure => faultOf(run).trouble;
 
 /** Entries 1 to 9 in three batches, closed. */
 function logOfNine(): FaultyDisk {

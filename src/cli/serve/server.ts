@@ -15,9 +15,9 @@ import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.
 import { isWhole } from "../../cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
 import { membersByRegistry } from "../../cluster/registry.ts";
-import { takeOverEtcd } from "../../cluster/restore/fromEtcd.ts";
+import { importEtcd } from "../../cluster/restore/fromEtcd.ts";
 import { findServiceManager, type ServiceManager } from "../../cluster/serviceManager.ts";
-import { Departure } from "../../cluster/shutdownSignals.ts";
+import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
@@ -35,23 +35,23 @@ import type { ServerUrl } from "./urls.ts";
 
 async function runDev({ warnings, ...config }: DevConfig): Promise<void> {
   for (const warning of warnings) printError(warning);
-  const { manager, departure } = asServer();
+  const { manager, shutdown } = asServer();
   const starting = Cluster.start({
     ...config,
     onMember: report,
     onWaiting: (awaited) => manager?.starting(awaited),
-    signal: departure.signal,
+    signal: shutdown.signal,
   });
-  departure.closes(async () => {
+  shutdown.closes(async () => {
     const cluster = await starting.catch(() => undefined);
     await cluster?.close();
   });
   try {
     const cluster = await starting;
     printCluster(cluster, config);
-    manager?.ready(`serves clients at ${cluster.endpoints.join()}`);
+    manager?.ready(`serving clients at ${cluster.endpoints.join()}`);
   } catch (error) {
-    if (!departure.signal.aborted) throw error;
+    if (!shutdown.signal.aborted) throw error;
   }
 }
 
@@ -87,19 +87,19 @@ async function takeOver(
   const onProgress = (done: number, total: number): void => {
     if (performance.now() - toldMs < progressMs) return;
     toldMs = performance.now();
-    const awaited = `reads ${source}: ${Math.floor((100 * done) / total)} %`;
+    const awaited = `importing ${source}: ${Math.floor((100 * done) / total)} %`;
     say(awaited);
     manager?.starting(awaited);
   };
   const place = { name, dataDir, walDir, storeEngine };
-  const revision = await takeOverEtcd({ ...place, source, members, token, onProgress, say });
-  say(`begins with ${source}, at revision ${revision}`);
+  const revision = await importEtcd({ ...place, source, members, token, onProgress, say });
+  say(`imported ${source} at revision ${revision}`);
 }
 
 /** @returns undefined if the process is stopped while it waits for the other members. */
 async function firstMembers(
   { name, initialCluster, discovery, advertisePeerUrls }: ServeConfig,
-  { manager, departure: { signal } }: Server,
+  { manager, shutdown: { signal } }: Server,
 ): Promise<WantedMember["members"] | undefined> {
   const self = { name, peerUrls: texts(advertisePeerUrls) };
   if (discovery.srv !== undefined) {
@@ -154,7 +154,7 @@ function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
     return { tls: new PeerTls(peerTls, silentLog) };
   } catch (error) {
     const why = error instanceof Error ? error.message : `${error}`;
-    throw new StartError(`the certificates for peers cannot be used: ${why}`, { cause: error });
+    throw new StartError(`cannot load the peer certificates: ${why}`, { cause: error });
   }
 }
 
@@ -167,7 +167,7 @@ async function addresses(host: string): Promise<readonly string[]> {
 /** The connection of a server process to its service manager and to the signals that stop it. */
 interface Server {
   readonly manager: ServiceManager | undefined;
-  readonly departure: Departure;
+  readonly shutdown: GracefulShutdown;
 }
 
 /**
@@ -177,12 +177,12 @@ function asServer(): Server {
   try {
     process.cwd();
   } catch (error) {
-    const why = "the working directory is gone: change to another one, and start again";
+    const why = "the working directory no longer exists: change to another directory and retry";
     throw new StartError(why, { cause: error });
   }
   process.on("SIGUSR1", requestLogReopen);
   const manager = findServiceManager(process.env, { complain: printError });
-  return { manager, departure: new Departure(manager) };
+  return { manager, shutdown: new GracefulShutdown(manager) };
 }
 
 /**
@@ -194,7 +194,7 @@ const leaderWaitMsMax = 5_000;
 /** Interval of reports while the data of an etcd are read. */
 const progressMs = 5_000;
 
-async function runSolo({ manager, departure }: Server, options: SoloOptions): Promise<void> {
+async function runSolo({ manager, shutdown }: Server, options: SoloOptions): Promise<void> {
   const member = new SoloMember({
     ...options,
     onWaiting: (awaited) => manager?.starting(awaited),
@@ -207,16 +207,16 @@ async function runSolo({ manager, departure }: Server, options: SoloOptions): Pr
       if (kind === "removed") void member.close().then(() => process.exit(0));
     },
   });
-  departure.closes(() => member.close());
+  shutdown.closes(() => member.close());
   try {
     await member.start();
     printMember(member, options);
     const timer = setTimeout(() => manager?.ready(awaited(options)), leaderWaitMsMax);
     await member.leaderKnown().finally(() => clearTimeout(timer));
     say(`ready ETCDCTL_ENDPOINTS=${member.clientUrls.join().replaceAll("http://", "")}`);
-    manager?.ready(`serves clients at ${member.clientUrls.join()}`);
+    manager?.ready(`serving clients at ${member.clientUrls.join()}`);
   } catch (error) {
-    if (!departure.signal.aborted && !member.failed) throw error;
+    if (!shutdown.signal.aborted && !member.failed) throw error;
   }
 }
 
@@ -244,10 +244,10 @@ function printMember({ clientUrls }: SoloMember, options: SoloOptions): void {
 
 function awaited({ self, seed, forceAlone }: SoloOptions): string {
   if (forceAlone === true) return "Continuing alone: all other members are removed.";
-  if (self.joined === true) return "Waits for a leader of the cluster that it was added to.";
-  if (!isWhole(seed)) return "Waits for a leader of its cluster.";
+  if (self.joined === true) return "Joining the cluster and waiting for a leader.";
+  if (!isWhole(seed)) return "Waiting for a leader.";
   const voters = Math.max(1, seed.members.length);
-  return `Waits for a leader: ${Math.floor(voters / 2) + 1} of ${voters} members must run.`;
+  return `Waiting for a leader: ${Math.floor(voters / 2) + 1} of ${voters} members must be running.`;
 }
 
 function printCluster(cluster: Cluster, { dataDir, ui }: ClusterOptions): void {
@@ -259,8 +259,10 @@ function printCluster(cluster: Cluster, { dataDir, ui }: ClusterOptions): void {
   ]);
   say(table([["NAME", "ID", "CLIENT URL", "ROLE"], ...rows]));
   say("");
-  say(dataDir === undefined ? "Data: in memory, gone with this process." : `Data: ${dataDir}`);
-  say("All members run in this process and share its fate: for production run one per host.");
+  say(
+    dataDir === undefined ? "Data: in memory (lost when this process exits)." : `Data: ${dataDir}`,
+  );
+  say("All members run in this process. In production, run one member per host.");
   const endpoints = cluster.endpoints.join();
   if (ui !== "off") say(`Live page: http://${cluster.endpoints[0]}/ui/`);
   say(`Try: ${ownName(process.env)} put greeting hello --endpoints ${endpoints}`);
@@ -269,9 +271,12 @@ function printCluster(cluster: Cluster, { dataDir, ui }: ClusterOptions): void {
 }
 
 function report({ name, kind, why }: MemberNotice): void {
-  if (kind === "serving") say(`member ${name} serves again`);
-  else if (kind === "removed") printError(`member ${name} is no member any more: ${why}`);
-  else printError(`member ${name} ${kind === "down" ? "is down" : "stays down"}: ${why}`);
+  if (kind === "serving") say(`member ${name} is serving again`);
+  else if (kind === "removed") printError(`member ${name} is no longer in the cluster: ${why}`);
+  else
+    printError(
+      `member ${name} ${kind === "down" ? "is down" : "has failed and will not be restarted"}: ${why}`,
+    );
 }
 
 function table(rows: readonly (readonly string[])[]): string {

@@ -35,7 +35,7 @@ export async function defragmentDataDir(
 ): Promise<readonly DefragmentedStore[]> {
   const state = await inspectDataDir(directory);
   if (state.kind !== "ours" || !state.complete) {
-    throw new DataDirError({ kind: "io", directory, why: "no member has data there" });
+    throw new DataDirError({ kind: "io", directory, why: "it contains no member data" });
   }
   const claimed = await claimDataDir(directory, state.marker);
   try {
@@ -59,7 +59,7 @@ function rewrite(file: string, owner: StoreOwner, onConvert: OnProgress): void {
   const found = dataVersionOf(file);
   const addon = chooseAddon("auto", found);
   if (addon.dataVersion !== found) {
-    const why = "the package that wrote it does not load on this Node; use that of the member";
+    const why = "its storage engine cannot be loaded; use the same Node.js version as the member";
     throw new DataDirError({ kind: "io", directory, why });
   }
   clearConverted(directory);

@@ -22,7 +22,7 @@ const frameHeadBytes = 8;
 const sectorBytes = 512;
 
 /**
- * Ends before a record that a crash has torn: it was never synced, so nobody got an answer for it.
+ * Ends before a record that a crash has torn: it was never synced, so it was never acknowledged.
  * Only the last file can have one.
  *
  * @throws {SnapshotFileError} for any other damage.

@@ -11,15 +11,15 @@ import { lockDirectory, lockForReading, lockName } from "../../storage/directory
 import { EngineFault } from "../../storage/engineFault.ts";
 import { type MemberSeed, seedMembers, tokenFor } from "../identity.ts";
 import { EtcdLog } from "./etcdLog.ts";
-import { type Restoration, restoreSnapshot } from "./restore.ts";
+import { type RestoreOptions, restoreSnapshot } from "./restore.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 
 const rowsPerTurn = 10_000;
 /** Within the data directory, the one place that surely is writable and large. */
 const replayingName = ".replaying";
 
-export interface TakeOver
-  extends Pick<Restoration, "dataDir" | "walDir" | "storeEngine" | "onProgress"> {
+export interface EtcdImport
+  extends Pick<RestoreOptions, "dataDir" | "walDir" | "storeEngine" | "onProgress"> {
   /** A snapshot, or the data directory of an etcd that does not run. */
   readonly source: string;
   readonly name: string;
@@ -36,7 +36,7 @@ export interface TakeOver
  * @returns the revision with which the cluster begins.
  * @throws {StartError | DataDirError}
  */
-export async function takeOverEtcd(wanted: TakeOver): Promise<number> {
+export async function importEtcd(wanted: EtcdImport): Promise<number> {
   const { source, dataDir } = wanted;
   // Refuse a foreign directory before anything is written into it; it may be the source itself.
   if (!existsSync(path.join(dataDir, restoringName))) await inspectDataDir(dataDir);
@@ -44,7 +44,8 @@ export async function takeOverEtcd(wanted: TakeOver): Promise<number> {
     const isDirectory = statSync(source).isDirectory();
     const file = isDirectory ? path.join(source, "member", "snap", "db") : source;
     const lock = await lockForReading(file);
-    if (lock === undefined) throw new StartError(`${source} is in use by an etcd: stop it first`);
+    if (lock === undefined)
+      throw new StartError(`${source} is in use by a running etcd: stop it first`);
     try {
       return await (isDirectory ? beginWithDirectory : beginWithFile)(file, wanted);
     } finally {
@@ -61,7 +62,7 @@ export async function takeOverEtcd(wanted: TakeOver): Promise<number> {
   }
 }
 
-async function beginWithDirectory(file: string, wanted: TakeOver): Promise<number> {
+async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<number> {
   const { source, dataDir, storeEngine = "auto", onProgress, say } = wanted;
   const opened = new SnapshotFile(file);
   const folder = path.join(dataDir, replayingName);
@@ -73,11 +74,11 @@ async function beginWithDirectory(file: string, wanted: TakeOver): Promise<numbe
     const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
     const count = log?.count ?? 0;
     if (log === undefined) {
-      say?.(`${logFolder} is missing: if that etcd crashed, its last writes are left out`);
+      say?.(`${logFolder} is missing: if etcd crashed, its most recent writes are not imported`);
     }
     if (count === 0 && swept === compacted) return await beginWithFile(file, wanted);
     if (count > 0)
-      say?.(`replays entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
+      say?.(`replaying entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
     // Loaded here, since only this start needs the state machine in the main thread.
     const { replayEtcd } = await import("./replay.ts");
     const requests = log?.requests() ?? [];
@@ -105,7 +106,7 @@ async function withScratch<T>(folder: string, work: () => Promise<T>): Promise<T
   }
 }
 
-async function beginWithFile(file: string, wanted: TakeOver): Promise<number> {
+async function beginWithFile(file: string, wanted: EtcdImport): Promise<number> {
   const { name, members, token } = wanted;
   const { begunWith, hasSum } = await stateOf(file, wanted.onProgress);
   if (!hasSum && file === wanted.source) {
@@ -113,7 +114,7 @@ async function beginWithFile(file: string, wanted: TakeOver): Promise<number> {
   }
   const seed = seedMembers(members, tokenFor(token, begunWith));
   const self = seed.members.find((member) => member.name === name);
-  if (self === undefined) throw new StartError(`--initial-cluster does not name ${name}`);
+  if (self === undefined) throw new StartError(`--initial-cluster must include the member ${name}`);
   return restoreSnapshot({
     ...wanted,
     file,
@@ -134,7 +135,7 @@ interface SourceState {
 }
 
 /** Reads the whole file: the ids of the members depend on it, and the store names its owner. */
-async function stateOf(path: string, onProgress: TakeOver["onProgress"]): Promise<SourceState> {
+async function stateOf(path: string, onProgress: EtcdImport["onProgress"]): Promise<SourceState> {
   const file = new SnapshotFile(path);
   try {
     const database = new BoltFile(file);

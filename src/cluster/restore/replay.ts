@@ -56,7 +56,7 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
     const deniedCount = await applyAll(engine, requests);
     if (deniedCount > 0) {
       say?.(
-        `requests left out for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, start it once more and begin with its snapshot`,
+        `requests skipped for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, restart etcd and import a snapshot instead`,
       );
     }
     const file = path.join(folder, "db");

@@ -31,7 +31,7 @@ import type { ClusterSeed, MemberSeed } from "../identity.ts";
 import { SnapshotFile } from "./snapshotFile.ts";
 import { writeRows } from "./writeRows.ts";
 
-export interface Restoration extends Pick<NewCluster, "noSpaceHeir"> {
+export interface RestoreOptions extends Pick<NewCluster, "noSpaceHeir"> {
   readonly file: string;
   /** Missing or empty. */
   readonly dataDir: string;
@@ -58,7 +58,7 @@ export interface Restoration extends Pick<NewCluster, "noSpaceHeir"> {
  * @throws {SnapshotFileError | BoltFileError} if the file cannot be used.
  * @throws {DataDirError | EngineFault} if the directory cannot be used.
  */
-export async function restoreSnapshot(restoration: Restoration): Promise<number> {
+export async function restoreSnapshot(restoration: RestoreOptions): Promise<number> {
   const { dataDir, walDir, skipHashCheck, onProgress = () => {} } = restoration;
   const file = new SnapshotFile(restoration.file);
   const made = [dataDir, ...(walDir === undefined ? [] : [walDir])].filter(
@@ -86,7 +86,7 @@ export async function restoreSnapshot(restoration: Restoration): Promise<number>
 const remove = (directory: string): Promise<void> =>
   fs.rm(directory, { recursive: true, force: true });
 
-async function fill(restoration: Restoration, bolt: BoltFile): Promise<number> {
+async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number> {
   const { dataDir, walDir, seed, self, storeEngine, bumpRevision, begunWith } = restoration;
   const staging = path.join(dataDir, restoringName);
   await remove(staging);
@@ -144,7 +144,7 @@ async function writeStore(
     owner,
     fileBytes,
     onProgress,
-  }: Target & Pick<Restoration, "onProgress"> & { readonly fileBytes: number },
+  }: Target & Pick<RestoreOptions, "onProgress"> & { readonly fileBytes: number },
 ): Promise<void> {
   const { store: directory, engine: name } = folders;
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });

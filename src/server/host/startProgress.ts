@@ -11,14 +11,14 @@ export interface StartProgress {
 }
 
 const words: Readonly<Record<StartStep, { readonly does: string; readonly unit: string }>> = {
-  log: { does: "reads its log", unit: "segments" },
-  check: { does: "checks its store", unit: "pages" },
-  convert: { does: "converts its store", unit: "MiB" },
-  rows: { does: "reads its keys", unit: "revisions" },
+  log: { does: "is reading its log", unit: "segments" },
+  check: { does: "is checking its store", unit: "pages" },
+  convert: { does: "is converting its store", unit: "MiB" },
+  rows: { does: "is loading its keys", unit: "revisions" },
 };
 
 /**
- * Example: `reads its keys: 4,500,000 of 10,000,000 revisions, 45 %`. The text changes with every
+ * Example: `is loading its keys: 4,500,000 of 10,000,000 revisions, 45 %`. The text changes with every
  * progress.
  */
 export function progressText({ step, done, total }: StartProgress): string {

@@ -63,7 +63,7 @@ export class BoltFile {
     this.#root = meta.root;
     this.#pages = meta.pages;
     if (this.bytes > source.length) {
-      throw new BoltFileError(`the file is cut off: ${source.length} of ${this.bytes} bytes`);
+      throw new BoltFileError(`the file is truncated: ${source.length} of ${this.bytes} bytes`);
     }
   }
 
@@ -88,11 +88,11 @@ export class BoltFile {
   }
 
   *#entries(page: Buffer, depth: number): Generator<BoltEntry & { readonly flag: number }, void> {
-    if (depth > depthMax) throw new BoltFileError("a tree that is too high");
+    if (depth > depthMax) throw new BoltFileError("a tree exceeds the maximum depth");
     if (page.length < pageHeadBytes) throw new BoltFileError("a bucket without its page");
     const kind = page.readUInt16LE(8);
     const end = pageHeadBytes + page.readUInt16LE(10) * entryBytes;
-    if (end > page.length) throw new BoltFileError("more entries than their page has room for");
+    if (end > page.length) throw new BoltFileError("the entry count exceeds the page size");
     for (let at = pageHeadBytes; at < end; at += entryBytes) {
       if (kind === BoltPageFlag.branch) {
         const child = Number(page.readBigUInt64LE(at + 8));
@@ -101,13 +101,13 @@ export class BoltFile {
         const keyAt = at + page.readUInt32LE(at + 4);
         const valueAt = keyAt + page.readUInt32LE(at + 8);
         const valueEnd = valueAt + page.readUInt32LE(at + 12);
-        if (valueEnd > page.length) throw new BoltFileError("a row that ends behind its page");
+        if (valueEnd > page.length) throw new BoltFileError("a row extends beyond its page");
         yield {
           flag: page.readUInt32LE(at),
           key: page.subarray(keyAt, valueAt),
           value: page.subarray(valueAt, valueEnd),
         };
-      } else throw new BoltFileError(`a page of kind ${kind} where rows were to be`);
+      } else throw new BoltFileError(`expected a branch or leaf page, found type ${kind}`);
     }
   }
 
@@ -116,25 +116,25 @@ export class BoltFile {
     this.#reach(id);
     const at = id * this.#pageBytes;
     const page = this.#source.read(at, this.#pageBytes);
-    if (page.length < this.#pageBytes) throw new BoltFileError(`page ${id} is cut off`);
+    if (page.length < this.#pageBytes) throw new BoltFileError(`page ${id} is truncated`);
     if (Number(page.readBigUInt64LE(0)) !== id) {
-      throw new BoltFileError(`page ${id} says that it is another one`);
+      throw new BoltFileError(`page ${id} has a different page number in its header`);
     }
     const more = page.readUInt32LE(12);
     if (more === 0) return page;
     const length = (1 + more) * this.#pageBytes;
     if (at + length > this.bytes || length > runBytesMax) {
-      throw new BoltFileError(`page ${id} says that it has ${length} bytes`);
+      throw new BoltFileError(`page ${id} has an invalid size of ${length} bytes`);
     }
     const run = this.#source.read(at, length);
-    if (run.length < length) throw new BoltFileError(`page ${id} is cut off`);
+    if (run.length < length) throw new BoltFileError(`page ${id} is truncated`);
     return run;
   }
 
   #reach(id: number): void {
     const [at, bit] = [Math.floor(id / 8), 1 << (id % 8)];
     const before = this.#reached[at] ?? 0;
-    if ((before & bit) !== 0) throw new BoltFileError(`page ${id} is named twice`);
+    if ((before & bit) !== 0) throw new BoltFileError(`page ${id} is referenced twice`);
     this.#reached[at] = before | bit;
   }
 }

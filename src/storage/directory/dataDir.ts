@@ -6,7 +6,7 @@
 //     quorlet.json               format, cluster id, members; says when it is complete
 //     member-<id, 16 hex>/
 //       identity.json            incarnation and birth; rewritten at each boot
-//       births.json              births of peers; see birthsFile.ts
+//       births.json              log IDs of peers; see logIdsFile.ts
 //       log/  store/             see raftLog.ts and lmdbEngine.ts; the log may be elsewhere: logPlace.ts
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
@@ -18,7 +18,7 @@ import { readJson, writeJsonFile } from "../jsonFile.ts";
 import { isStoreOpen } from "../lmdb/storeUsers.ts";
 import { DataDirError } from "./dataDirError.ts";
 import { type DataDirLock, lockDirectory } from "./dataDirLock.ts";
-import { lockPatiently, type Patience } from "./dataDirWait.ts";
+import { type LockTimeout, lockWithRetry } from "./dataDirWait.ts";
 import { placeLog } from "./logPlace.ts";
 
 /**
@@ -27,7 +27,7 @@ import { placeLog } from "./logPlace.ts";
  */
 export type DataFormat = 1 | 2;
 const dataFormats: readonly DataFormat[] = [1, 2];
-/** Without this file, nobody takes a directory for that of a member. */
+/** Identifies a directory as a Quorlet data directory. */
 export const markerName = "quorlet.json";
 export const identityName = "identity.json";
 /** Here a restore builds the files of a member. It is removed once they are complete. */
@@ -164,14 +164,14 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
   }
   // A member that started here would begin empty, although somebody wanted to restore its data.
   if (names.includes(restoringName)) {
-    const found = "an unfinished restore; run that again";
+    const found = "an unfinished restore; run the restore again";
     throw new DataDirError({ kind: "foreign", directory, found });
   }
   const foreign = names.find((name) => !isIgnored(name));
   if (foreign === undefined) return { kind: "empty" };
   const found =
     foreign === "member"
-      ? "member, the data of an etcd; --from-etcd copies them to another directory"
+      ? "member, which holds etcd data; use --from-etcd to import it into another directory"
       : foreign;
   throw new DataDirError({ kind: "foreign", directory, found });
 }
@@ -180,7 +180,7 @@ export interface ClaimOptions {
   /** The wall clock. */
   readonly epochMs?: () => number;
   /** How long to wait for another process to release the directory. Missing: fail at once. */
-  readonly patience?: Patience;
+  readonly patience?: LockTimeout;
   readonly log?: Log;
 }
 
@@ -200,7 +200,7 @@ export async function claimDataDir(
   await makeDirectory(absolute);
   const names = marker.members.map(({ name }) => name).join(", ");
   const who = `${names}, process ${process.pid} on ${os.hostname()}`;
-  const lock = await lockPatiently(absolute, {
+  const lock = await lockWithRetry(absolute, {
     who,
     isOpen: (taken) => isOpenUnseen(absolute, taken),
     patience,
@@ -291,7 +291,7 @@ class DataDir implements ClaimedDataDir {
   }
 
   /** @returns the folder of the log. */
-  async #placeLog(id: MemberId, { life, lastIncarnation, wanted }: LogWish): Promise<string> {
+  async #placeLog(id: MemberId, { life, lastIncarnation, wanted }: LogPlacement): Promise<string> {
     const home = path.join(memberDirectory(this.path, id), "log");
     const from = life.log === undefined ? home : path.resolve(this.path, life.log);
     const to = wanted === undefined || (await isSame(from, wanted)) ? from : path.resolve(wanted);
@@ -391,7 +391,7 @@ async function isSame(a: string, b: string): Promise<boolean> {
   return one === other;
 }
 
-interface LogWish {
+interface LogPlacement {
   readonly life: Identity;
   readonly lastIncarnation: number;
   readonly wanted: string | undefined;

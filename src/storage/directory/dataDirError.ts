@@ -1,6 +1,6 @@
 // The reasons why a data directory cannot be used, each with one line for the user.
 
-export type DataDirTrouble =
+export type DataDirFailure =
   | { readonly kind: "foreign"; readonly directory: string; readonly found: string }
   /** `by`: the process that holds it, if known. */
   | { readonly kind: "inUse"; readonly directory: string; readonly by?: string }
@@ -32,10 +32,10 @@ export type DataDirTrouble =
 
 export class DataDirError extends Error {
   override readonly name = "DataDirError";
-  readonly trouble: DataDirTrouble;
+  readonly trouble: DataDirFailure;
 
-  constructor(trouble: DataDirTrouble, options?: ErrorOptions) {
-    super(describeTrouble(trouble), options);
+  constructor(trouble: DataDirFailure, options?: ErrorOptions) {
+    super(describeFailure(trouble), options);
     this.trouble = trouble;
   }
 
@@ -47,7 +47,7 @@ export class DataDirError extends Error {
   }
 }
 
-function describeTrouble(trouble: DataDirTrouble): string {
+function describeFailure(trouble: DataDirFailure): string {
   switch (trouble.kind) {
     case "foreign":
       return `${trouble.directory} is not a quorlet data directory: it contains ${trouble.found}`;
@@ -60,11 +60,11 @@ function describeTrouble(trouble: DataDirTrouble): string {
     case "otherMembers":
       return `${trouble.directory} belongs to members ${trouble.found}, not to ${trouble.want}`;
     case "noLog":
-      return `the log of ${trouble.member} is missing in ${trouble.directory}: mount its disk, or name the folder where it is now by --wal-dir. If it is lost, remove the member from the cluster and add it again`;
+      return `the log of ${trouble.member} is missing in ${trouble.directory}: mount its disk, or set --wal-dir to its current location. If it is lost, remove the member from the cluster and add it again`;
     case "oldLog":
-      return `${trouble.directory} holds an old copy of the log of ${trouble.member}: name the folder that the member used last`;
+      return `${trouble.directory} holds an old copy of the log of ${trouble.member}: set --wal-dir to the directory that the member last used`;
     case "foreignLog":
-      return `${trouble.directory} holds ${trouble.found}: the log of each member needs a folder of its own`;
+      return `${trouble.directory} holds ${trouble.found}: each member needs a separate log directory`;
     case "damaged":
       return `${trouble.file} is damaged`;
     case "io":

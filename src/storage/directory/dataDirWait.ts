@@ -4,7 +4,7 @@ import type { Log } from "../../base/ports.ts";
 import { DataDirError } from "./dataDirError.ts";
 import { type DataDirLock, lockDirectory } from "./dataDirLock.ts";
 
-export interface Patience {
+export interface LockTimeout {
   readonly ms: number;
   /** Ends the wait early. */
   readonly signal: AbortSignal;
@@ -15,7 +15,7 @@ export interface WaitOptions {
   readonly who: string;
   /** Whether another process uses the directory although the lock was free. */
   readonly isOpen: (lock: DataDirLock) => Promise<boolean>;
-  readonly patience: Patience | undefined;
+  readonly patience: LockTimeout | undefined;
   readonly log: Log;
 }
 
@@ -23,7 +23,7 @@ export interface WaitOptions {
 const retryMs = 250;
 
 /** @throws {DataDirError} inUse when the time is over; or io. */
-export async function lockPatiently(directory: string, options: WaitOptions): Promise<DataDirLock> {
+export async function lockWithRetry(directory: string, options: WaitOptions): Promise<DataDirLock> {
   const { patience, log } = options;
   const endMs = performance.now() + (patience?.ms ?? 0);
   for (let tries = 0; ; tries++) {

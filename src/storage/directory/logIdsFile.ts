@@ -1,4 +1,4 @@
-// The births that peers told first: a few lines of JSON beside log and store. Written before a peer
+// The log ID first seen for each peer: a few lines of JSON beside log and store. Written before a peer
 // is accepted, so that a peer with another log is also recognized after a restart.
 import fs from "node:fs";
 import path from "node:path";

@@ -33,10 +33,13 @@ export interface StoreBootOptions {
   readonly isIntact?: boolean;
 }
 
-type StorePlace = Pick<StoreBootOptions, "directory" | "logBase">;
+type StoreLocation = Pick<StoreBootOptions, "directory" | "logBase">;
 
 /** Clears up after the last run. @returns the file of the store, and its size: 0 if it is missing. */
-export function settleStore(place: StorePlace): { readonly file: string; readonly bytes: number } {
+export function settleStore(place: StoreLocation): {
+  readonly file: string;
+  readonly bytes: number;
+} {
   settleIncoming(place);
   fs.rmSync(path.join(place.directory, savedIndexName), { force: true });
   const file = path.join(place.directory, dataName);
@@ -87,7 +90,7 @@ function setAside(directory: string): string {
 }
 
 /** Completes or removes incoming stores that an earlier start left behind. */
-function settleIncoming({ directory, logBase }: StorePlace): void {
+function settleIncoming({ directory, logBase }: StoreLocation): void {
   for (const incoming of siblings(directory, "incoming")) {
     const isThere = fs.existsSync(path.join(incoming, dataName));
     const finished = isThere ? readMarker(incoming) : undefined;

@@ -17,7 +17,7 @@ import {
   NodeFlag,
   noRoot,
   PageFlag,
-  type PageForm,
+  type PageLayout,
   PageReader,
   readDatabase,
   readMeta,
@@ -95,7 +95,7 @@ type OnLeaf = (page: NodePage) => void;
 class Check {
   readonly #reader: PageReader;
   readonly #meta: Meta;
-  readonly #form: PageForm;
+  readonly #form: PageLayout;
   readonly #pageBytes: number;
   readonly #filePages: number;
   /** One bit for each page that is referenced. */
@@ -348,7 +348,7 @@ class Check {
       this.#fail(first, "the page lies beyond the end of the file");
     for (let i = 0; i < count; i++) this.#markSeen(first + i, first);
     const bytes = this.#bytesOf(first);
-    if (readNumber(bytes, 0) !== first) this.#fail(first, "the page has another number");
+    if (readNumber(bytes, 0) !== first) this.#fail(first, "page number mismatch");
     // LMDB would take the page for a new one of its next transaction, and overwrite it in place.
     const isLater = this.#form.version === 2 && readNumber(bytes, 8) > this.#meta.transaction;
     if (isLater) this.#fail(first, "the page is newer than the file's state");

@@ -70,7 +70,7 @@ export class LmdbEngine implements Engine {
   /** Page size of the file, which the system that created it determined. */
   #pageBytes: number;
   #busy = false;
-  /** The last batch found no room on the disk. */
+  /** The last batch failed because the disk was full. */
   #wasFull = false;
   #closed = false;
   /** Since the last `trim`. */
@@ -279,7 +279,7 @@ export class LmdbEngine implements Engine {
     for (const run of waiting) this.whenIdle(run);
   }
 
-  /** LMDB may refuse all writes after one that found no room. @throws {EngineFault} while there is none. */
+  /** LMDB may refuse all writes after ENOSPC. @throws {EngineFault} while the disk is full. */
   #recover(bytes: number): void {
     if (freeBytes(this.#directory) < bytes + fullBelowBytes)
       throw new EngineFault({ kind: "noSpace" });

@@ -1,7 +1,7 @@
 // The nodes of a branch or leaf that may be damaged (drawn in lmdbPages.ts). Nodes are named by
 // their position in the order of keys, so that millions of rows need no views.
 import { rowHeadBytes } from "../tables.ts";
-import { NodeFlag, nodeHeadBytes, PageFlag, type PageForm } from "./lmdbPages.ts";
+import { NodeFlag, nodeHeadBytes, PageFlag, type PageLayout } from "./lmdbPages.ts";
 
 /** A node of a leaf. */
 export interface Node {
@@ -22,14 +22,14 @@ export interface NodeKey {
 export class NodePage {
   readonly bytes: Buffer;
   readonly #view: DataView;
-  readonly #form: PageForm;
+  readonly #form: PageLayout;
   readonly #offsets: Int32Array;
   number = 0;
   count = 0;
   /** The nodes fill the page from here on. */
   nodesFrom = 0;
 
-  constructor(form: PageForm, pageBytes: number) {
+  constructor(form: PageLayout, pageBytes: number) {
     this.#form = form;
     this.bytes = Buffer.alloc(pageBytes);
     this.#view = new DataView(this.bytes.buffer);

@@ -35,7 +35,7 @@ export const integerKeys = 8;
 export const nodeHeadBytes = 8;
 
 /** The differences between the versions. */
-export interface PageForm {
+export interface PageLayout {
   readonly version: DataVersion;
   readonly headBytes: number;
   /** Offset of the flags; the node bounds, or the number of pages, follow them. */
@@ -47,7 +47,7 @@ export interface PageForm {
 }
 
 /** Of version 1 and 2. */
-export const pageForms: readonly [PageForm, PageForm] = [
+export const pageForms: readonly [PageLayout, PageLayout] = [
   { version: 1, headBytes: 16, flagsAt: 10, offsetsFrom: 0, longBytes: 8 },
   { version: 2, headBytes: 24, flagsAt: 18, offsetsFrom: 24, longBytes: 24 },
 ];
@@ -71,7 +71,7 @@ export interface Database {
 }
 
 export interface Meta {
-  readonly form: PageForm;
+  readonly form: PageLayout;
   readonly pageBytes: number;
   readonly free: Database;
   readonly names: Database;
@@ -130,7 +130,7 @@ export function dataVersionOf(file: string): DataVersion | undefined {
 }
 
 /** The table's name from the key of its record; version 2 appends a zero byte. */
-export function tableNameOf(key: Buffer, { version }: PageForm): string {
+export function tableNameOf(key: Buffer, { version }: PageLayout): string {
   const isEnded = version === 2 && key.at(-1) === 0;
   return key.toString("latin1", 0, isEnded ? key.length - 1 : key.length);
 }

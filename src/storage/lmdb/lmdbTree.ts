@@ -17,7 +17,7 @@ import {
   nodeHeadBytes,
   noRoot,
   PageFlag,
-  type PageForm,
+  type PageLayout,
   PageReader,
   readDatabase,
   readMeta,
@@ -127,7 +127,7 @@ interface TreeParts {
   /** No reachable page lies beyond this. */
   readonly fileBytes: number;
   readonly reader: PageReader;
-  readonly form: PageForm;
+  readonly form: PageLayout;
   readonly pageBytes: number;
   readonly table: Table;
   readonly isChecked: boolean;

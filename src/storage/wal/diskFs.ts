@@ -85,10 +85,12 @@ export class FsLogDisk implements LogDisk {
       return;
     }
     this.#preparing = true;
-    // A file that grows until the disk is full would take the last room from everybody else.
+    // A file that grows until the disk is full would make other writers fail too.
     fs.statfs(this.#directory, (failed, room) => {
       if (failed === null && room.bavail * room.bsize < bytes) {
-        const error = Object.assign(new Error("ENOSPC: no room for a segment"), { code: "ENOSPC" });
+        const error = Object.assign(new Error("ENOSPC: not enough space for a log segment"), {
+          code: "ENOSPC",
+        });
         this.#prepared(error, undefined, done);
       } else this.#fillSpare(bytes, done);
     });

@@ -46,7 +46,7 @@ class Runs {
 }
 
 /** Position of a record: sequence of its segment, and its offset there, a multiple of 8. */
-export interface EntryPlace {
+export interface EntryLocation {
   readonly sequence: number;
   readonly offset: number;
 }
@@ -80,7 +80,7 @@ export class EntryIndex {
   }
 
   /** Adds the entry with index `next`. */
-  push(term: number, place: EntryPlace): void {
+  push(term: number, place: EntryLocation): void {
     if (this.#head + this.#count === this.#slots.length) this.#makeRoom();
     this.#slots[this.#head + this.#count] = place.offset / 8;
     this.#terms.push(this.next, term);
@@ -114,7 +114,7 @@ export class EntryIndex {
   }
 
   /** @param index within [first, next). */
-  place(index: number): EntryPlace {
+  place(index: number): EntryLocation {
     const slot = this.#slots[this.#head + index - this.#first] ?? 0;
     return { sequence: this.#sequences.at(index), offset: slot * 8 };
   }

@@ -1,6 +1,6 @@
 // Reads old entries from disk: one read for several neighbours, each with its checksum verified.
 import type { Entry } from "../../raft/types.ts";
-import type { EntryIndex, EntryPlace } from "./entryIndex.ts";
+import type { EntryIndex, EntryLocation } from "./entryIndex.ts";
 import { LogFault } from "./log.ts";
 import {
   dataViewOf,
@@ -70,7 +70,7 @@ interface Found {
   readonly at: number;
   readonly head: RecordHead | undefined;
   readonly segment: OpenSegment;
-  readonly place: EntryPlace;
+  readonly place: EntryLocation;
   readonly index: number;
   readonly term: number;
 }

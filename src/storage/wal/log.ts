@@ -62,13 +62,13 @@ export interface RaftLog extends LogReader {
   readonly isOutOfSpace: boolean;
   /** Whether entries with so much data still have a place. */
   hasRoom(bytes: number): boolean;
-  /** Looks for room, in the background, if there was none. */
+  /** After ENOSPC, checks in the background whether space is available again. */
   lookForRoom(): void;
   /** Writes held-back changes, then releases everything. A save under way still gets its `done`. */
   close(): void;
 }
 
-export type LogTrouble =
+export type LogFailure =
   /** Acknowledged bytes fail their checksum. */
   | {
       readonly kind: "damaged";
@@ -106,15 +106,15 @@ export type LogTrouble =
 /** The disk failed, or the log has wrong content. The member must stop. */
 export class LogFault extends Error {
   override readonly name = "LogFault";
-  readonly trouble: LogTrouble;
+  readonly trouble: LogFailure;
 
-  constructor(trouble: LogTrouble, options?: ErrorOptions) {
-    super(describeTrouble(trouble), options);
+  constructor(trouble: LogFailure, options?: ErrorOptions) {
+    super(describeFailure(trouble), options);
     this.trouble = trouble;
   }
 }
 
-function describeTrouble(trouble: LogTrouble): string {
+function describeFailure(trouble: LogFailure): string {
   switch (trouble.kind) {
     case "damaged":
       return `log file ${trouble.file} is damaged at offset ${trouble.offset}${describeDamage(trouble)}`;
@@ -125,7 +125,7 @@ function describeTrouble(trouble: LogTrouble): string {
     case "formatVersion":
       return `log file ${trouble.file} has format ${trouble.version}, which this version cannot read`;
     case "missing":
-      return "the log of a member that ran before is missing";
+      return "the log is missing, although this member has run before";
     case "gap":
       return `the log lacks the entries before index ${trouble.index} (log file ${trouble.file})`;
     case "termBackwards":
@@ -135,7 +135,7 @@ function describeTrouble(trouble: LogTrouble): string {
         ? `the log has lost entries: it ends at ${trouble.lastIndex}, the store holds entry ${trouble.applied}`
         : `the store has lost entries: it ends at ${trouble.applied}, the log begins at ${trouble.firstIndex}`;
     case "alone":
-      return `the log has lost the entries from ${trouble.lastIndex + 1} to ${trouble.refill.index} of term ${trouble.refill.term}, and no other voter can refill it`;
+      return `the log has lost the entries from ${trouble.lastIndex + 1} to ${trouble.refill.index} of term ${trouble.refill.term}, and no other voter can repair it`;
     case "noSpace":
       return `no space left on the disk for log file ${trouble.file}`;
     case "io":
@@ -143,7 +143,7 @@ function describeTrouble(trouble: LogTrouble): string {
   }
 }
 
-function describeDamage({ index, term, saved, applied }: LogTrouble & { kind: "damaged" }): string {
+function describeDamage({ index, term, saved, applied }: LogFailure & { kind: "damaged" }): string {
   const what = index === undefined ? "" : ` (entry ${index} of term ${term})`;
   if (saved === undefined) return what;
   const whole = `${what}; the entries up to ${saved.index} of term ${saved.term} are intact`;

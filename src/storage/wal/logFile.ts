@@ -78,12 +78,12 @@ export class LogFile {
     return this.#fault;
   }
 
-  /** The next segment found no room. */
+  /** The disk has no space for the next segment. */
   get isOutOfSpace(): boolean {
     return this.#isOutOfSpace;
   }
 
-  /** Tries again what found no room. */
+  /** Retries an allocation that failed with ENOSPC. */
   lookForRoom(): void {
     if (this.#isOutOfSpace && !this.#isPreparing) this.#prepare();
   }
@@ -314,7 +314,8 @@ export class LogFile {
       const wasOutOfSpace = this.#isOutOfSpace;
       this.#isOutOfSpace = error !== undefined && codeOf(error) === "ENOSPC";
       if (this.#isOutOfSpace && !wasOutOfSpace) log.warn("no space left on the disk for the log");
-      else if (error === undefined && wasOutOfSpace) log.info("the log has room again");
+      else if (error === undefined && wasOutOfSpace)
+        log.info("disk space for the log is available again");
       else if (error !== undefined && !this.#isOutOfSpace) {
         log.warn("the next log segment could not be prepared", { why: codeOf(error) });
       }

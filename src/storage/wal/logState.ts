@@ -2,7 +2,7 @@
 // methods.
 import { LogIndex, noMember, Term } from "../../base/brand.ts";
 import type { HardState, RepairFloor, SnapshotMeta } from "../../raft/types.ts";
-import { EntryIndex, type EntryPlace } from "./entryIndex.ts";
+import { EntryIndex, type EntryLocation } from "./entryIndex.ts";
 import type { LogSummary } from "./record.ts";
 
 export const noHardState: HardState = { term: Term(0), vote: noMember, commit: LogIndex(0) };
@@ -56,7 +56,7 @@ export class LogState {
   }
 
   /** Adds the entry in place of everything from its index on. */
-  append(index: number, term: number, place: EntryPlace): EntryRefusal | undefined {
+  append(index: number, term: number, place: EntryLocation): EntryRefusal | undefined {
     const { entries, base } = this;
     const empty = entries.next === entries.first;
     if (index <= base.index || (index > entries.next && !empty)) return "gap";

@@ -82,7 +82,9 @@ function openSegment(options: RaftLogOptions, sequence: number): OpenSegment {
     const head = new Uint8Array(segmentHeadBytes);
     const got = file.read(head, 0);
     if (mendSegmentHead(head)) {
-      options.log.warn("mended the damaged head of a log segment from its copy", { file: name });
+      options.log.warn("repaired the damaged header of a log segment from its copy", {
+        file: name,
+      });
       file.write(head, got, 0);
       file.syncNow();
     }

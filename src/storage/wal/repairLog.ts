@@ -38,7 +38,7 @@ export interface RecoveredForRepair extends Recovered {
   readonly refill?: { readonly note: RepairNote; readonly isNew: boolean } | undefined;
 }
 
-interface RefillOptions extends LogFileOptions {
+interface RepairOptions extends LogFileOptions {
   readonly mayRefill: boolean;
 }
 
@@ -48,7 +48,7 @@ interface RefillOptions extends LogFileOptions {
  * @throws {LogFault} if the log is damaged and may not be refilled, or if nothing shows what it had
  * acknowledged.
  */
-export function refillOf(options: RefillOptions, recovered: Recovered): RecoveredForRepair {
+export function refillOf(options: RepairOptions, recovered: Recovered): RecoveredForRepair {
   const { disk, log, mayRefill } = options;
   const { damage, state, nextNumber } = recovered;
   const found = readNote(disk);
@@ -58,7 +58,9 @@ export function refillOf(options: RefillOptions, recovered: Recovered): Recovere
   const note = isUnfinished ? found : noteOf(recovered);
   if (damage !== undefined) {
     const why = new LogFault(damage.trouble).message;
-    log.warn("the log is damaged: no vote until a leader has refilled it", { why });
+    log.warn("the log is damaged: this member will not vote until a leader has repaired it", {
+      why,
+    });
   }
   state.refill = note.floor.index > 0 ? note.floor : undefined;
   state.hardState = { ...state.hardState, term: note.term, vote: note.vote };

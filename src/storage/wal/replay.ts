@@ -27,7 +27,7 @@
 import { LogIndex, noMember, Term } from "../../base/brand.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import type { RepairFloor, SnapshotMeta } from "../../raft/types.ts";
-import { LogFault, type LogTrouble } from "./log.ts";
+import { type LogFailure, LogFault } from "./log.ts";
 import type { SegmentFile } from "./logDisk.ts";
 import { LogState } from "./logState.ts";
 import {
@@ -76,7 +76,7 @@ export interface Recovered {
 }
 
 export interface Damage {
-  readonly trouble: LogTrouble;
+  readonly trouble: LogFailure;
   /** How far the log had come; undefined if nothing shows it. */
   readonly summary: LogSummary | undefined;
 }
@@ -319,7 +319,7 @@ class Walk {
     return window.bytes.subarray(from, from + count).some((byte) => byte !== 0);
   }
 
-  #describeDamage(): LogTrouble {
+  #describeDamage(): LogFailure {
     const file = this.#at.file.name;
     const head = this.#headAt(this.#offset);
     const offset =

@@ -43,7 +43,7 @@ for (const engine of engines) {
     writeFileSync(file, damaged);
     assert.match(await defrag(), /^1 .*data\.mdb is damaged/);
     assert.ok(readFileSync(file).equals(damaged));
-    assert.match(await defrag(`${dataDir}.none`), /^1 .*no member has data there/);
+    assert.match(await defrag(`${dataDir}.none`), /^1 .*it contains no member data/);
     assert.ok(!existsSync(`${dataDir}.none`));
   });
 }

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tokenFor } from "../../../src/cluster/identity.ts";
-import { takeOverEtcd } from "../../../src/cluster/restore/fromEtcd.ts";
+import { importEtcd } from "../../../src/cluster/restore/fromEtcd.ts";
 import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { etcdFileOf, type Row, revisionOf, writeWithSum } from "./etcdFileOf.ts";
@@ -24,7 +24,7 @@ test("members that begin with other states never form one cluster", async (t) =>
     const source = join(folder, `${name}-${revision}.db`);
     writeWithSum(source, etcdFileOf({ key: [[revisionOf(revision), ""]], ...more }));
     const dataDir = mkdtempSync(join(folder, name));
-    await takeOverEtcd({ source, dataDir, name, members, token: "t" });
+    await importEtcd({ source, dataDir, name, members, token: "t" });
     const state = await inspectDataDir(dataDir);
     assert.ok(state.kind === "ours" && state.complete);
     return state.marker.clusterId;
@@ -90,7 +90,7 @@ test("every reader rejects a snapshot whose checksum is truncated, wrong or not 
     Buffer.concat([database, Buffer.alloc(32)]),
   ]) {
     writeFileSync(source, damaged);
-    await assert.rejects(takeOverEtcd(options), reason);
+    await assert.rejects(importEtcd(options), reason);
     for (const command of [
       ["snapshot", "restore", "--data-dir", dataDir],
       ["snapshot", "status"],
@@ -105,6 +105,6 @@ test("every reader rejects a snapshot whose checksum is truncated, wrong or not 
   // Without any checksum, the file cannot be distinguished from a copy of etcd's database.
   writeFileSync(source, database);
   const lines: string[] = [];
-  assert.equal(await takeOverEtcd({ ...options, say: (line) => lines.push(line) }), 5);
+  assert.equal(await importEtcd({ ...options, say: (line) => lines.push(line) }), 5);
   assert.match(lines.join(), /has no checksum/);
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { takeOverEtcd } from "../../../src/cluster/restore/fromEtcd.ts";
+import { importEtcd } from "../../../src/cluster/restore/fromEtcd.ts";
 import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { Etcd, findEtcd, findOldEtcd, noEtcdReason } from "../../support/etcd.ts";
@@ -29,7 +29,7 @@ for (const { name, binary, reason } of releases) {
     const source = etcd.dataDir(0);
     const clusterIdFrom = async (from: string, suffix: string): Promise<bigint> => {
       const dataDir = `${source}.${suffix}`;
-      await takeOverEtcd({ source: from, dataDir, name: "m", members, token: "t" });
+      await importEtcd({ source: from, dataDir, name: "m", members, token: "t" });
       assert.ok(!readdirSync(dataDir).includes(".replaying"));
       const state = await inspectDataDir(dataDir);
       assert.ok(state.kind === "ours");
@@ -46,7 +46,10 @@ for (const { name, binary, reason } of releases) {
     await changeEverything(root, endpoint);
     const wanted = await contentOf(endpoint);
     await save(`${source}.late.db`, "--user=root:root");
-    await assert.rejects(clusterIdFrom(source, "running"), /is in use by an etcd: stop it first/);
+    await assert.rejects(
+      clusterIdFrom(source, "running"),
+      /is in use by a running etcd: stop it first/,
+    );
     await etcd.kill9();
 
     // etcd writes its database for some requests at once; an older one leaves them all to the log.
@@ -56,7 +59,7 @@ for (const { name, binary, reason } of releases) {
     assert.equal(await clusterIdFrom(source, "replayed"), ofSnapshot);
     await using moved = await moveFrom([source]);
     const [ours = ""] = moved.endpoints;
-    assert.match(moved.output, /replays entries \d+ to \d+/);
+    assert.match(moved.output, /replaying entries \d+ to \d+/);
     assert.match(moved.output, /left out for lack of permission: 3\./);
     assert.deepEqual(await contentOf(ours), wanted);
     using ann = new UserSession(ours);
@@ -72,10 +75,10 @@ for (const { name, binary, reason } of releases) {
     await etcd.kill9();
     const source = etcd.dataDir(0);
     const begin = (dataDir: string): Promise<number> =>
-      takeOverEtcd({ source, dataDir, name: "m", members, token: "t" });
+      importEtcd({ source, dataDir, name: "m", members, token: "t" });
     // Members that start at the same time may read the same directory.
     assert.deepEqual(await Promise.all([begin(`${source}.1`), begin(`${source}.2`)]), [4, 4]);
-    await assert.rejects(begin(source), /the data of an etcd/);
+    await assert.rejects(begin(source), /holds etcd data/);
     assert.deepEqual(readdirSync(source), ["member"]);
   });
 }

@@ -58,7 +58,7 @@ const state = {
   members: [["9", "{}"]],
 } satisfies Record<string, readonly Row[]>;
 
-interface Restoration {
+interface RestoreOptions {
   readonly file?: Uint8Array;
   readonly tool?: "etcdctl" | "quorlet";
   readonly flags?: readonly string[];
@@ -70,7 +70,7 @@ async function restore({
   tool = "etcdctl",
   flags = [],
   dataDir = place(),
-}: Restoration) {
+}: RestoreOptions) {
   const path = place();
   writeWithSum(path, file);
   const args = ["snapshot", "restore", path, "--data-dir", dataDir, ...flags];
@@ -246,7 +246,10 @@ test("a damaged file is refused or restored, and never half of it stays", async 
 test("an empty folder is filled, and what a crash left there is replaced", async () => {
   const dataDir = place();
   mkdirSync(join(dataDir, ".restoring", "member-1"), { recursive: true });
-  await assert.rejects(inspectDataDir(dataDir), /contains an unfinished restore; run that again/);
+  await assert.rejects(
+    inspectDataDir(dataDir),
+    /contains an unfinished restore; run the restore again/,
+  );
   const { code, stderr } = await restore({ dataDir });
   assert.equal(code, 0, stderr);
   assert.equal(existsSync(join(dataDir, ".restoring")), false);

@@ -19,7 +19,7 @@ await source.kill9();
 
 const directories = source.endpoints.map((_, i) => source.dataDir(i));
 await using moved = await timed("move to Quorlet", () => moveFrom(directories));
-console.log(moved.output.match(/replays entries \d+ to \d+/g));
+console.log(moved.output.match(/replaying entries \d+ to \d+/g));
 assert.deepEqual(await agreedContent(moved.endpoints), before);
 const [endpoint = ""] = moved.endpoints;
 using ann = new UserSession(endpoint);

@@ -266,7 +266,7 @@ suite("the stock client", { skip: !isModern && noEtcdctlReason }, () => {
       const said = await subject.sayWhenHealthy("member", "remove", await idOf(name));
       assert.ok(said.ok, said.text);
       const { child } = cluster.member(name);
-      await child.line({ pattern: /is no member any more/, timeoutMs: waitMsMax });
+      await child.line({ pattern: /is no longer in the cluster/, timeoutMs: waitMsMax });
     }
     const acked = await load.end();
     assert.ok(acked.size > 0, "it wrote meanwhile");

@@ -77,7 +77,7 @@ test("learners are promoted by themselves, lax changes made, a lone survivor for
     await start("n1", names.slice(0, 3), "--force-new-cluster");
     const output = children.get("n1")?.output ?? "";
     assert.match(output, /^Continuing alone: all other members are removed\.$/m);
-    assert.doesNotMatch(output, /must run/);
+    assert.doesNotMatch(output, /must be running/);
     assert.equal(await say("n1", "get", "kept"), "kept\nyes\n");
     const left = (await say("n1", "member", "list")).trim().split("\n");
     assert.equal(left.length, 1);
