@@ -217,9 +217,10 @@ async function bundleScript(name, entry, plugins = []) {
     // A third less to read. Names stay, for stacks and profiles.
     minifyWhitespace: true,
     lineLimit: 120,
-    define: { "import.meta.url": "importMeta.url" },
+    // Loading Node's `performance` would add two milliseconds to every command.
+    define: { "import.meta.url": "importMeta.url", ...(name !== "member" && { "performance.now": "processUptimeMs" }) },
     banner: {
-      js: '"use strict"; const importMeta = { get url() { return require("node:url").pathToFileURL(__filename).href; } };',
+      js: '"use strict"; const processUptimeMs = () => process.uptime() * 1000; const importMeta = { get url() { return require("node:url").pathToFileURL(__filename).href; } };',
     },
   });
   const file = readdirSync(folder).find((one) => one.startsWith(`${name}-`) && one.endsWith(".cjs"));

@@ -2,7 +2,7 @@
 import { unreachable } from "../base/assert.ts";
 import { findMethod } from "../protocol/proto/descriptors.ts";
 import type { ResponseHeader } from "../protocol/proto/responses.ts";
-import type { CallOptions, Cluster } from "./cluster.ts";
+import type { Cluster } from "./cluster.ts";
 import { encode, type Fields, Message } from "./message.ts";
 import type { EncodedResponse } from "./output/report.ts";
 
@@ -20,10 +20,9 @@ export async function callMethod(
   cluster: Cluster,
   path: string,
   fields: Fields = {},
-  options: CallOptions = {},
 ): Promise<MethodResult> {
   const { request, response } = findMethod(path) ?? unreachable(`no method ${path}`);
-  const bytes = await cluster.call(path, encode(request.name, fields), options);
+  const bytes = await cluster.call(path, encode(request.name, fields));
   const encoded = { type: response.name, bytes };
   return { message: Message.decode(encoded.type, bytes), encoded };
 }

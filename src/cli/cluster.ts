@@ -1,233 +1,214 @@
-// Calls to any member that answers. The connection is opened with the first call and again after a
-// loss. Calls carry a token if there is a user.
-import { EtcdError, StatusCode } from "../base/errors.ts";
-import { isTransient, pause } from "../client/connection/retry.ts";
+// Applies the command line's timeouts and error messages to the typed client's channel, which
+// implements failover and login.
+import { unreachable } from "../base/assert.ts";
+import { EtcdError, errNoLeader, errTimeoutConnectionLost, StatusCode } from "../base/errors.ts";
+import { CallError, deadlineExceeded } from "../client/callError.ts";
+import { UserChannel } from "../client/connection/authChannel.ts";
+import { repeatablePaths } from "../client/connection/batchChannel.ts";
+import type { Channel, Credentials } from "../client/connection/channel.ts";
+import { GrpcSocket } from "../client/connection/grpcChannel.ts";
+import { Backoff, isTransient, pause, within } from "../client/connection/retry.ts";
+import { SocketChannel } from "../client/connection/socketChannel.ts";
+import type { DialSocket } from "../client/connection/socketPort.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
-import { type CallStream, Connection, type KeepAlive } from "./connection.ts";
+import { messagesOf } from "../client/messages.ts";
+import { timeoutMsOf, timerMsMax } from "../client/numbers.ts";
 import { type Endpoint, parseEndpoint } from "./endpoints.ts";
 import { ExitCode, Failure } from "./failure.ts";
 import { durationText } from "./goText.ts";
 
-/** Delay before each further member is dialled, until one has reachable. */
-const headStartMs = 100;
-const redialMs = 100;
-/** Pause before a read is repeated that no member could answer. */
-const retryMs = 50;
-
-export interface Credentials {
-  readonly name: string;
-  readonly password: string;
-}
+/** Delay before each further endpoint is dialled, so that most commands need one connection. */
+const staggerMs = 100;
 
 export interface ClusterSettings {
   readonly endpoints: readonly string[];
   /** Whether endpoints without a scheme use https. */
   readonly isSecure: boolean;
   readonly tls: TlsOptions;
-  readonly keepAlive: KeepAlive;
+  /** Time without a response after which reads and streams move to another connection. */
+  readonly idleTimeoutMs: number;
   readonly credentials: Credentials | undefined;
-  /** Sent with each call in place of one for the credentials; "" if there is none. */
+  /** Replaces the credentials; "" if there is none. */
   readonly token: string;
-  /** Timeout of the call that requests a token. */
+  /** Timeout of the first login. */
   readonly dialTimeoutMs: number;
-  /** Default timeout of calls. */
   readonly commandTimeoutMs: number;
-  /**
-   * Whether a timeout error contains the endpoints and the last failure. etcdctl's errors do not.
-   */
+  /** Whether timeout errors name the endpoints and the last failure, unlike etcdctl's. */
   readonly explains: boolean;
 }
 
-export interface CallOptions {
-  /** Default: that of the command. Infinity: no timeout. */
-  readonly timeoutMs?: number;
+/** The timeouts that the user has set. Long-running commands apply these, but not the defaults. */
+export interface ExplicitTimeouts {
+  readonly commandMs?: number | undefined;
+  readonly dialMs?: number | undefined;
 }
-
-/** `performance` would add two milliseconds to each command. */
-const nowMs = (): number => process.uptime() * 1_000;
-
-const deadline = new EtcdError(StatusCode.deadlineExceeded, "context deadline exceeded");
-const badToken = "etcdserver: invalid auth token";
-const authIsOff = "etcdserver: authentication is not enabled";
-
-/** Calls without side effects, which may be repeated. */
-const readPath =
-  /\/(Range|LeaseTimeToLive|LeaseLeases|MemberList|Status|HashKV|\w+(Get|List|Status))$/;
 
 export class Cluster {
   readonly #settings: ClusterSettings;
-  readonly #places: readonly Endpoint[];
-  #connection: Connection | undefined;
-  #token: string | undefined;
-  #hasAsked = false;
-  /** The open request for a token. Every call waits for it. */
-  #login: Promise<void> | undefined;
-  /** The last error of each endpoint. */
-  readonly #whys = new Map<string, string>();
+  readonly #explicit: ExplicitTimeouts;
+  /** Invalid addresses map to undefined. */
+  readonly #parsed: ReadonlyMap<string, Endpoint | undefined>;
+  readonly #firstConnection: Promise<void>;
+  #onConnected = (): void => {};
+  #sockets: SocketChannel | undefined;
+  #channel: Channel | undefined;
+  /** The channel's own timers do not keep the process running while it reconnects. */
+  #keepRunning: NodeJS.Timeout | undefined;
 
   /** @throws {Failure} if there are no endpoints. */
-  constructor(settings: ClusterSettings) {
-    this.#settings = settings;
-    this.#token = settings.token || undefined;
-    this.#hasAsked = settings.token !== "";
-    const places = settings.endpoints.map((text) => parseEndpoint(text, settings.isSecure));
-    this.#places = places.filter((place) => place !== undefined);
-    if (settings.endpoints.length === 0) {
+  constructor(settings: ClusterSettings, explicit: ExplicitTimeouts = {}) {
+    const { endpoints, isSecure } = settings;
+    if (endpoints.length === 0)
       throw new Failure("etcdclient: no available endpoints", ExitCode.badConnection);
-    }
-    for (const text of settings.endpoints) {
-      if (this.#places.some(({ endpoint }) => endpoint === text)) continue;
-      this.#whys.set(text, "not an address: host:port, or a URL of http, https, unix or unixs");
-    }
+    this.#settings = settings;
+    this.#explicit = explicit;
+    this.#parsed = new Map(endpoints.map((text) => [text, parseEndpoint(text, isSecure)]));
+    this.#firstConnection = new Promise((resolve) => {
+      this.#onConnected = resolve;
+    });
   }
 
   get endpoints(): readonly string[] {
     return this.#settings.endpoints;
   }
 
-  /** The same settings with this endpoint alone. */
+  /** Starts to connect on first use. */
+  get channel(): Channel {
+    this.#channel ??= this.#openChannel();
+    return this.#channel;
+  }
+
+  /** The same settings for a single endpoint. */
   at(endpoint: string): Cluster {
-    return new Cluster({ ...this.#settings, endpoints: [endpoint] });
-  }
-
-  /** @throws {EtcdError} */
-  async call(path: string, message: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
-    const { timeoutMs = this.#settings.commandTimeoutMs } = options;
-    const endMs = nowMs() + timeoutMs;
-    for (;;) {
-      const connection = await this.#connected(endMs, timeoutMs);
-      const leftMs = Math.max(0, endMs - nowMs());
-      try {
-        return await connection.unary(path, message, {
-          headers: this.#headers(),
-          timeoutMs: leftMs === Number.POSITIVE_INFINITY ? undefined : leftMs,
-        });
-      } catch (error) {
-        if (!(error instanceof EtcdError)) throw error;
-        if (error.code === StatusCode.deadlineExceeded) throw this.#late(timeoutMs);
-        if (error.message === badToken && this.#hasLogin()) {
-          this.#token = undefined;
-          this.#hasAsked = false;
-        } else if (!isTransient(error) || !readPath.test(path)) throw error;
-        this.#whys.set(connection.endpoint, error.message);
-        await pause(retryMs, undefined);
-      }
-    }
+    return new Cluster({ ...this.#settings, endpoints: [endpoint] }, this.#explicit);
   }
 
   /**
-   * Opens a stream to one member. It ends if the connection is lost.
-   * @throws {EtcdError} if no member is reached in time.
+   * Waits for the first connection and the login.
+   * @throws {EtcdError | Failure}
    */
-  async stream(
-    path: string,
-    { requiresLeader = false, ...options }: { requiresLeader?: boolean } & CallOptions = {},
-  ): Promise<CallStream> {
-    const { timeoutMs = Number.POSITIVE_INFINITY } = options;
-    const connection = await this.#connected(nowMs() + timeoutMs, timeoutMs);
-    const leader = requiresLeader ? { hasleader: "true" } : {};
-    return connection.stream(path, { ...this.#headers(), ...leader });
-  }
-
-  /**
-   * Reads a page from the first endpoint.
-   * @returns undefined if that fails.
-   */
-  async page(path: string): Promise<string | undefined> {
-    const [place] = this.#places;
-    if (place === undefined) return undefined;
-    const { readPage } = await import("./page.ts");
-    return await readPage(place, path, this.#settings.tls);
-  }
-
-  close(): void {
-    this.#connection?.close();
-  }
-
-  /** Whether another token can be requested. */
-  #hasLogin(): boolean {
-    return this.#settings.token === "" && this.#settings.credentials !== undefined;
-  }
-
-  #headers(): Record<string, string> {
-    return this.#token === undefined ? {} : { token: this.#token };
-  }
-
-  async #connected(endMs: number, timeoutMs: number): Promise<Connection> {
-    if (this.#connection?.isOpen !== true) {
-      this.#connection = await this.#dial(endMs, timeoutMs).catch((error: unknown) => {
-        const isForToken = !this.#hasAsked && this.#settings.credentials !== undefined;
-        if (!isForToken || !(error instanceof EtcdError)) throw error;
-        throw new Failure(error.message, ExitCode.badConnection, { cause: error });
-      });
-    }
-    if (!this.#hasAsked) {
-      this.#login = this.#authenticate(this.#connection).finally(() => {
-        this.#login = undefined;
-      });
-    }
-    await this.#login;
-    return this.#connection;
-  }
-
-  async #dial(endMs: number, timeoutMs: number): Promise<Connection> {
-    for (;;) {
-      const leftMs = endMs - nowMs();
-      if (leftMs <= 0 || this.#places.length === 0) throw this.#late(timeoutMs);
-      const abort = new AbortController();
-      const timer = Number.isFinite(leftMs) && setTimeout(() => abort.abort(), leftMs);
-      try {
-        return await Promise.any(
-          this.#places.map((place, i) => this.#dialOne(place, i * headStartMs, abort.signal)),
-        );
-      } catch {
-        await pause(Math.min(redialMs, Math.max(0, endMs - nowMs())), undefined);
-      } finally {
-        if (timer !== false) clearTimeout(timer);
-        abort.abort();
-      }
-    }
-  }
-
-  async #dialOne(place: Endpoint, delayMs: number, signal: AbortSignal): Promise<Connection> {
-    if (delayMs > 0) await pause(delayMs, signal);
-    const { tls, keepAlive } = this.#settings;
+  async connect(
+    timeoutMs = this.#explicit.commandMs ?? this.#explicit.dialMs ?? timerMsMax,
+  ): Promise<Channel> {
+    const { channel } = this;
+    const endMs = performance.now() + timeoutMs;
     try {
-      return await Connection.open(place, { tls, keepAlive, signal });
-    } catch (error) {
-      // If the last attempt timed out, the errors of earlier attempts are more helpful.
-      const isLate = signal.aborted && this.#whys.has(place.endpoint);
-      if (!isLate && error instanceof Error) this.#whys.set(place.endpoint, error.message);
-      throw error;
-    }
-  }
-
-  async #authenticate(connection: Connection): Promise<void> {
-    this.#hasAsked = true;
-    const { credentials, dialTimeoutMs } = this.#settings;
-    if (credentials === undefined) return;
-    const { tokenFor } = await import("./token.ts");
-    try {
-      this.#token = await tokenFor(credentials, (path, message) =>
-        connection.unary(path, message, { headers: {}, timeoutMs: dialTimeoutMs }),
+      await within(this.#firstConnection, { timeoutMs }).catch(() => {
+        throw this.#timeoutError(timeoutMs);
+      });
+      const loginMs = Math.min(
+        this.#settings.dialTimeoutMs || timerMsMax,
+        endMs - performance.now(),
       );
+      if (channel instanceof UserChannel) await within(channel.logIn(), { timeoutMs: loginMs });
+      return channel;
     } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
-      if (error.message === authIsOff) return;
+      if (!(channel instanceof UserChannel && error instanceof EtcdError)) throw error;
       throw new Failure(error.message, ExitCode.badConnection, { cause: error });
     }
   }
 
-  #late(timeoutMs: number): EtcdError {
-    if (!this.#settings.explains) return deadline;
-    const { endpoints } = this.#settings;
-    const whys = endpoints.flatMap((endpoint) => {
-      const why = this.#whys.get(endpoint);
-      if (why === undefined) return [];
-      return endpoints.length === 1 ? [why] : [`${endpoint}: ${why}`];
-    });
-    const where = `${endpoints.join(", ")} within ${durationText(timeoutMs)}`;
-    const text = `no answer from ${where}${whys.length === 0 ? "" : `: ${whys.join("; ")}`}`;
-    return new EtcdError(StatusCode.deadlineExceeded, text);
+  /**
+   * Retries reads, and writes that had no effect, until the command timeout.
+   * @throws {EtcdError | Failure}
+   */
+  async call(path: string, message: Uint8Array): Promise<Uint8Array> {
+    const timeoutMs = this.#settings.commandTimeoutMs;
+    const endMs = performance.now() + timeoutMs;
+    const channel = await this.connect(timeoutMs);
+    const backoff = new Backoff();
+    let lastError: EtcdError | undefined;
+    for (;;) {
+      try {
+        return await channel.unary(path, message, { timeoutMs: endMs - performance.now() });
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        if (error.code === StatusCode.deadlineExceeded)
+          throw this.#timeoutError(timeoutMs, lastError);
+        const hadNoEffect =
+          error instanceof CallError
+            ? !error.maybeApplied
+            : error.message === errNoLeader.message && this.endpoints.length > 1;
+        if (!isTransient(error) || !(hadNoEffect || repeatablePaths.has(path)))
+          throw asInEtcdctl(error);
+        lastError = error;
+        await pause(timeoutMsOf(Math.min(backoff.failed(), endMs - performance.now())), undefined);
+      }
+    }
   }
+
+  /**
+   * Reads a finite stream. The default command timeout limits only the wait for a connection, since
+   * a large transfer may take longer; an explicit one limits the transfer as well.
+   */
+  async *download(path: string, request: Uint8Array): AsyncGenerator<Uint8Array, void> {
+    const { commandMs = 0, dialMs } = this.#explicit;
+    const signal = AbortSignal.timeout(timeoutMsOf(commandMs || timerMsMax));
+    const channel = await this.connect(
+      commandMs || dialMs || this.#settings.commandTimeoutMs || timerMsMax,
+    );
+    try {
+      yield* messagesOf(channel, { path, request, options: { signal } });
+    } catch (error) {
+      throw signal.aborted ? this.#timeoutError(commandMs) : asInEtcdctl(error);
+    }
+  }
+
+  /** Fetches an HTTP page from the first endpoint; undefined if that fails. */
+  async page(path: string): Promise<string | undefined> {
+    const [endpoint] = this.#parsed.values();
+    const { readPage } = await import("./page.ts");
+    return endpoint && (await readPage(endpoint, path, this.#settings.tls));
+  }
+
+  close(): void {
+    // Release callers that still wait for a connection.
+    this.#onConnected();
+    clearInterval(this.#keepRunning);
+    this.#channel?.close();
+  }
+
+  #openChannel(): Channel {
+    const { tls, credentials, token, idleTimeoutMs, commandTimeoutMs, dialTimeoutMs } =
+      this.#settings;
+    const valid = this.endpoints.filter((text) => this.#parsed.get(text) !== undefined);
+    if (valid.length === 0) throw this.#timeoutError(commandTimeoutMs);
+    const handshakeTimeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
+    const dial: DialSocket = (text, events) => {
+      const { origin, socketPath: path } = this.#parsed.get(text) ?? unreachable("not an endpoint");
+      return new GrpcSocket(origin, events, { ...tls, ...(path && { path }), handshakeTimeoutMs });
+    };
+    const { commandMs = 0 } = this.#explicit;
+    const options = {
+      retryForMs: commandTimeoutMs,
+      limits: { idleTimeoutMs, ...(commandMs >= 1 && { timeoutMsDefault: commandMs }) },
+      ...(token !== "" && { headers: { token } }),
+    };
+    this.#sockets = new SocketChannel(valid, dial, options, staggerMs);
+    this.#sockets.onConnection(this.#onConnected);
+    this.#keepRunning = setInterval(() => {}, timerMsMax);
+    return credentials && token === ""
+      ? new UserChannel(this.#sockets, credentials)
+      : this.#sockets;
+  }
+
+  #timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
+    if (!this.#settings.explains) return deadlineExceeded();
+    const reasons = [...this.#parsed].flatMap(([text, endpoint]) => {
+      const reason = endpoint
+        ? this.#sockets?.errors.get(text)
+        : "an endpoint must be host:port or an http, https, unix or unixs URL";
+      if (!reason) return [];
+      return this.#parsed.size === 1 ? [reason] : [`${text}: ${reason}`];
+    });
+    const detail = lastError?.message ?? reasons.join("; ");
+    const summary = `no response from ${this.endpoints.join(", ")} within ${durationText(timeoutMs)}`;
+    return new EtcdError(StatusCode.deadlineExceeded, detail ? `${summary}: ${detail}` : summary);
+  }
+}
+
+/** Scripts match etcdctl's message for a lost connection. */
+function asInEtcdctl(error: unknown): unknown {
+  const isLost = error instanceof CallError && error.message === errTimeoutConnectionLost.message;
+  return isLost ? new EtcdError(error.code, "error reading from server: EOF") : error;
 }

@@ -1,7 +1,8 @@
 // Creates the cluster from flags and variables: endpoints, certificates and user.
 
+import type { Credentials } from "../client/connection/channel.ts";
 import type { ClientLine } from "./clientLine.ts";
-import type { ClusterSettings, Credentials } from "./cluster.ts";
+import type { ClusterSettings } from "./cluster.ts";
 import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
 import type { CommandIo } from "./environment.ts";
 import { badArguments } from "./failure.ts";
@@ -25,7 +26,7 @@ export async function settingsOf(
     endpoints,
     isSecure,
     tls: usesTls ? await withIssuers(tls ?? {}, io.environment) : {},
-    keepAlive: keepAliveOf(globals),
+    idleTimeoutMs: idleTimeoutOf(globals, endpoints.length),
     credentials: await credentialsOf(globals, io),
     token: globals["auth-jwt-token"],
     dialTimeoutMs: globals["dial-timeout"],
@@ -34,18 +35,11 @@ export async function settingsOf(
   };
 }
 
-/** As in gRPC for Go: etcd sends away a client that pings more often than every five seconds. */
-const pingEveryMsMin = 10_000;
-const pingAnswerMsDefault = 20_000;
-const timerMsMax = 2 ** 31 - 1;
-
-function keepAliveOf(globals: Globals): ClusterSettings["keepAlive"] {
-  const afterMs = Math.min(globals["keepalive-time"], timerMsMax);
-  const answerMs = Math.min(globals["keepalive-timeout"], timerMsMax);
-  return {
-    afterMs: afterMs > 0 ? Math.max(afterMs, pingEveryMsMin) : 0,
-    answerMsMax: answerMs > 0 ? answerMs : pingAnswerMsDefault,
-  };
+/** With a single endpoint there is no member to fail over to, so the command waits longer. */
+function idleTimeoutOf(globals: Globals, endpointCount: number): number {
+  const { "keepalive-time": timeMs, "keepalive-timeout": timeoutMs } = globals;
+  if (timeMs <= 0) return Number.POSITIVE_INFINITY;
+  return Math.ceil(timeMs + (endpointCount > 1 ? 0 : Math.max(0, timeoutMs)));
 }
 
 async function endpointsOf(globals: Globals): Promise<readonly string[]> {
@@ -66,10 +60,10 @@ export async function credentialsOf(
   io: CommandIo,
 ): Promise<Credentials | undefined> {
   if (user === "") return undefined;
-  if (password !== "") return { name: user, password };
+  if (password !== "") return { user, password };
   const at = user.indexOf(":");
-  if (at !== -1) return { name: user.slice(0, at), password: user.slice(at + 1) };
+  if (at !== -1) return { user: user.slice(0, at), password: user.slice(at + 1) };
   const typed = await io.askSecret("Password: ");
-  if (typed === undefined) throw badArguments("no password was typed");
-  return { name: user, password: requireUtf8("the password", typed) };
+  if (typed === undefined) throw badArguments("a password is required, but none was entered");
+  return { user, password: requireUtf8("the password", typed) };
 }

@@ -1,4 +1,5 @@
 // Converts the endpoints from the command line to URLs.
+import { createSecureContext } from "node:tls";
 import { utf8Text } from "../base/bytes.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
 import { badArguments, Failure } from "./failure.ts";
@@ -31,11 +32,19 @@ export async function tlsOf(flags: TlsFlags): Promise<TlsOptions | undefined> {
       throw new Failure(`open ${path}: ${reason}`, 128, { cause: error });
     }
   };
-  return {
+  const tls = {
     ...(cacert !== "" && { ca: await textOf(cacert) }),
     ...(cert !== "" && { cert: await textOf(cert), key: await textOf(key) }),
     ...(flags["insecure-skip-tls-verify"] && { rejectUnauthorized: false }),
   };
+  try {
+    if (cert !== "") createSecureContext({ ...tls, ca: [] });
+  } catch (error) {
+    throw new Failure(
+      `${cert} and ${key} must contain a PEM certificate and its key: ${error instanceof Error ? error.message : error}`,
+    );
+  }
+  return tls;
 }
 
 /**

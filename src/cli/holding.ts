@@ -1,4 +1,5 @@
 // The common part of lock and elect: a key that is held until the command is stopped or loses it.
+import { within } from "../client/connection/retry.ts";
 import { parsed } from "../client/results.ts";
 import { decodeRangeResponse } from "../protocol/proto/decodeResponses.ts";
 import type { Call } from "./command.ts";
@@ -20,6 +21,20 @@ export async function showHeld(
     ...rangeReport(response, call.globals()),
     encoded: { type: "etcdserverpb.RangeResponse", bytes },
   });
+}
+
+/** Runs `work`, then releases the lock or leadership. If that times out, its lease expires instead. */
+export async function whileHeld(
+  call: Pick<Call, "globals">,
+  held: AsyncDisposable,
+  work: () => Promise<void>,
+): Promise<void> {
+  try {
+    await work();
+  } finally {
+    const timeoutMs = call.globals()["command-timeout"];
+    await within(Promise.resolve(held[Symbol.asyncDispose]()), timeoutMs > 0 ? { timeoutMs } : {});
+  }
 }
 
 /** Resolves when one of the signals is aborted. */

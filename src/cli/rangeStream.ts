@@ -1,4 +1,4 @@
-// A range in parts, which a member of etcd 3.7 or Quorlet sends one by one instead of building one large response.
+// Reads a range as a stream of parts, which etcd 3.7 and Quorlet support.
 import { emptyBytes, joinBytes } from "../base/bytes.ts";
 import { EtcdError, StatusCode } from "../base/errors.ts";
 import { Reader } from "../protocol/proto/reader.ts";
@@ -12,19 +12,16 @@ export async function rangeInParts(
   cluster: Cluster,
   request: Uint8Array,
 ): Promise<Uint8Array | undefined> {
-  const stream = await cluster.stream("/etcdserverpb.KV/RangeStream");
   const parts: Uint8Array[] = [];
   try {
-    stream.send(request);
-    stream.halfClose();
-    for (let part = await stream.next(); part !== undefined; part = await stream.next()) {
+    for await (const part of cluster.download("/etcdserverpb.KV/RangeStream", request)) {
       parts.push(responseIn(part));
     }
   } catch (error) {
     if (error instanceof EtcdError && error.code === StatusCode.unimplemented) return undefined;
     throw error;
   }
-  // Encoded messages behind one another are their sum: lists grow, and the last header counts.
+  // Concatenating protobuf messages merges them: lists are appended, and the last header applies.
   return joinBytes(parts);
 }
 

@@ -9,7 +9,7 @@ import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
 import { findCommand } from "./findCommand.ts";
 import { type FlagTable, type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
-import { type Globals, globalFlags, globalsOf } from "./globals.ts";
+import { type Globals, globalFlags, globalsOf, variableOf } from "./globals.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
 import { commandsOf } from "./toolCommands.ts";
@@ -52,7 +52,7 @@ export async function run({ tool, args }: ClientLine, io: CommandIo): Promise<nu
     } else throw error;
     return error instanceof Failure ? error.exitCode : ExitCode.error;
   } finally {
-    for (const one of open) one.close();
+    for (const one of open.toReversed()) one.close();
   }
 }
 
@@ -95,22 +95,32 @@ function callOf(line: ParsedLine, { tool, io, open }: Context): Omit<Call, "flag
     if (found === undefined) throw badFeature("unsupported output format");
     return found;
   };
+  const explicit = (name: "command-timeout" | "dial-timeout"): number | undefined =>
+    (line.said.has(name) || io.environment[variableOf(name)]) && settings()[name] > 0
+      ? settings()[name]
+      : undefined;
+  const openCluster = async (globals: Globals): Promise<Cluster> => {
+    format();
+    const timeouts = { commandMs: explicit("command-timeout"), dialMs: explicit("dial-timeout") };
+    const opened = new Cluster(await settingsOf(globals, { tool, io }), timeouts);
+    open.push(opened);
+    return opened;
+  };
+  const ownCluster = (): Promise<Cluster> => {
+    cluster ??= openCluster(settings());
+    return cluster;
+  };
   return {
     tool,
     line,
     words: line.words,
     io,
     globals: settings,
-    cluster: async () => {
-      format();
-      cluster ??= settingsOf(settings(), { tool, io }).then((found) => new Cluster(found));
-      open.push(await cluster);
-      return await cluster;
-    },
-    client: async (globals = settings()) => {
-      format();
-      const { typedClient } = await import("./typedClient.ts");
-      const client = typedClient(await settingsOf(globals, { tool, io }));
+    cluster: ownCluster,
+    client: async (globals) => {
+      const target = await (globals ? openCluster(globals) : ownCluster());
+      await target.connect();
+      const client = (await import("./typedClient.ts")).typedClient(target);
       open.push(client);
       return client;
     },

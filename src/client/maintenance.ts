@@ -22,8 +22,10 @@ import { type ClusterMember, decodeMemberList } from "./clusterResponses.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { messagesOf } from "./messages.ts";
 import { integerOf } from "./numbers.ts";
+import { callOptions, signalOptions } from "./options.ts";
 import { parsed } from "./results.ts";
 import { ask } from "./unaryCall.ts";
+import { warnUnknownOptions } from "./unknownOptions.ts";
 
 export interface Alarm {
   readonly memberId: bigint;
@@ -114,11 +116,9 @@ export class Maintenance {
    * Yields the parts of a database file, as written by `etcdctl snapshot save`. Write them to a
    * file with `for await`.
    */
-  async *snapshot({
-    signal,
-  }: {
-    readonly signal?: AbortSignal;
-  } = {}): AsyncGenerator<Uint8Array, void> {
+  async *snapshot(given: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Uint8Array, void> {
+    warnUnknownOptions("maintenance.snapshot", given, signalOptions);
+    const { signal } = given;
     const path = "/etcdserverpb.Maintenance/Snapshot";
     const options = { windowBytes: snapshotWindowBytes, ...(signal && { signal }) };
     for await (const message of messagesOf(this.#channel, { path, request: emptyBytes, options })) {
@@ -144,6 +144,7 @@ export class Maintenance {
   }
 
   #call(name: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
+    warnUnknownOptions(name, options, callOptions);
     const path = `/etcdserverpb.${name.startsWith("Member") ? "Cluster" : "Maintenance"}/${name}`;
     return ask(this.#channel, { path, name, isWrite: true }, request, options);
   }

@@ -5,15 +5,17 @@ import type { Channel, ClientStream, StreamOptions } from "./connection/channel.
 
 interface StreamCall {
   readonly path: string;
-  /** The only message that the client sends. */
+  /** The first message that the client sends. */
   readonly request: Uint8Array;
   readonly options: StreamOptions;
+  /** Receives the stream, to send further messages. By default, the sending side is closed. */
+  readonly onOpen?: (stream: ClientStream) => void;
 }
 
 /** Yields messages that own their memory. Throws the error that ends the stream. */
 export async function* messagesOf(
   channel: Channel,
-  { path, request, options }: StreamCall,
+  { path, request, options, onOpen }: StreamCall,
 ): AsyncGenerator<Uint8Array, void> {
   const messages: Uint8Array[] = [];
   let end: { readonly error: EtcdError | undefined } | undefined;
@@ -34,7 +36,8 @@ export async function* messagesOf(
     options,
   );
   stream.send(request);
-  stream.halfClose();
+  if (onOpen === undefined) stream.halfClose();
+  else onOpen(stream);
   try {
     for (;;) {
       const message = messages.shift();

@@ -1,12 +1,15 @@
 // How the command finds a cluster: endpoints, variables, certificates, DNS; and what it says when nobody answers.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
-import { after, test } from "node:test";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, type TestContext, test } from "node:test";
+import { callMethod } from "../../src/cli/callMethod.ts";
 import { Cluster } from "../../src/cli/cluster.ts";
-import { Connection } from "../../src/cli/connection.ts";
 import { discoverEndpoints } from "../../src/cli/srvEndpoints.ts";
 import { framed } from "../../src/client/connection/grpcMessages.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../support/certificates.ts";
@@ -24,7 +27,7 @@ async function endpoints(): Promise<string> {
   return (await started.server).endpoints.join();
 }
 
-test("where nobody speaks gRPC, etcdctl's text or the reason is told", async () => {
+test("an unreachable endpoint gives etcdctl's error or the reason", async () => {
   const closing = createServer((socket) => socket.destroy());
   closing.listen(0, "127.0.0.1");
   await once(closing, "listening");
@@ -35,7 +38,7 @@ test("where nobody speaks gRPC, etcdctl's text or the reason is told", async () 
     assert.deepEqual([known.code, known.stderr], [1, "Error: context deadline exceeded\n"]);
     const own = await ownCtl({ tool: "quorlet", args });
     assert.equal(own.code, 1);
-    assert.match(own.stderr, /^Error: no answer from 127\.0\.0\.1:\d+ within 300ms: \w.+\n$/);
+    assert.match(own.stderr, /^Error: no response from 127\.0\.0\.1:\d+ within 300ms: \w.+\n$/);
     assert.equal((await ownCtl({ args: [...args, "--user=a:b"] })).code, 2);
     const both = `${endpoint},${await endpoints()}`;
     assert.equal((await ownCtl({ args: ["put", "a", "1", "--endpoints", both] })).stdout, "OK\n");
@@ -44,20 +47,62 @@ test("where nobody speaks gRPC, etcdctl's text or the reason is told", async () 
   }
 });
 
-test("a member that has gone silent is given up", async (t) => {
+/** A server that completes the HTTP/2 handshake, if `greets`, and never responds to a request. */
+async function hungEndpoint(t: TestContext, greets: boolean): Promise<string> {
   const emptySettings = Buffer.from("000000040000000000", "hex");
-  const silent = createServer((socket) => socket.resume().write(emptySettings));
-  t.after(() => void silent.close());
-  await once(silent.listen(0, "127.0.0.1"), "listening");
-  const origin = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
-  const connection = await Connection.open(
-    { endpoint: origin, origin, isSecure: false },
-    { tls: {}, keepAlive: { afterMs: 5, answerMsMax: 5 }, signal: t.signal },
+  const server = createServer((socket) =>
+    socket
+      .on("error", () => {})
+      .resume()
+      .write(greets ? emptySettings : ""),
   );
-  await assert.rejects(connection.stream("/etcdserverpb.Watch/Watch").next(), { code: 14 });
+  t.after(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test("reads and watches fail over from a member that stops responding", async (t) => {
+  await ownCtl({ args: ["put", "hung", "1", "--endpoints", await endpoints()] });
+  const flags = [
+    `--endpoints=${await hungEndpoint(t, true)},${await endpoints()}`,
+    "--keepalive-time=500ms",
+    "--command-timeout=1m",
+  ];
+  assert.equal((await ownCtl({ args: ["get", "hung", ...flags] })).stdout, "hung\n1\n");
+  const watched = await ownCtl({ args: ["watch", "hung", "--rev=1", ...flags, "--", "false"] });
+  assert.equal(watched.stdout, "PUT\nhung\n1\n");
 });
 
-test("calls that begin together all wait for the token", async (t) => {
+test("commands honour an explicit timeout, and a failed snapshot leaves no file", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorlet-timeout-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  for (const greets of [false, true]) {
+    const endpoint = await hungEndpoint(t, greets);
+    const environment = { ETCDCTL_ENDPOINTS: endpoint, ETCDCTL_COMMAND_TIMEOUT: "50ms" };
+    const lines = [
+      `snapshot save ${folder}/s.db`,
+      "get a --stream",
+      "lease keep-alive 1 --once",
+      "check perf",
+      "check datascale",
+      "revert --prefix=a --to-revision=1",
+      "lock a",
+      "elect a b",
+      "defrag",
+      "endpoint status",
+      "put a b --user=a:b",
+    ];
+    if (!greets)
+      lines.push("watch a", "elect a -l", "lease keep-alive 1", `make-mirror ${endpoint}`);
+    for (const line of lines) {
+      const { stderr } = await ownCtl({ args: line.split(" "), environment });
+      assert.match(stderr, /context deadline exceeded/, line);
+    }
+  }
+  assert.deepEqual(readdirSync(folder), []);
+});
+
+test("concurrent calls wait for the login, and streams log in again", async (t) => {
   await using server = await Server.start({ members: 1 });
   for (const line of ["user add root:secret", "user grant-role root root", "auth enable"]) {
     const args = [...line.split(" "), "--endpoints", server.endpoints.join()];
@@ -67,8 +112,8 @@ test("calls that begin together all wait for the token", async (t) => {
     endpoints: server.endpoints,
     isSecure: false,
     tls: {},
-    keepAlive: { afterMs: 0, answerMsMax: 0 },
-    credentials: { name: "root", password: "secret" },
+    idleTimeoutMs: 60_000,
+    credentials: { user: "root", password: "secret" },
     token: "",
     dialTimeoutMs: 60_000,
     commandTimeoutMs: 60_000,
@@ -79,6 +124,15 @@ test("calls that begin together all wait for the token", async (t) => {
   for (const answer of await Promise.all([users(), users()])) {
     assert.ok(Buffer.from(answer).includes("root"));
   }
+  // Setting the password invalidates the token.
+  await callMethod(cluster, "/etcdserverpb.Auth/UserChangePassword", {
+    name: "root",
+    password: "secret",
+  });
+  let parts = 0;
+  for await (const _ of cluster.download("/etcdserverpb.Maintenance/Snapshot", new Uint8Array()))
+    parts++;
+  assert.ok(parts > 0);
 });
 
 test("variables stand for flags, and only the short name takes both", async () => {
@@ -95,7 +149,7 @@ test("variables stand for flags, and only the short name takes both", async () =
   assert.equal((await ownCtl({ args, environment: wrong })).code, 0);
 });
 
-test("what was meant is told to people", async () => {
+test("misspelled flags and commands get suggestions", async () => {
   const flag = await ownCtl({ tool: "quorlet", args: ["get", "a", "--prefx"] });
   assert.match(flag.stderr, /unknown flag: --prefx; did you mean --prefix\?/);
   const verb = await ownCtl({ tool: "quorlet", args: ["wach", "a"] });

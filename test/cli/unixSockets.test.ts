@@ -53,6 +53,6 @@ test("calls, locks and pages go through unix sockets", { skip }, async (t) => {
     ctl("unix://", ...get),
   ]);
   assert.match(wrong.stderr, /does not match certificate/);
-  assert.match(missing.stderr, /there is no such socket/);
+  assert.match(missing.stderr, /no such socket/);
   assert.match(empty.stderr, /not an address/);
 });

@@ -1,14 +1,14 @@
 // The command elect: takes part in an election and leads until it is stopped, or prints the leader.
 
-import { EtcdError } from "../../base/errors.ts";
-import { isTransient, pause } from "../../client/connection/retry.ts";
+import { errStreamEnded, untilAnswered } from "../../client/connection/retry.ts";
+import { messagesOf } from "../../client/messages.ts";
 import { parsed } from "../../client/results.ts";
 import { decodeRangeResponse } from "../../protocol/proto/decodeResponses.ts";
 import { bytesOf } from "../byteStrings.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { firstOf, showHeld } from "../holding.ts";
+import { firstOf, showHeld, whileHeld } from "../holding.ts";
 import { encode } from "../message.ts";
 import { rangeReport } from "../output/keyValues.ts";
 
@@ -18,7 +18,6 @@ const electFlags = {
 
 /** Seconds until another candidate can lead if this command crashes. */
 const ttlSec = 60;
-const retryMs = 100;
 
 export const elect = command(electFlags, async ({ flags, words, io, ...call }) => {
   const [name, proposal] = words;
@@ -33,43 +32,42 @@ export const elect = command(electFlags, async ({ flags, words, io, ...call }) =
   if (flags.listen) throw badArguments("proposal given but -l is set");
   const client = await call.client();
   const signal = io.interrupted();
-  await using leadership = await client
+  const leadership = await client
     .election(bytesOf(name))
     .campaign(bytesOf(proposal), { ttl: ttlSec, signal });
-  await showHeld(call, leadership.key);
-  await firstOf(signal, leadership.lost);
-  if (!signal.aborted) throw new Failure("elect: session expired");
+  await whileHeld(call, leadership, async () => {
+    await showHeld(call, leadership.key);
+    await firstOf(signal, leadership.lost);
+    if (!signal.aborted) throw new Failure("elect: session expired");
+  });
 });
 
 /** Prints each value of each leader once, even if the connection moves to another member. */
 async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "print" | "io">) {
-  const cluster = await call.cluster();
+  const channel = await (await call.cluster()).connect();
   const signal = call.io.interrupted();
   let printedRevision = 0;
-  while (!signal.aborted) {
-    const stream = await cluster.stream("/v3electionpb.Election/Observe");
-    const leave = (): void => stream.cancel();
-    signal.addEventListener("abort", leave, { once: true });
-    stream.send(encode("v3electionpb.LeaderRequest", { name: bytesOf(name) }));
-    stream.halfClose();
-    try {
-      for (let bytes = await stream.next(); bytes !== undefined; bytes = await stream.next()) {
-        // The leader's pair is in the same field as the pairs of a range.
-        const response = parsed(decodeRangeResponse(bytes));
-        const revision = response.kvs[0]?.modRevision ?? 0;
-        if (revision <= printedRevision) continue;
-        printedRevision = revision;
-        await call.print({
-          ...rangeReport(response, call.globals()),
-          encoded: { type: "etcdserverpb.RangeResponse", bytes },
-        });
-      }
-    } catch (error) {
-      if (signal.aborted) return;
-      if (!(error instanceof EtcdError) || !isTransient(error)) throw error;
-    } finally {
-      signal.removeEventListener("abort", leave);
+  const path = "/v3electionpb.Election/Observe";
+  const request = encode("v3electionpb.LeaderRequest", { name: bytesOf(name) });
+  const listen = async (): Promise<never> => {
+    for await (const bytes of messagesOf(channel, {
+      path,
+      request,
+      options: { signal, followsLeader: true },
+    })) {
+      // The leader's pair is in the same field as the pairs of a range.
+      const response = parsed(decodeRangeResponse(bytes));
+      const revision = response.kvs[0]?.modRevision ?? 0;
+      if (revision <= printedRevision) continue;
+      printedRevision = revision;
+      await call.print({
+        ...rangeReport(response, call.globals()),
+        encoded: { type: "etcdserverpb.RangeResponse", bytes },
+      });
     }
-    await pause(retryMs, signal);
-  }
+    throw errStreamEnded;
+  };
+  await untilAnswered(listen, signal).catch((error: unknown) => {
+    if (!signal.aborted) throw error;
+  });
 }

@@ -3,6 +3,8 @@
 import { LeaseId } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
+import { LeaseKeeper } from "../../client/concurrency/leaseKeeper.ts";
+import type { Channel } from "../../client/connection/channel.ts";
 import { parsed } from "../../client/results.ts";
 import type { LeaseTtlResponse } from "../../protocol/proto/lease.ts";
 import {
@@ -21,7 +23,7 @@ import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { NotANumber, parseInt64 } from "../goText.ts";
-import { type Renewal, renew, renewals } from "../lease.ts";
+import { firstOf } from "../holding.ts";
 import { leaseIdOf, leaseIdText } from "../leaseId.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 import type { EncodedResponse, Report } from "../output/report.ts";
@@ -118,7 +120,8 @@ const keepAliveFlags = {
 export const keepAlive = command(keepAliveFlags, async ({ flags, words, ...call }) => {
   const id = onlyLease(words, "lease keep-alive command needs lease ID as argument");
   const cluster = await call.cluster();
-  const show = ({ bytes, response }: Renewal): Promise<void> => {
+  const show = (bytes: Uint8Array): Promise<void> => {
+    const response = parsed(decodeLeaseTtlResponse(bytes));
     const { header, ttlSec } = response;
     return call.print({
       ...ttlReport(response),
@@ -128,15 +131,38 @@ export const keepAlive = command(keepAliveFlags, async ({ flags, words, ...call 
     });
   };
   if (flags.once) {
-    const renewal = await renew(cluster, id).catch(badConnection);
-    if (renewal.response.ttlSec > 0) return await show(renewal);
+    const request = encodeLeaseIdRequest(new Writer(), { id });
+    const bytes = await cluster
+      .call("/etcdserverpb.Lease/LeaseKeepAlive", request)
+      .catch(badConnection);
+    if (parsed(decodeLeaseTtlResponse(bytes)).ttlSec > 0) return await show(bytes);
     throw new Failure("etcdserver: requested lease not found", ExitCode.badConnection);
   }
-  for await (const renewal of renewals(cluster, id)) await show(renewal);
+  await keepUntilLost(await cluster.connect(), id, show);
   if (call.globals()["write-out"] === "simple") {
     await call.print({ simple: () => [`lease ${leaseIdText(id)} expired or revoked.`] });
   }
 });
+
+async function keepUntilLost(
+  channel: Channel,
+  id: LeaseId,
+  show: (response: Uint8Array) => Promise<void>,
+): Promise<void> {
+  const failed = new AbortController();
+  const keeper = new LeaseKeeper(channel, (response) => {
+    show(response).catch((error: unknown) => failed.abort(error));
+  });
+  try {
+    // Renew first, since a lease in its last second cannot be adopted.
+    if ((await keeper.renewOnce(id, undefined)) <= 0) return;
+    const lease = await keeper.adopt(id, {});
+    await firstOf(lease.lost, failed.signal);
+    failed.signal.throwIfAborted();
+  } finally {
+    keeper.close();
+  }
+}
 
 function ttlOf(text: string): number {
   try {

@@ -3,7 +3,7 @@ import { bytesOf, stringOf } from "../byteStrings.ts";
 import { command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { firstOf, showHeld } from "../holding.ts";
+import { firstOf, showHeld, whileHeld } from "../holding.ts";
 
 const lockFlags = {
   ttl: {
@@ -20,13 +20,15 @@ export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => 
   }
   const client = await call.client();
   const interrupted = io.interrupted();
-  await using held = await client.lock(bytesOf(name), { ttl: flags.ttl, signal: interrupted });
-  if (program !== undefined) {
-    const variables = { ETCD_LOCK_KEY: stringOf(held.key), ETCD_LOCK_REV: `${held.revision}` };
-    await io.execute([program, ...args], variables);
-    return;
-  }
-  await showHeld(call, held.key);
-  await firstOf(interrupted, held.lost);
-  if (!interrupted.aborted) throw new Failure("session expired");
+  const held = await client.lock(bytesOf(name), { ttl: flags.ttl, signal: interrupted });
+  await whileHeld(call, held, async () => {
+    if (program !== undefined) {
+      const variables = { ETCD_LOCK_KEY: stringOf(held.key), ETCD_LOCK_REV: `${held.revision}` };
+      await io.execute([program, ...args], variables);
+      return;
+    }
+    await showHeld(call, held.key);
+    await firstOf(interrupted, held.lost);
+    if (!interrupted.aborted) throw new Failure("session expired");
+  });
 });

@@ -1,13 +1,12 @@
 // The commands snapshot save and status, which write and read files with a member's state.
 import { createHash } from "node:crypto";
-import { type FileHandle, open, rename } from "node:fs/promises";
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { emptyBytes, equalBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { SnapshotFile, SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { command } from "../command.ts";
-import type { CallStream } from "../connection.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { sizeText } from "../goText.ts";
 import { Message } from "../message.ts";
@@ -17,7 +16,7 @@ import { ProgressLine } from "../output/progressLine.ts";
 /** Size of the hash after the database. */
 const sumBytes = 32;
 
-export const save = command({}, async ({ line, words, io, ...call }) => {
+export const save = command({}, async ({ words, io, ...call }) => {
   const [path] = words;
   if (path === undefined || words.length > 1) {
     throw badArguments("snapshot save expects one argument");
@@ -32,39 +31,33 @@ export const save = command({}, async ({ line, words, io, ...call }) => {
     throw interrupted(`could not open ${part} (${systemText(error)})`);
   });
   try {
-    const timeoutMs = line.said.has("command-timeout") ? call.globals()["command-timeout"] : 0;
-    const stream = await cluster.stream("/etcdserverpb.Maintenance/Snapshot");
-    const timer = timeoutMs > 0 ? setTimeout(() => stream.expire(), timeoutMs) : undefined;
+    const parts = cluster.download("/etcdserverpb.Maintenance/Snapshot", emptyBytes);
     const progress = new ProgressLine(io, "snapshot");
-    await receive(stream, file, progress).finally(() => {
-      clearTimeout(timer);
-      progress.end();
-    });
+    await receive(parts, file, progress).finally(() => progress.end());
     await file.sync();
-  } catch (error) {
-    if (!(error instanceof EtcdError)) throw error;
-    throw interrupted(error.message);
-  } finally {
     await file.close();
+    await rename(part, path).catch((error: unknown) => {
+      throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);
+    });
+  } catch (error) {
+    await file.close();
+    await rm(part, { force: true });
+    if (error instanceof EtcdError) throw interrupted(error.message);
+    throw error instanceof Error && "syscall" in error ? interrupted(systemText(error)) : error;
   }
-  await rename(part, path).catch((error: unknown) => {
-    throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);
-  });
   io.write(`Snapshot saved at ${path}\n`);
 });
 
 async function receive(
-  stream: CallStream,
+  parts: AsyncIterable<Uint8Array>,
   file: FileHandle,
   progress: ProgressLine,
 ): Promise<void> {
-  stream.send(emptyBytes);
-  stream.halfClose();
   const hash = createHash("sha256");
   // The hash may be split over two messages.
   let last = emptyBytes;
   let bytes = 0;
-  for (let part = await stream.next(); part !== undefined; part = await stream.next()) {
+  for await (const part of parts) {
     const message = Message.decode("etcdserverpb.SnapshotResponse", part);
     const blob = message.bytes("blob");
     await file.writeFile(blob);

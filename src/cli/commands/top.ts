@@ -1,4 +1,5 @@
 // The command top: shows the current state of the members, and updates it regularly.
+
 import { EtcdError } from "../../base/errors.ts";
 import { pause } from "../../client/connection/retry.ts";
 import { callMethod } from "../callMethod.ts";
@@ -12,6 +13,7 @@ import { HotPrefixes } from "../top/hotPrefixes.ts";
 import { readStatus } from "../top/member.ts";
 import { Trend } from "../top/samples.ts";
 import { type Row, screenLines, sortNames, type View } from "../top/screen.ts";
+import { typedClient } from "../typedClient.ts";
 
 const topFlags = {
   count: { kind: "integer", help: "exit after this many updates (0: run until interrupted)" },
@@ -39,7 +41,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
   }
   const everyMs = Math.max(intervalMsMin, flags.interval);
   const cluster = await call.cluster();
-  const client = await call.client();
+  const client = typedClient(cluster);
   let hot = flags.prefixes ? new HotPrefixes(client) : undefined;
   const end = new AbortController();
   const interrupted = io.interrupted();

@@ -1,8 +1,11 @@
 // The command watch: prints changes from any revision on, and optionally runs a program for each.
 
 import { emptyBytes } from "../../base/bytes.ts";
-import { EtcdError, errCompacted, errNoLeader, StatusCode } from "../../base/errors.ts";
-import { pause } from "../../client/connection/retry.ts";
+import { EtcdError, errCompacted, errNoLeader } from "../../base/errors.ts";
+import { isLoggedOut } from "../../client/connection/authChannel.ts";
+import type { Channel, ClientStream } from "../../client/connection/channel.ts";
+import { errStreamEnded, isTransient, pause } from "../../client/connection/retry.ts";
+import { messagesOf } from "../../client/messages.ts";
 import { prefixEnd } from "../../client/requests.ts";
 import { parsed } from "../../client/results.ts";
 import {
@@ -15,7 +18,6 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { bytesOf } from "../byteStrings.ts";
 import type { Cluster } from "../cluster.ts";
 import { type Call, command } from "../command.ts";
-import type { CallStream } from "../connection.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import {
   type FlagTable,
@@ -115,8 +117,9 @@ class Watch {
   readonly #wanted: WatchSpec;
   readonly #output: WatchOutput;
   /** Once a member has taken the watch. */
-  #stream: CallStream | undefined;
+  #stream: ClientStream | undefined;
   #isProgressWanted = false;
+  #noLeaderCount = 0;
   #nextRevision: number;
 
   constructor(cluster: Cluster, wanted: WatchSpec, output: WatchOutput) {
@@ -128,13 +131,17 @@ class Watch {
 
   /** Continues on another member after a lost connection. Ends if a member refuses the watch. */
   async run(): Promise<void> {
+    const channel = await this.#cluster.connect();
     for (;;) {
       try {
-        await this.#listen();
+        await this.#listen(channel);
         return;
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
-        if (error.code !== StatusCode.unavailable || error.message === errNoLeader.message) {
+        if (channel.closed) return;
+        // As in etcdctl, the watch ends without a leader, but every endpoint is tried first.
+        if (error.message === errNoLeader.message) this.#noLeaderCount++;
+        if (!isTransient(error) || this.#noLeaderCount >= this.#cluster.endpoints.length) {
           this.#output.io.writeError(`watch was canceled (${error.message})`);
           return;
         }
@@ -149,19 +156,27 @@ class Watch {
     else this.#stream.send(encodeWatchRequest(new Writer(), { kind: "progress" }));
   }
 
-  async #listen(): Promise<void> {
-    const stream = await this.#cluster.stream("/etcdserverpb.Watch/Watch", {
-      requiresLeader: true,
-    });
+  async #listen(channel: Channel): Promise<void> {
     this.#stream = undefined;
     const create = { ...this.#wanted.create, startRevision: this.#nextRevision };
-    stream.send(encodeWatchRequest(new Writer(), { kind: "create", create }));
-    for (;;) {
-      const bytes = await stream.next();
-      if (bytes === undefined) throw new EtcdError(StatusCode.unavailable, "the stream was ended");
+    let stream: ClientStream | undefined;
+    const responses = messagesOf(channel, {
+      path: "/etcdserverpb.Watch/Watch",
+      request: encodeWatchRequest(new Writer(), { kind: "create", create }),
+      options: { followsLeader: true },
+      onOpen: (opened) => {
+        stream = opened;
+      },
+    });
+    for await (const bytes of responses) {
       const response = parsed(decodeWatchResponse(bytes));
       const { created, canceled, header, events } = response;
+      if (canceled && channel.logInAgain && isLoggedOut(response.cancelReason)) {
+        channel.logInAgain();
+        break;
+      }
       if (created && !canceled) {
+        this.#noLeaderCount = 0;
         // Record the revision, so that changes during a lost connection are printed as well.
         if (this.#nextRevision === 0) this.#nextRevision = header.revision + 1;
         this.#stream = stream;
@@ -171,12 +186,10 @@ class Watch {
       }
       if (canceled) this.#output.io.writeError(`watch was canceled (${reasonOf(response)})`);
       await this.#print(response, bytes);
-      if (canceled) {
-        stream.cancel();
-        return;
-      }
+      if (canceled) return;
       this.#nextRevision = (events.at(-1)?.kv?.modRevision ?? header.revision) + 1;
     }
+    throw errStreamEnded;
   }
 
   async #print(response: WatchResponse, bytes: Uint8Array): Promise<void> {
@@ -245,8 +258,12 @@ async function runInteractive(
   const { io } = call;
   const cluster = await call.cluster();
   const watches: Watch[] = [];
+  let fail: (error: unknown) => void = () => {};
+  const failure = new Promise<never>((_, reject) => {
+    fail = reject;
+  });
   for (;;) {
-    const line = (await io.readLine())?.replace(/\n$/, "");
+    const line = (await Promise.race([io.readLine(), failure]))?.replace(/\n$/, "");
     if (line === undefined) {
       throw new Failure("error reading watch request line: EOF", ExitCode.invalidInput);
     }
@@ -263,7 +280,7 @@ async function runInteractive(
       const wanted = typedWatch(args, named);
       const watch = new Watch(cluster, wanted, call);
       watches.push(watch);
-      void watch.run();
+      watch.run().catch(fail);
     }
   }
 }

@@ -29,6 +29,7 @@ const lookMsMin = 20;
 
 export class LeaseKeeper implements LeaseHost {
   readonly #channel: Channel;
+  readonly #onRenewal: ((response: Uint8Array) => void) | undefined;
   readonly #writer = new Writer();
   readonly #leases = new Map<LeaseId, Lease>();
   /** Released leases that have not expired yet. */
@@ -40,7 +41,9 @@ export class LeaseKeeper implements LeaseHost {
   #reopenMs = 0;
   #timer: { stop(): void } | undefined;
 
-  constructor(channel: Channel) {
+  /** @param onRenewal receives the response to each successful keep-alive. */
+  constructor(channel: Channel, onRenewal?: (response: Uint8Array) => void) {
+    this.#onRenewal = onRenewal;
     this.#channel = channel;
     channel.listen?.({ onClose: () => this.close(), onTimePassed: () => this.#findExpired() });
   }
@@ -213,6 +216,7 @@ export class LeaseKeeper implements LeaseHost {
       if (pending.length === 0) this.#sentMs.delete(response.id);
       lease.nextKeepAliveMs = 0;
       lease.onRenewed(response.ttlSec, sentMs);
+      this.#onRenewal?.(message);
     }
   }
 

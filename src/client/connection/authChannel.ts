@@ -10,10 +10,9 @@ import {
 } from "../../base/errors.ts";
 import { decodeToken, encodePairRequest } from "../../protocol/proto/authCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { callAborted, deadlineExceeded, explained } from "../callError.ts";
+import { explained } from "../callError.ts";
 import { timeoutMsOf } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
-import { timer } from "../platform.ts";
 import { parsed } from "../results.ts";
 import { UserStream } from "./authStream.ts";
 import type {
@@ -26,7 +25,7 @@ import type {
   StreamOptions,
   StreamReader,
 } from "./channel.ts";
-import { Backoff, pause } from "./retry.ts";
+import { Backoff, pause, within } from "./retry.ts";
 
 /** A channel that can add a header to all later calls. */
 export interface HeadedChannel extends Channel {
@@ -47,7 +46,7 @@ export function asUser(channel: HeadedChannel, who: Partial<Credentials> = {}): 
   const { user, password } = who;
   if (user === undefined && password === undefined) return channel;
   if (typeof user !== "string" || user === "" || typeof password !== "string") {
-    throw new TypeError("user and password are texts, and belong together");
+    throw new TypeError("user and password must both be strings, and user must not be empty");
   }
   return new UserChannel(channel, { user, password });
 }
@@ -70,7 +69,7 @@ export class UserChannel implements Channel {
   #logins = 0;
   #loggedInMs = 0;
   #isLoggedIn = false;
-  #underWay: Promise<void> | undefined;
+  #pendingLogin: Promise<void> | undefined;
 
   constructor(channel: HeadedChannel, credentials: Credentials) {
     this.#channel = channel;
@@ -90,13 +89,13 @@ export class UserChannel implements Channel {
     const left = (): CallOptions =>
       endMs === undefined ? options : { ...options, timeoutMs: endMs - performance.now() };
     for (let triesLeft = triesMax; ; triesLeft--) {
-      if (!this.#isLoggedIn) await within(this.#logIn(), left());
+      if (!this.#isLoggedIn) await within(this.logIn(), left());
       const login = this.#logins;
       try {
         return await this.#channel.unary(path, kept, left());
       } catch (error) {
-        const isOver = error instanceof EtcdError && isLoggedOut(error.message);
-        if (!isOver || triesLeft <= 1) throw error;
+        const isTokenRejected = error instanceof EtcdError && isLoggedOut(error.message);
+        if (!isTokenRejected || triesLeft <= 1) throw error;
         this.#onLoggedOut(login);
       }
     }
@@ -107,8 +106,8 @@ export class UserChannel implements Channel {
     return new UserStream(reader, {
       open: (inner) => this.#channel.stream(path, inner, options),
       isLoggedIn: () => this.#isLoggedIn,
-      logIn: () => within(this.#logIn(), options),
-      isOver: ({ message }) => {
+      logIn: () => within(this.logIn(), options),
+      isTokenRejected: ({ message }) => {
         if (!isLoggedOut(message)) return false;
         this.logInAgain();
         return true;
@@ -133,20 +132,22 @@ export class UserChannel implements Channel {
   }
 
   /** All waiting calls share one login. */
-  #logIn(): Promise<void> {
-    this.#underWay ??= this.#askForToken().finally(() => {
-      this.#underWay = undefined;
+  logIn(): Promise<void> {
+    if (this.#isLoggedIn) return Promise.resolve();
+    this.#pendingLogin ??= this.#authenticate().finally(() => {
+      this.#pendingLogin = undefined;
     });
-    return this.#underWay;
+    return this.#pendingLogin;
   }
 
   #onLoggedOut(login: number): void {
     if (login === this.#logins) this.#isLoggedIn = false;
   }
 
-  async #askForToken(): Promise<void> {
+  async #authenticate(): Promise<void> {
     if (performance.now() - this.#loggedInMs > goodMs) this.#backoff.succeeded();
-    await pause(this.#backoff.failed(), undefined);
+    const delayMs = this.#backoff.failed();
+    if (delayMs > 0) await pause(delayMs, undefined);
     try {
       const { user, password } = this.#credentials;
       const request = encodePairRequest(new Writer(), [user, password]);
@@ -162,26 +163,4 @@ export class UserChannel implements Channel {
     this.#logins++;
     this.#isLoggedIn = true;
   }
-}
-
-/** Waits for a login with a timeout. The login continues for other callers. */
-function within(
-  login: Promise<void>,
-  { timeoutMs, signal }: Pick<CallOptions, "timeoutMs" | "signal">,
-): Promise<void> {
-  if (signal?.aborted) return Promise.reject(callAborted(signal));
-  if (timeoutMs === undefined && signal === undefined) return login;
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(callAborted(signal));
-    signal?.addEventListener("abort", onAbort, { once: true });
-    const late = timeoutMs === undefined ? undefined : timer(onLate, Math.max(0, timeoutMs));
-    function onLate(): void {
-      reject(deadlineExceeded());
-    }
-    const done = (): void => {
-      late?.stop();
-      signal?.removeEventListener("abort", onAbort);
-    };
-    login.then(resolve, reject).finally(done);
-  });
 }

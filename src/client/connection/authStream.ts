@@ -1,7 +1,7 @@
 // A stream that waits for a login. It is opened again if the login was refused before the first
 // message arrived.
 import { copyBytes } from "../../base/bytes.ts";
-import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
+import { EtcdError, errTimeout, errTooManyRequests, StatusCode } from "../../base/errors.ts";
 import type { ClientStream, StreamReader } from "./channel.ts";
 
 export interface StreamLogin {
@@ -10,14 +10,14 @@ export interface StreamLogin {
   /** Rejects with an EtcdError. */
   logIn(): Promise<void>;
   /** Whether the member has refused the login, and not the request. */
-  isOver(error: EtcdError): boolean;
+  isTokenRejected(error: EtcdError): boolean;
 }
 
 const opensMax = 5;
 /** Most bytes kept until the first message arrives. More end the stream. */
 export const earlyBytesMax = 64 << 20;
 /** The member refused the login after the first message. The reader must open a new stream. */
-const errLoggedOut = new EtcdError(StatusCode.unavailable, "the login is over");
+const errLoggedOut = new EtcdError(StatusCode.unavailable, "the auth token is no longer valid");
 
 export class UserStream implements ClientStream {
   readonly #reader: StreamReader;
@@ -77,7 +77,9 @@ export class UserStream implements ClientStream {
       () => {
         if (!this.#isOver) this.#open();
       },
-      (error: EtcdError) => this.#end(error),
+      // A login that timed out can be retried, so it must not end watches and keep-alives for good.
+      (error: EtcdError) =>
+        this.#end(error.code === StatusCode.deadlineExceeded ? errTimeout : error),
     );
   }
 
@@ -98,7 +100,7 @@ export class UserStream implements ClientStream {
 
   #onEnd(error: EtcdError | undefined): void {
     this.#stream = undefined;
-    if (error === undefined || !this.#login.isOver(error)) this.#end(error);
+    if (error === undefined || !this.#login.isTokenRejected(error)) this.#end(error);
     else if (this.#early !== undefined && this.#opensLeft > 0) this.#openLater();
     else this.#end(errLoggedOut);
   }

@@ -31,6 +31,7 @@ import type {
 } from "./channel.ts";
 import {
   type ConnectionHooks,
+  isMemberFault,
   MemberConnection,
   type PendingCall,
   probePath,
@@ -59,9 +60,11 @@ export interface BatchChannelLimits {
   /** Default window of streams. */
   readonly windowBytesDefault: number;
   /**
-   * Time without an answer after which a member counts as silent. Reads and watches then move to
+   * Time without a response after which a member counts as silent. Reads and watches then move to
    * another member or a new connection.
    */
+  readonly idleTimeoutMs?: number;
+  /** @deprecated Use `idleTimeoutMs`. */
   readonly silenceMsMax: number;
 }
 
@@ -77,18 +80,24 @@ export const defaultBatchChannelLimits: BatchChannelLimits = {
   silenceMsMax: 2_000,
 };
 
+/** A shorter timeout can expire on a healthy member, so it does not cause a failover. */
+const stalledMsMin = 500;
+
 /** Credit that members give a stream at most. */
 const windowBytesMax = 16 << 20;
 
-/** Calls without side effects, which may be sent again to another member. */
-const repeatablePaths: ReadonlySet<string> = new Set([
+/** Idempotent calls, which may be sent again to another member. */
+export const repeatablePaths: ReadonlySet<string> = new Set([
   "/etcdserverpb.KV/Range",
   "/etcdserverpb.Lease/LeaseTimeToLive",
   "/etcdserverpb.Lease/LeaseLeases",
+  "/etcdserverpb.Lease/LeaseKeepAlive",
   "/etcdserverpb.Cluster/MemberList",
   "/etcdserverpb.Maintenance/Status",
   "/etcdserverpb.Maintenance/HashKV",
-  "/etcdserverpb.Auth/Authenticate",
+  ...["Authenticate", "AuthStatus", "UserGet", "UserList", "RoleGet", "RoleList"].map(
+    (method) => `/etcdserverpb.Auth/${method}`,
+  ),
 ]);
 
 export interface BatchChannelOptions extends ClientOptions {
@@ -145,8 +154,8 @@ export class BatchChannel implements Channel {
       boundOf(`limits.${name}`, value, name === "attemptsMax" ? 0 : 1);
     }
     const probe = () => ({ id: this.#nextId(), method: this.#methodOf(probePath) });
-    this.#pool = new MemberPool(this.#limits.silenceMsMax, {
-      look: (connection) => connection.look(probe, this.#paths),
+    this.#pool = new MemberPool(this.#limits.idleTimeoutMs ?? this.#limits.silenceMsMax, {
+      check: (connection) => connection.check(probe, this.#paths),
       onSilent: (key) => options.onSilent?.(key) ?? false,
       moveReads: (connection) => this.#moveReads(connection),
       giveUp: (connection) => {
@@ -161,12 +170,13 @@ export class BatchChannel implements Channel {
         if (this.#waiting.count > 0) this.#sendWaiting();
       },
       onFailure: (call, error) => this.#onFailure(call, error),
+      onUnhealthy: (connection) => this.#pool.onUnhealthy(connection),
       onLeader: (leader, term) => this.#pool.onLeader(leader, term),
       onOpen: ({ key }) => {
-        this.#tell({ member: key, kind: "connected", why: "" });
+        this.#emit(key, "connected");
         this.#waiting.onOpened(key);
         this.#sendWaiting();
-        this.#pool.relieveSilent();
+        this.#pool.leaveSilentMembers();
       },
       requestFlush: () => this.#requestFlush(),
       onLost: (connection, calls, streams) => this.#onLost(connection, calls, streams),
@@ -208,7 +218,7 @@ export class BatchChannel implements Channel {
     for (const [name, value] of [...headers, ...this.#headers]) connection.header(name, value);
     this.#pool.add(connection);
     if (!connection.wasOpen) return;
-    this.#tell({ member: key, kind: "connected", why: "" });
+    this.#emit(key, "connected");
     this.#sendWaiting();
   }
 
@@ -228,7 +238,8 @@ export class BatchChannel implements Channel {
     await Promise.all(this.#owners.map((owner) => owner.onTimePassed()));
   }
 
-  #tell(event: ConnectionEvent): void {
+  #emit(member: string, kind: ConnectionEvent["kind"], reason = ""): void {
+    const event = { member, kind, reason, why: reason };
     // An error in a listener must not affect the callers that wait for answers.
     for (const { listener } of this.#listeners) queueMicrotask(() => listener(event));
   }
@@ -238,9 +249,9 @@ export class BatchChannel implements Channel {
       const method = this.#methodOf(path);
       const timeoutMs = timeoutMsOf(options.timeoutMs ?? this.#limits.timeoutMsDefault);
       const late = timeoutMs === 0 ? deadlineExceeded() : undefined;
-      const refusal = this.#refusalOf(method, message, options.signal) ?? late;
-      if (refusal !== undefined) {
-        reject(refusal);
+      const rejection = this.#rejectionOf(method, message, options.signal) ?? late;
+      if (rejection !== undefined) {
+        reject(rejection);
         return;
       }
       const call: PendingCall = {
@@ -264,10 +275,10 @@ export class BatchChannel implements Channel {
 
   stream(path: string, reader: StreamReader, options: StreamOptions = {}): ClientStream {
     const method = this.#methodOf(path);
-    const refusal = this.#streamRefusal(method, options.signal);
+    const rejection = this.#streamRejection(method, options.signal);
     const connection = this.#pool.best();
-    if (refusal !== undefined || connection === undefined) {
-      return endedStream(reader, refusal ?? this.#noConnection());
+    if (rejection !== undefined || connection === undefined) {
+      return endedStream(reader, rejection ?? this.#noConnection());
     }
     const { windowBytesDefault } = this.#limits;
     const spec = {
@@ -279,7 +290,7 @@ export class BatchChannel implements Channel {
     };
     const stream = connection.open(spec, this.#paths);
     this.#streamCount++;
-    this.#pool.armLook();
+    this.#pool.armCheck();
     const { signal } = options;
     const onAbort = (): void => {
       stream.cancel();
@@ -310,7 +321,7 @@ export class BatchChannel implements Channel {
     }
   }
 
-  #streamRefusal(method: number, signal: AbortSignal | undefined): EtcdError | undefined {
+  #streamRejection(method: number, signal: AbortSignal | undefined): EtcdError | undefined {
     if (this.#closed) return clientClosed();
     if (signal?.aborted === true) return callAborted(signal);
     const { streamsMax, methodsMax } = this.#limits;
@@ -318,7 +329,7 @@ export class BatchChannel implements Channel {
     return full ? errTooManyRequests : undefined;
   }
 
-  #refusalOf(
+  #rejectionOf(
     method: number,
     message: Uint8Array,
     signal: AbortSignal | undefined,
@@ -349,25 +360,25 @@ export class BatchChannel implements Channel {
   #send(call: PendingCall, message: Uint8Array): void {
     const connection = this.#pool.best();
     if (connection === undefined) this.#fail(call, this.#noConnection());
-    else if (!this.#hasRoom(connection)) this.#waiting.add(call, message);
+    else if (!this.#hasCapacity(connection)) this.#waiting.add(call, message);
     else this.#sendBy(connection, call, message);
   }
 
-  #hasRoom(connection: MemberConnection): boolean {
-    return connection.wasOpen && connection.hasRoom(this.#limits.callsAtOnceMax);
+  #hasCapacity(connection: MemberConnection): boolean {
+    return connection.wasOpen && connection.hasCapacity(this.#limits.callsAtOnceMax);
   }
 
   #sendBy(connection: MemberConnection, call: PendingCall, message: Uint8Array): void {
     call.attempts++;
     connection.add(call, { message, paths: this.#paths });
     this.#requestFlush();
-    this.#pool.armLook();
+    this.#pool.armCheck();
   }
 
   #sendWaiting(): void {
     while (this.#waiting.count > 0) {
       const connection = this.#pool.best();
-      if (connection === undefined || !this.#hasRoom(connection)) return;
+      if (connection === undefined || !this.#hasCapacity(connection)) return;
       const next = this.#waiting.takeFirst();
       if (next !== undefined) this.#sendBy(connection, next.call, next.message);
     }
@@ -411,12 +422,9 @@ export class BatchChannel implements Channel {
     });
   }
 
-  /**
-   * A member that is being refilled answers no calls. Its connection now has a lower rank, so the read
-   * goes to another one.
-   */
+  /** An unhealthy member now has a lower rank, so a read is retried on another one. */
   #onFailure(call: PendingCall, error: EtcdError): void {
-    const isElsewhere = error.message === errNoLeader.message && this.#pool.connections.size > 1;
+    const isElsewhere = isMemberFault(error) && this.#pool.connections.size > 1;
     if (isElsewhere && this.#mayRepeat(call)) this.#send(call, call.repeat);
     else this.#fail(call, error);
   }
@@ -433,7 +441,7 @@ export class BatchChannel implements Channel {
   ): void {
     this.#pool.remove(connection);
     const why = this.#options.onLost?.(connection.key) ?? "";
-    if (connection.wasOpen) this.#tell({ member: connection.key, kind: "lost", why });
+    if (connection.wasOpen) this.#emit(connection.key, "lost", why);
     const lost = connection.wasOpen ? unsure(errTimeoutConnectionLost) : this.#noConnection();
     const error = this.#closed ? clientClosed(true) : lost;
     const tooLong = connection.wasTooLong ? longestOf(calls) : undefined;
@@ -485,6 +493,11 @@ export class BatchChannel implements Channel {
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY;
     const nowMs = this.#clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
+    const isStalled = (call: PendingCall): boolean =>
+      call.deadlineMs <= nowMs && call.timeoutMs >= stalledMsMin;
+    const stalled = [...this.#pool.connections.values()].filter((connection) =>
+      [...connection.calls()].some(isStalled),
+    );
     const groups = [...this.#pool.connections.values()].map((connection) => connection.calls());
     for (const calls of [this.#waiting.calls(), ...groups]) {
       for (const call of calls) {
@@ -493,6 +506,7 @@ export class BatchChannel implements Channel {
       }
     }
     if (nextMs < Number.POSITIVE_INFINITY) this.#armDeadline(nextMs);
+    for (const connection of stalled) this.#pool.onUnhealthy(connection);
   }
 }
 

@@ -12,7 +12,7 @@ export interface BatchPort {
   readonly wasOpen: boolean;
   /** Whether the member has closed the port because a batch was too long. */
   readonly wasTooLong: boolean;
-  /** Most calls that the member takes at once. If undefined, the channel decides. */
+  /** Limit of concurrent calls; 0 while the member drains. If undefined, the channel decides. */
   readonly callsMax?: number;
   /** A number that changes with every byte sent or received, if the platform can tell. */
   readonly progress: number;

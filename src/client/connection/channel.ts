@@ -79,6 +79,8 @@ export interface ConnectionEvent {
   readonly member: string;
   readonly kind: "connected" | "lost";
   /** Reason of the loss, if known. */
+  readonly reason: string;
+  /** @deprecated Use `reason`. */
   readonly why: string;
 }
 

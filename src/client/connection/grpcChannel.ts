@@ -1,13 +1,7 @@
-// Connects to servers that speak only gRPC, such as etcd. It converts batches of calls to HTTP/2
-// requests, and their answers to batches. Deadlines, retries and streams therefore work as with all
-// other members.
-import {
-  type ClientHttp2Session,
-  type ClientHttp2Stream,
-  connect,
-  constants,
-  type IncomingHttpHeaders,
-} from "node:http2";
+// The gRPC transport of the typed client and the command line. It converts batches of calls to
+// HTTP/2 requests and back, so deadlines, failover and streams work as they do over a WebSocket.
+import { connect, isIP, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
 import { StatusCode } from "../../base/errors.ts";
 import {
   type BatchedCallHead,
@@ -19,17 +13,14 @@ import {
   readCalls,
   StreamFlag,
 } from "../../protocol/batch/callBatch.ts";
-import { afterTurn, quietTimer } from "../platform.ts";
+import { type ClientRequest, Http2Client } from "../../protocol/http2/client.ts";
+import type { FieldPair } from "../../protocol/http2/responseBlocks.ts";
+import { quietTimer } from "../platform.ts";
 import { framed, MessageCollector } from "./grpcMessages.ts";
 import type { RawSocket, SocketEvents } from "./socketPort.ts";
 import type { TlsOptions } from "./tlsOptions.ts";
 
-const handshakeMsMax = 5_000;
-/** Most unread bytes, of one stream and of all together. */
-const streamWindowBytes = 4 << 20;
-const sessionWindowBytes = 32 << 20;
-/** Memory limit of the session in MiB. The number of calls is limited elsewhere. */
-const sessionMemoryMiB = 1_024;
+const handshakeMsDefault = 5_000;
 /** etcd refuses writes if 5,000 of them, from all clients, are not applied yet. */
 const callsAtOnceMax = 2_000;
 /** The header grpc-timeout has at most eight digits. */
@@ -38,56 +29,61 @@ const timeoutDigitsMax = 99_999_999;
 interface GrpcDialOptions extends TlsOptions {
   /** A unix socket to dial instead of the URL's host and port. */
   readonly path?: string;
+  readonly handshakeTimeoutMs?: number;
 }
 
-interface Open {
-  readonly request: ClientHttp2Stream;
-  readonly isStream: boolean;
+interface OpenCall {
+  readonly request: ClientRequest;
+  isHalfClosed: boolean;
+  /** Bytes that the reader still accepts; Infinity for a unary call. */
   creditBytes: number;
 }
 
 export class GrpcSocket implements RawSocket, CallVisitor {
   readonly #events: SocketEvents;
-  readonly #session: ClientHttp2Session;
-  readonly #answers = new BatchWriter();
+  readonly #url: URL;
+  readonly #socket: Socket;
+  readonly #client: Http2Client;
+  readonly #responses = new BatchWriter();
   readonly #paths: string[] = [];
-  readonly #headers: Record<string, string> = {};
-  readonly #open = new Map<number, Open>();
-  #beat: { stop(): void };
+  readonly #headers = new Map<string, string>();
+  readonly #calls = new Map<number, OpenCall>();
+  /** The handshake timeout, and then the ping timer. */
+  #timer: { stop(): void };
   #isHeld = true;
   #isOpen = false;
   #isFlushing = false;
-  #isOver = false;
-  #socket: { destroy(): void } | undefined;
-  #why = "the connection was lost";
+  #closeReason = "the server closed the connection";
 
-  /** @param url http or https, with host and port. */
-  constructor(url: string, events: SocketEvents, options: GrpcDialOptions = {}) {
+  /**
+   * @param url http or https, with host and port.
+   * @throws OpenSSL's errors for invalid certificates.
+   */
+  constructor(
+    url: string,
+    events: SocketEvents,
+    { handshakeTimeoutMs = handshakeMsDefault, ...options }: GrpcDialOptions = {},
+  ) {
     this.#events = events;
-    this.#session = connect(new URL(url).origin, {
-      ...options,
-      maxSessionMemory: sessionMemoryMiB,
-      settings: { initialWindowSize: streamWindowBytes, enablePush: false },
+    this.#url = new URL(url);
+    this.#socket = dial(this.#url, options);
+    this.#client = new Http2Client(
+      this.#socket,
+      () => this.#onSettings(),
+      () => this.#onGoAway(),
+    );
+    this.#timer = quietTimer(
+      () => this.#socket.destroy(new Error("the connection attempt timed out")),
+      handshakeTimeoutMs,
+    );
+    this.#socket.on("error", ({ code = "", message }: NodeJS.ErrnoException) => {
+      this.#closeReason =
+        code in systemErrors ? `${systemErrors[code]} (${code})` : message || code;
     });
-    this.#beat = quietTimer(() => {
-      this.#why = "no answer in time";
-      this.close();
-    }, handshakeMsMax);
-    // Wait for the settings, which only an HTTP/2 server sends.
-    this.#session.once("remoteSettings", () => this.#onOpen());
-    this.#session.on("error", (error: Error) => {
-      this.#why = error.message || String(error);
-    });
-    this.#session.on("goaway", () => this.#leave());
-    this.#session.on("close", () => this.#end());
-    // With TLS 1.3, a server reports a missing client certificate after the handshake. The session
-    // neither reports this error nor ends.
-    this.#session.on("connect", (_session, socket) => {
-      this.#socket = socket;
-      socket.on("error", (error: Error) => {
-        this.#why = error.message;
-        this.close();
-      });
+    this.#socket.on("close", () => {
+      this.#timer.stop();
+      this.#flush();
+      events.onClose(this.#closeReason, 0);
     });
   }
 
@@ -97,32 +93,22 @@ export class GrpcSocket implements RawSocket, CallVisitor {
   }
 
   close(): void {
-    this.#session.destroy();
-    this.#socket?.destroy();
-    // Call it later, as DialSocket requires.
-    queueMicrotask(() => this.#end());
-  }
-
-  #end(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#beat.stop();
-    this.#events.onClose(this.#why, 0);
+    this.#socket.destroy();
   }
 
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld;
-    if (!this.#isOpen || this.#session.destroyed) return;
-    if (isHeld) this.#session.ref();
-    else this.#session.unref();
+    if (!this.#isOpen || this.#socket.destroyed) return;
+    if (isHeld) this.#socket.ref();
+    else this.#socket.unref();
   }
 
   callsMax(): number {
-    return callsAtOnceMax;
+    return this.#client.isOpen ? callsAtOnceMax : 0;
   }
 
   progress(): number {
-    return this.#session.destroyed ? 0 : (this.#session.socket?.bytesRead ?? 0);
+    return this.#socket.bytesRead;
   }
 
   onDefine(method: number, path: string): void {
@@ -130,158 +116,160 @@ export class GrpcSocket implements RawSocket, CallVisitor {
   }
 
   onHeader(name: string, value: string): void {
-    this.#headers[name.toLowerCase()] = value;
+    this.#headers.set(name.toLowerCase(), value);
   }
 
   onCall({ id, method, timeoutMs }: BatchedCallHead, message: Uint8Array): void {
     const timeout =
       timeoutMs <= timeoutDigitsMax ? `${timeoutMs}m` : `${Math.ceil(timeoutMs / 1_000)}S`;
-    const request = this.#request(id, method, { "grpc-timeout": timeout });
-    if (request === undefined) return;
-    this.#open.set(id, { request, isStream: false, creditBytes: 0 });
-    request.end(framed(message));
+    this.#request(id, method, [["grpc-timeout", timeout]], Number.POSITIVE_INFINITY);
+    this.onMessage(id, message);
+    this.onHalfClose(id);
   }
 
   onOpen({ id, method, creditBytes, flags }: OpenHead): void {
     const requiresLeader = (flags & StreamFlag.requiresLeader) !== 0;
-    const request = this.#request(id, method, requiresLeader ? { hasleader: "true" } : {});
-    if (request !== undefined) this.#open.set(id, { request, isStream: true, creditBytes });
+    this.#request(id, method, requiresLeader ? [["hasleader", "true"]] : [], creditBytes);
   }
 
   onMessage(id: number, message: Uint8Array): void {
-    this.#open.get(id)?.request.write(framed(message));
+    this.#calls.get(id)?.request.write(framed(message));
   }
 
   onHalfClose(id: number): void {
-    this.#open.get(id)?.request.end();
+    const call = this.#calls.get(id);
+    if (call === undefined) return;
+    call.isHalfClosed = true;
+    call.request.end();
   }
 
   onCredit(id: number, bytes: number): void {
-    const open = this.#open.get(id);
-    if (open === undefined) return;
-    open.creditBytes += bytes;
-    if (open.creditBytes > 0) open.request.resume();
+    const call = this.#calls.get(id);
+    if (call === undefined) return;
+    call.creditBytes += bytes;
+    if (call.creditBytes > 0) call.request.wantMore();
   }
 
   onCancel(id: number): void {
-    const open = this.#open.get(id);
-    this.#open.delete(id);
-    open?.request.close(constants.NGHTTP2_CANCEL);
+    const call = this.#calls.get(id);
+    this.#calls.delete(id);
+    call?.request.cancel();
+    this.#flushSoon();
   }
 
-  #onOpen(): void {
-    this.#beat.stop();
-    this.#session.setLocalWindowSize(sessionWindowBytes);
+  /** Any TCP server accepts the connection, but only an HTTP/2 server sends settings. */
+  #onSettings(): void {
+    if (this.#isOpen) return;
     this.#isOpen = true;
+    this.#timer.stop();
     this.hold(this.#isHeld);
-    this.#armBeat();
+    this.#schedulePing();
     this.#events.onOpen();
   }
 
-  /** Sends a ping after each interval. The answer shows that an idle member is still there. */
-  #armBeat(): void {
-    this.#beat = quietTimer(() => {
-      if (this.#session.destroyed) return;
-      this.#session.ping((error) => {
-        if (error === null) this.#events.onBytes(new Uint8Array());
-      });
-      this.#armBeat();
+  /** The acknowledgements count as progress, so an idle connection does not time out. */
+  #schedulePing(): void {
+    this.#timer = quietTimer(() => {
+      this.#client.ping();
+      this.#schedulePing();
     }, beatMs);
   }
 
-  /**
-   * The member accepts no new requests. Calls in progress are still answered; streams end, so that
-   * they are opened again elsewhere.
-   */
-  #leave(): void {
-    this.#why = "the member said goodbye";
-    for (const [id, { isStream }] of [...this.#open]) {
-      if (isStream) this.#fail(id, StatusCode.unavailable, this.#why);
+  /** Complete requests may finish. Watches and keep-alives end, so that they resume elsewhere. */
+  #onGoAway(): void {
+    for (const [id, { isHalfClosed }] of this.#calls) {
+      if (!isHalfClosed) this.#fail(id, draining);
     }
-    this.#session.close();
+    this.#flushSoon();
   }
 
-  #request(
-    id: number,
-    method: number,
-    headers: Record<string, string>,
-  ): ClientHttp2Stream | undefined {
-    if (this.#session.closed || this.#session.destroyed) {
-      this.#fail(id, StatusCode.unavailable, this.#why);
-      return undefined;
+  #request(id: number, method: number, headers: readonly FieldPair[], creditBytes: number): void {
+    if (!this.#client.isOpen) {
+      this.#fail(id, draining);
+      return;
     }
-    const request = this.#session.request({
+    const fields: FieldPair[] = [
+      [":method", "POST"],
+      [":scheme", this.#url.protocol.slice(0, -1)],
+      [":authority", this.#url.host],
+      [":path", this.#paths[method] ?? "/"],
+      ["content-type", "application/grpc"],
+      ["te", "trailers"],
       ...this.#headers,
       ...headers,
-      ":method": "POST",
-      ":path": this.#paths[method] ?? "/",
-      "content-type": "application/grpc",
-      te: "trailers",
-    });
+    ];
+    const isStream = Number.isFinite(creditBytes);
     const collector = new MessageCollector();
-    let last: Uint8Array | undefined;
+    let response: Uint8Array | undefined;
     let outcome: Outcome | undefined;
-    const onHeaders = (heads: IncomingHttpHeaders): void => {
-      outcome = outcomeOf(heads) ?? outcome;
-    };
-    request.on("response", onHeaders);
-    request.on("trailers", onHeaders);
-    request.on("data", (chunk: Buffer) => {
-      const messages = collector.add(chunk);
-      if (messages === undefined) {
-        this.#fail(id, StatusCode.internal, "the answer is compressed");
-        return;
-      }
-      for (const message of messages) {
-        if (this.#open.get(id)?.isStream === true) this.#tell(id, message);
-        else last = message;
-      }
+    const request = this.#client.request(fields, {
+      onHeaders: (received) => {
+        outcome = outcomeOf(received) ?? outcome;
+      },
+      onData: (chunk) => {
+        const messages = collector.add(chunk);
+        if (messages === undefined) return this.#fail(id, outcome ?? compressed);
+        let costBytes = 0;
+        for (const message of messages) {
+          costBytes += messageCostBytes(message);
+          if (isStream) this.#responses.message(id, message);
+          else response = message;
+        }
+        this.onCredit(id, -costBytes);
+        this.#flushSoon();
+      },
+      onClose: () => {
+        // If the connection is lost, the channel decides which calls to retry.
+        if (!this.#calls.delete(id) || this.#socket.destroyed) return;
+        if (outcome?.code !== StatusCode.ok) this.#responses.failure(id, outcome ?? reset);
+        else if (isStream) this.#responses.end(id);
+        else if (response === undefined) this.#responses.failure(id, noMessage);
+        else this.#responses.answer(id, response);
+        this.#flushSoon();
+      },
     });
-    // "close" reports the result.
-    request.on("error", () => {});
-    request.on("close", () => {
-      // All calls of a lost connection fail. The channel decides which ones to repeat.
-      if (this.#session.destroyed && outcome === undefined) return;
-      this.#settle(id, outcome ?? outcomeOfReset(request.rstCode), last);
-    });
-    return request;
+    this.#calls.set(id, { request, isHalfClosed: false, creditBytes });
   }
 
-  #tell(id: number, message: Uint8Array): void {
-    const open = this.#open.get(id);
-    if (open === undefined) return;
-    open.creditBytes -= messageCostBytes(message);
-    if (open.creditBytes <= 0) open.request.pause();
-    this.#answers.message(id, message);
-    this.#flushSoon();
-  }
-
-  #settle(id: number, { code, message }: Outcome, answer: Uint8Array | undefined): void {
-    const open = this.#open.get(id);
-    if (open === undefined) return;
-    if (code !== StatusCode.ok) this.#fail(id, code, message);
-    else if (open.isStream) this.#answers.end(id);
-    else if (answer !== undefined) this.#answers.answer(id, answer);
-    else this.#fail(id, StatusCode.internal, "the answer has no message");
-    this.#open.delete(id);
-    this.#flushSoon();
-  }
-
-  #fail(id: number, code: StatusCode, message: string): void {
-    this.#answers.failure(id, { code, message });
-    this.#flushSoon();
+  #fail(id: number, outcome: Outcome): void {
+    this.#responses.failure(id, outcome);
     this.onCancel(id);
   }
 
   #flushSoon(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
-    afterTurn(() => {
-      this.#isFlushing = false;
-      if (!this.#answers.isEmpty) this.#events.onBytes(this.#answers.finish());
-    });
+    process.nextTick(() => this.#flush());
+  }
+
+  #flush(): void {
+    this.#isFlushing = false;
+    if (!this.#responses.isEmpty) this.#events.onBytes(this.#responses.finish());
+    if (!this.#client.isOpen && this.#calls.size === 0) this.close();
   }
 }
+
+function dial({ protocol, hostname, port }: URL, { path, ...tls }: GrpcDialOptions): Socket {
+  const host = hostname.startsWith("[") ? hostname.slice(1, -1) : hostname;
+  const isPlain = protocol === "http:";
+  const address = path === undefined ? { port: Number(port || (isPlain ? 80 : 443)) } : { path };
+  if (isPlain) return connect({ host, ...address, noDelay: true });
+  const name = isIP(host) === 0 && { servername: host };
+  return connectTls({ host, ...address, ALPNProtocols: ["h2"], ...name, ...tls }).setNoDelay();
+}
+
+const systemErrors: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connection refused",
+  ECONNRESET: "connection reset by peer",
+  EHOSTUNREACH: "no route to host",
+  ENOENT: "no such socket",
+  ENOTFOUND: "no such host",
+};
+
+const draining = { code: StatusCode.unavailable, message: "the connection is draining" };
+const reset = { code: StatusCode.unavailable, message: "the stream was reset" };
+const compressed = { code: StatusCode.internal, message: "compressed responses are not supported" };
+const noMessage = { code: StatusCode.internal, message: "the response contains no message" };
 
 interface Outcome {
   readonly code: StatusCode;
@@ -304,21 +292,15 @@ const codesOfHttp: Readonly<Record<number, StatusCode>> = {
 };
 
 /** @returns undefined if the headers contain no status. */
-function outcomeOf(headers: IncomingHttpHeaders): Outcome | undefined {
-  const status = headers["grpc-status"];
+function outcomeOf(headers: ReadonlyMap<string, string>): Outcome | undefined {
+  const status = headers.get("grpc-status");
   if (typeof status === "string") {
-    const text = headers["grpc-message"];
-    return { code: Number(status) as StatusCode, message: decoded(String(text ?? "")) };
+    const text = headers.get("grpc-message");
+    return { code: Number(status) as StatusCode, message: decoded(text ?? "") };
   }
-  const http = Number(headers[":status"] ?? 200);
+  const http = Number(headers.get(":status") ?? 200);
   if (http === 200) return undefined;
   return { code: codesOfHttp[http] ?? StatusCode.unknown, message: `HTTP status ${http}` };
-}
-
-function outcomeOfReset(code: number | undefined): Outcome {
-  const isRefused = code === constants.NGHTTP2_REFUSED_STREAM;
-  const message = isRefused ? "the member refused the stream" : "the stream was reset";
-  return { code: StatusCode.unavailable, message };
 }
 
 function decoded(text: string): string {

@@ -1,7 +1,14 @@
 // The client's connection to one member: its port, the unsent batch, and the unanswered calls.
 import { MemberId } from "../../base/brand.ts";
 import { emptyBytes, joinBytes } from "../../base/bytes.ts";
-import { EtcdError, errLeaderChanged, errNoLeader } from "../../base/errors.ts";
+import {
+  EtcdError,
+  errLeaderChanged,
+  errNoLeader,
+  errTimeoutLeaderFail,
+  errUnhealthy,
+  StatusCode,
+} from "../../base/errors.ts";
 import {
   BatchWriter,
   type Failure,
@@ -21,7 +28,14 @@ export const probePath = "/grpc.health.v1.Health/Check";
  * Checks without a sign of life before the member gets a probe. After twice as many, it counts as
  * silent.
  */
-const quietLooksMax = 2;
+const quietChecksMax = 2;
+
+/** These errors describe the cluster, not the member that returns them. */
+const clusterErrors = [errLeaderChanged, errTimeoutLeaderFail, errUnhealthy];
+
+/** Whether the member cannot serve requests that another member may be able to serve. */
+export const isMemberFault = ({ code, message }: Failure): boolean =>
+  code === StatusCode.unavailable && !clusterErrors.some((error) => error.message === message);
 
 /** An unanswered call. `id`, `method` and `timeoutMs` are as in protocol/batch/callBatch.ts. */
 export interface PendingCall {
@@ -42,6 +56,8 @@ export interface ConnectionHooks {
   /** The call has left the connection and must be completed. */
   onAnswer(call: PendingCall, answer: Uint8Array): void;
   onFailure(call: PendingCall, error: EtcdError): void;
+  /** The member has rejected a request as unavailable. */
+  onUnhealthy(connection: MemberConnection): void;
   onLeader(leader: MemberId, term: number): void;
   /** The port accepts calls. */
   onOpen(connection: MemberConnection): void;
@@ -64,6 +80,8 @@ export type Readiness = 0 | 1 | 2;
 export class MemberConnection implements ResponseVisitor {
   /** Identifies the connection for its owner; the member's id if that is known in advance. */
   readonly key: string;
+  /** When a request last failed because the member was unhealthy. Maintained by the pool. */
+  failedAtMs: number | undefined;
   readonly #port: BatchPort;
   readonly #hooks: ConnectionHooks;
   readonly #batch = new BatchWriter();
@@ -75,7 +93,7 @@ export class MemberConnection implements ResponseVisitor {
   #definedCount = 0;
   #readiness: Readiness = 1;
   /** Checks since the last sign of life, while calls or streams are open. */
-  #quietLooks = 0;
+  #quietChecks = 0;
   #progress = 0;
   #retired = false;
   #closed = false;
@@ -116,9 +134,14 @@ export class MemberConnection implements ResponseVisitor {
   }
 
   /** Whether the member can take another call. */
-  hasRoom(callsAtOnceMax: number): boolean {
+  hasCapacity(callsAtOnceMax: number): boolean {
     const { callsMax = callsAtOnceMax } = this.#port;
     return this.#calls.size < Math.min(callsAtOnceMax, callsMax);
+  }
+
+  /** False before the connection opens and while it drains. */
+  get acceptsCalls(): boolean {
+    return this.wasOpen && this.#port.callsMax !== 0;
   }
 
   get isBusy(): boolean {
@@ -127,12 +150,12 @@ export class MemberConnection implements ResponseVisitor {
 
   /** Whether the member has not even answered a probe while calls or streams are open. */
   get isSilent(): boolean {
-    return this.#retired || this.#quietLooks > 2 * quietLooksMax;
+    return this.#retired || this.#quietChecks > 2 * quietChecksMax;
   }
 
   /** Checks in a row that have found the member silent. */
-  get quietLooks(): number {
-    return this.#quietLooks;
+  get quietChecks(): number {
+    return this.#quietChecks;
   }
 
   /**
@@ -153,20 +176,20 @@ export class MemberConnection implements ResponseVisitor {
    * @param probe returns a method and an id for a call that tests the member.
    * @returns true once, when the member starts to count as silent.
    */
-  look(
+  check(
     probe: () => { readonly id: number; readonly method: number },
     paths: readonly string[],
   ): boolean {
     const { progress } = this.#port;
-    if (!this.isBusy || !this.wasOpen || progress !== this.#progress) this.#quietLooks = 0;
-    else this.#quietLooks++;
+    if (!this.isBusy || !this.wasOpen || progress !== this.#progress) this.#quietChecks = 0;
+    else this.#quietChecks++;
     this.#progress = progress;
-    if (this.#quietLooks === quietLooksMax) {
+    if (this.#quietChecks === quietChecksMax) {
       const { id, method } = probe();
       this.#define(method, paths);
-      this.#say((batch) => batch.call({ id, method, timeoutMs: 1_000 }, emptyBytes));
+      this.#write((batch) => batch.call({ id, method, timeoutMs: 1_000 }, emptyBytes));
     }
-    return this.#quietLooks === 2 * quietLooksMax + 1;
+    return this.#quietChecks === 2 * quietChecksMax + 1;
   }
 
   header(name: string, value: string): void {
@@ -194,23 +217,23 @@ export class MemberConnection implements ResponseVisitor {
     this.#holdPort();
     const stream = new BatchStream(spec, {
       message: (message) => {
-        this.#say((batch) => batch.message(spec.id, message));
+        this.#write((batch) => batch.message(spec.id, message));
         this.#postIfLarge();
       },
-      halfClose: () => this.#say((batch) => batch.end(spec.id)),
-      credit: (bytes) => this.#say((batch) => batch.credit(spec.id, bytes)),
+      halfClose: () => this.#write((batch) => batch.end(spec.id)),
+      credit: (bytes) => this.#write((batch) => batch.credit(spec.id, bytes)),
       cancel: () => {
-        if (this.#takeStream(spec.id) !== undefined) this.#say((batch) => batch.cancel(spec.id));
+        if (this.#takeStream(spec.id) !== undefined) this.#write((batch) => batch.cancel(spec.id));
       },
     });
     this.#streams.set(spec.id, stream);
-    this.#say((batch) => batch.open(stream.head));
+    this.#write((batch) => batch.open(stream.head));
     return stream;
   }
 
   /** Removes a call and cancels it at the member. */
   cancel(id: number): void {
-    if (this.#takeCall(id) !== undefined) this.#say((batch) => batch.cancel(id));
+    if (this.#takeCall(id) !== undefined) this.#write((batch) => batch.cancel(id));
   }
 
   flush(): void {
@@ -236,7 +259,7 @@ export class MemberConnection implements ResponseVisitor {
     for (const [id, stream] of [...this.#streams]) {
       if (!all && !stream.followsLeader) continue;
       this.#takeStream(id);
-      this.#say((batch) => batch.cancel(id));
+      this.#write((batch) => batch.cancel(id));
       stream.onEnd(errLeaderChanged);
     }
   }
@@ -265,8 +288,10 @@ export class MemberConnection implements ResponseVisitor {
   onFailure(id: number, { code, message }: Failure): void {
     const call = this.#takeCall(id);
     if (message === errNoLeader.message) this.#readiness = 0;
+    const stream = this.#takeStream(id);
+    if (isMemberFault({ code, message })) this.#hooks.onUnhealthy(this);
     if (call !== undefined) this.#hooks.onFailure(call, new EtcdError(code, message));
-    else this.#takeStream(id)?.onEnd(new EtcdError(code, message));
+    else stream?.onEnd(new EtcdError(code, message));
   }
 
   onLeader({ leader, term, self }: LeaderChange): void {
@@ -291,7 +316,7 @@ export class MemberConnection implements ResponseVisitor {
     }
   }
 
-  #say(write: (batch: BatchWriter) => void): void {
+  #write(write: (batch: BatchWriter) => void): void {
     if (this.#closed) return;
     write(this.#batch);
     this.#hooks.requestFlush();
@@ -329,7 +354,7 @@ export class MemberConnection implements ResponseVisitor {
 
   #onBatch(batch: Uint8Array | undefined): void {
     if (this.#closed) return;
-    this.#quietLooks = 0;
+    this.#quietChecks = 0;
     if (batch === undefined || !readAnswers(batch, this)) this.close();
   }
 

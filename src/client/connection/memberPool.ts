@@ -5,16 +5,19 @@ import { quietTimer } from "../platform.ts";
 import type { MemberConnection } from "./memberConnection.ts";
 
 /** Checks for silence within `silenceMsMax`. */
-const looksPerSilence = 5;
+const checksPerSilence = 5;
 /** Writes fail after this many checks: 8 s by default. Members answer a write within 7 s. */
-const writeLooksMax = 4 * looksPerSilence;
+const writeChecksMax = 4 * checksPerSilence;
+
+/** A member that is still the leader this long after a failure is preferred again. */
+const leaderPenaltyMs = 5_000;
 
 export interface MemberPoolHooks {
   /**
    * Probes the member if it is quiet.
    * @returns true if it has just become silent.
    */
-  look(connection: MemberConnection): boolean;
+  check(connection: MemberConnection): boolean;
   /** @returns true if another connection to the same member is being opened. */
   onSilent(key: string): boolean;
   /** Sends the unanswered reads of a connection by the best one. */
@@ -25,16 +28,16 @@ export interface MemberPoolHooks {
 
 export class MemberPool {
   readonly #hooks: MemberPoolHooks;
-  readonly #lookEveryMs: number;
+  readonly #checkEveryMs: number;
   readonly #connections = new Map<string, MemberConnection>();
   readonly #pastLeaders = new Set<MemberId>();
   #leader: MemberId | undefined;
   #term = 0;
-  #lookTimer: { stop(): void } | undefined;
+  #checkTimer: { stop(): void } | undefined;
   #closed = false;
 
   constructor(silenceMsMax: number, hooks: MemberPoolHooks) {
-    this.#lookEveryMs = Math.max(1, silenceMsMax / looksPerSilence);
+    this.#checkEveryMs = Math.max(1, silenceMsMax / checksPerSilence);
     this.#hooks = hooks;
   }
 
@@ -58,7 +61,7 @@ export class MemberPool {
 
   close(): void {
     this.#closed = true;
-    this.#lookTimer?.stop();
+    this.#checkTimer?.stop();
     for (const connection of [...this.#connections.values()]) connection.close();
   }
 
@@ -67,19 +70,35 @@ export class MemberPool {
     let bestRank = -1;
     for (const connection of this.#connections.values()) {
       const rank = this.#rankOf(connection);
-      if (rank <= bestRank) continue;
+      const failedEarlier = (connection.failedAtMs ?? 0) < (best?.failedAtMs ?? 0);
+      if (rank < bestRank || (rank === bestRank && !failedEarlier)) continue;
       best = connection;
       bestRank = rank;
     }
     return best;
   }
 
-  /** Prefers responding members to silent ones, then connected ones, then the leader. */
+  /**
+   * Prefers responding members, then connected ones, then healthy ones, then the leader. Unhealthy
+   * members have equal ranks, and `best` takes the one that failed least recently.
+   */
   #rankOf(connection: MemberConnection): number {
     if (connection.isRetired) return 0;
     const isLeader = this.#leader !== undefined && connection.member === this.#leader;
-    const ready = isLeader ? 3 : connection.readiness;
-    return 1 + ready + (connection.wasOpen ? 4 : 0) + (connection.isSilent ? 0 : 8);
+    const { failedAtMs } = connection;
+    const isHealthy =
+      failedAtMs === undefined || (isLeader && performance.now() - failedAtMs > leaderPenaltyMs);
+    const health = isHealthy ? 1 + (isLeader ? 3 : connection.readiness) : 0;
+    return 1 + health + (connection.acceptsCalls ? 8 : 0) + (connection.isSilent ? 0 : 16);
+  }
+
+  /** Fails over from a member that is connected but cannot serve. Its pending writes remain. */
+  onUnhealthy(connection: MemberConnection): void {
+    const wasBest = this.best() === connection;
+    connection.failedAtMs = performance.now();
+    if (!wasBest || this.best() === connection) return;
+    connection.endStreams({ all: false });
+    this.#hooks.moveReads(connection);
   }
 
   /** Members learn about an election at different times. The highest term is the latest. */
@@ -93,15 +112,18 @@ export class MemberPool {
     const connections = [...this.#connections.values()];
     if (known === leader || !connections.some(({ member }) => member === leader)) return;
     for (const connection of connections) {
+      if (connection.member === leader) connection.failedAtMs = undefined;
+    }
+    for (const connection of connections) {
       if (connection.member === leader) continue;
       connection.endStreams({ all: false });
       this.#hooks.moveReads(connection);
     }
-    this.relieveSilent();
+    this.leaveSilentMembers();
   }
 
   /** Moves calls and streams from silent members to one that responds, if there is one. */
-  relieveSilent(): void {
+  leaveSilentMembers(): void {
     const best = this.best();
     if (best === undefined || !best.wasOpen || best.isSilent) return;
     const isLeaderElsewhere = best.member !== undefined && best.member === this.#leader;
@@ -114,32 +136,32 @@ export class MemberPool {
       // A silent former leader will not answer writes any more, even if it recovers. Another member may
       // only be busy. Every running member answers a write within this time, at least with an error.
       const hasLed = connection.member !== undefined && this.#pastLeaders.has(connection.member);
-      if (!hasLed && connection.quietLooks < writeLooksMax) continue;
+      if (!hasLed && connection.quietChecks < writeChecksMax) continue;
       this.#hooks.giveUp(connection);
     }
   }
 
   /** Checks for silence from now on, for as long as a connection is busy. */
-  armLook(): void {
-    if (this.#lookTimer !== undefined || this.#closed) return;
-    this.#lookTimer = quietTimer(() => this.#look(), this.#lookEveryMs);
+  armCheck(): void {
+    if (this.#checkTimer !== undefined || this.#closed) return;
+    this.#checkTimer = quietTimer(() => this.#check(), this.#checkEveryMs);
   }
 
   // If this program itself was blocked, it has only missed some checks. No member counts as silent
   // because of that.
-  #look(): void {
-    this.#lookTimer = undefined;
-    let hasNews = false;
+  #check(): void {
+    this.#checkTimer = undefined;
+    let hasChanged = false;
     for (const connection of [...this.#connections.values()]) {
       if (connection.isRetired && !connection.isBusy) connection.close();
-      else if (this.#hooks.look(connection)) {
-        hasNews = true;
+      else if (this.#hooks.check(connection)) {
+        hasChanged = true;
         if (this.#hooks.onSilent(connection.key)) connection.retire();
-      } else hasNews ||= connection.quietLooks === writeLooksMax;
+      } else hasChanged ||= connection.quietChecks === writeChecksMax;
     }
-    if (hasNews) this.relieveSilent();
+    if (hasChanged) this.leaveSilentMembers();
     if ([...this.#connections.values()].some(({ isBusy, isRetired }) => isBusy || isRetired)) {
-      this.armLook();
+      this.armCheck();
     }
   }
 }

@@ -13,7 +13,9 @@ export function memberUrl(text: string, { isSecure }: { readonly isSecure: boole
   const hasScheme = /^[a-z][a-z\d+.-]*:\/\//i.test(text);
   const given = hasScheme ? text : `${isSecure ? "https" : "http"}://${text}`;
   if (!/^(http|ws)s?:/i.test(given) || !URL.canParse(given)) {
-    throw new TypeError(`not the address of a member: ${text} (host:port, or a URL of http or ws)`);
+    throw new TypeError(
+      `an endpoint must be host:port or an http, https, ws or wss URL, got "${text}"`,
+    );
   }
   const url = new URL(given);
   return url.protocol.startsWith("ws") ? webSocketUrl(url.href) : url.href;

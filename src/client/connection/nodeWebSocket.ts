@@ -18,7 +18,7 @@ const unreachable: ReadonlySet<string> = new Set([
   "ETIMEDOUT",
 ]);
 
-export interface WebSocketManner {
+export interface WebSocketOptions {
   readonly tls: TlsOptions | undefined;
   /** Called instead of `onClose` if the server does not accept WebSockets. */
   readonly onForeign?: () => void;
@@ -27,7 +27,7 @@ export interface WebSocketManner {
 export function dialWebSocket(
   url: string,
   events: SocketEvents,
-  { tls, onForeign }: WebSocketManner,
+  { tls, onForeign }: WebSocketOptions,
 ): RawSocket {
   const socket = new WebSocket(url, {
     ...tls,

@@ -1,6 +1,9 @@
 // Decides which errors are temporary, and how long to wait before the next attempt.
+
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { callAborted, isClosed } from "../callError.ts";
+import { callAborted, deadlineExceeded, isClosed } from "../callError.ts";
+import { timer } from "../platform.ts";
+import type { CallOptions } from "./channel.ts";
 
 export const retryMsMin = 20;
 export const retryMsMax = 1_000;
@@ -65,12 +68,34 @@ export async function untilAnswered<T>(
 export function pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {
-      clearTimeout(timer);
+      clearTimeout(timeout);
       signal?.removeEventListener("abort", done);
       resolve();
     };
-    const timer = setTimeout(done, delayMs);
+    const timeout = setTimeout(done, delayMs);
     signal?.addEventListener("abort", done, { once: true });
     if (signal?.aborted) done();
+  });
+}
+
+/** Waits for shared work, which continues for other callers after a timeout or abort. */
+export function within(
+  work: Promise<void>,
+  { timeoutMs, signal }: Pick<CallOptions, "timeoutMs" | "signal">,
+): Promise<void> {
+  if (timeoutMs === undefined && signal === undefined) return work;
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(callAborted(signal));
+    if (signal?.aborted) onAbort();
+    signal?.addEventListener("abort", onAbort, { once: true });
+    const late = timeoutMs === undefined ? undefined : timer(onLate, Math.max(0, timeoutMs));
+    function onLate(): void {
+      reject(deadlineExceeded());
+    }
+    const done = (): void => {
+      late?.stop();
+      signal?.removeEventListener("abort", onAbort);
+    };
+    work.then(resolve, reject).finally(done);
   });
 }

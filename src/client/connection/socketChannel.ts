@@ -24,7 +24,7 @@ export interface SocketOptions extends ClientOptions {
   readonly limits?: Partial<BatchChannelLimits>;
 }
 
-interface Way {
+interface Endpoint {
   readonly url: string;
   /** Key of the connection. It changes each time a silent member gets a new connection. */
   key: string;
@@ -39,12 +39,23 @@ export class SocketChannel implements Channel {
   readonly #dial: DialSocket;
   readonly #headers: readonly [string, string][];
   readonly #connections: BatchChannel;
-  readonly #ways = new Map<string, Way>();
-  #why = "";
+  readonly #endpoints = new Map<string, Endpoint>();
+  /** The last connection error of each URL. */
+  readonly errors = new Map<string, string>();
+  readonly #dialTimers: { stop(): void }[] = [];
+  #lastError = "";
   #renewals = 0;
 
-  /** @param urls in the format that `dial` accepts. */
-  constructor(urls: readonly string[], dial: DialSocket, options: SocketOptions = {}) {
+  /**
+   * @param urls in the format that `dial` accepts.
+   * @param staggerMs delay before each further URL is dialled.
+   */
+  constructor(
+    urls: readonly string[],
+    dial: DialSocket,
+    options: SocketOptions = {},
+    staggerMs = 0,
+  ) {
     this.retryForMs = timeoutMsOf(options.retryForMs ?? 0, "retryForMs");
     if (options.tracer !== undefined) this.tracer = options.tracer;
     this.#dial = dial;
@@ -54,16 +65,21 @@ export class SocketChannel implements Channel {
       onLost: (key) => this.#onLost(key),
       onSilent: (key) => this.#onSilent(key),
       whyNoConnection: () =>
-        new CallError(StatusCode.unavailable, `no connection: ${this.#why}`, {
+        new CallError(StatusCode.unavailable, `no connection: ${this.#lastError}`, {
           reason: "unavailable",
         }),
     });
-    for (const url of new Set(urls)) {
-      const port = this.#connect(url);
-      const way = { url, key: url, backoff: new Backoff(), port, redial: undefined };
-      this.#ways.set(url, way);
-      this.#attach(way);
+    for (const [i, url] of [...new Set(urls)].entries()) {
+      if (i * staggerMs === 0) this.#add(url);
+      else this.#dialTimers.push(quietTimer(() => this.#add(url), i * staggerMs));
     }
+  }
+
+  #add(url: string): void {
+    const port = this.#connect(url);
+    const endpoint = { url, key: url, backoff: new Backoff(), port, redial: undefined };
+    this.#endpoints.set(url, endpoint);
+    this.#attach(endpoint);
   }
 
   get closed(): boolean {
@@ -91,41 +107,43 @@ export class SocketChannel implements Channel {
 
   close(): void {
     this.#connections.close();
-    for (const { redial } of this.#ways.values()) redial?.stop();
+    for (const timer of this.#dialTimers) timer.stop();
+    for (const { redial } of this.#endpoints.values()) redial?.stop();
   }
 
   #connect(url: string): SocketPort {
     return new SocketPort(url, this.#dial);
   }
 
-  #attach(way: Way): void {
-    this.#connections.attach(way.key, way.port, { headers: this.#headers });
+  #attach(endpoint: Endpoint): void {
+    this.#connections.attach(endpoint.key, endpoint.port, { headers: this.#headers });
   }
 
   /** Opens a second connection to a silent member, since the first one may be dead. */
   #onSilent(key: string): boolean {
-    const way = this.#wayOf(key);
-    if (way === undefined) return false;
+    const endpoint = this.#endpointOf(key);
+    if (endpoint === undefined) return false;
     this.#renewals++;
-    way.key = `${way.url}#${this.#renewals}`;
-    way.port = this.#connect(way.url);
-    this.#attach(way);
+    endpoint.key = `${endpoint.url}#${this.#renewals}`;
+    endpoint.port = this.#connect(endpoint.url);
+    this.#attach(endpoint);
     return true;
   }
 
-  #wayOf(key: string): Way | undefined {
-    return [...this.#ways.values()].find((way) => way.key === key);
+  #endpointOf(key: string): Endpoint | undefined {
+    return [...this.#endpoints.values()].find((endpoint) => endpoint.key === key);
   }
 
   #onLost(key: string): string | undefined {
-    const way = this.#wayOf(key);
-    if (way === undefined || this.closed) return undefined;
-    this.#why = `${way.url}: ${way.port.why || "closed"}`;
-    if (way.port.wasOpen) way.backoff.succeeded();
-    way.redial = quietTimer(() => {
-      way.port = this.#connect(way.url);
-      this.#attach(way);
-    }, way.backoff.failed());
-    return way.port.why;
+    const endpoint = this.#endpointOf(key);
+    if (endpoint === undefined || this.closed) return undefined;
+    this.#lastError = `${endpoint.url}: ${endpoint.port.why || "closed"}`;
+    this.errors.set(endpoint.url, endpoint.port.why);
+    if (endpoint.port.wasOpen) endpoint.backoff.succeeded();
+    endpoint.redial = quietTimer(() => {
+      endpoint.port = this.#connect(endpoint.url);
+      this.#attach(endpoint);
+    }, endpoint.backoff.failed());
+    return endpoint.port.why;
   }
 }

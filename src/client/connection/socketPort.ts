@@ -122,7 +122,7 @@ export class SocketPort implements BatchPort {
     if (progress !== this.#progress) this.#heardMs = performance.now();
     this.#progress = progress;
     if (performance.now() - this.#heardMs > silentBeatsMax * beatMs) {
-      this.#why = "nothing was heard of it";
+      this.#why = "the member stopped responding";
       this.close();
     } else this.#timer = quietTimer(() => this.#onBeat(), beatMs);
   }

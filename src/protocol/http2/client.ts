@@ -1,4 +1,4 @@
-// The client's side of an HTTP/2 connection, for the command line. Loading node:http2 takes as long
+// The client's side of an HTTP/2 connection, for gRPC clients. Loading node:http2 takes as long
 // as the start of Node 24 itself, since it loads TLS and its certificates.
 import type { Duplex } from "node:stream";
 import {
@@ -21,6 +21,7 @@ import { type FieldPair, literalFields } from "./responseBlocks.ts";
 /** Bytes that a server may send on a stream before they are read. */
 export const receiveWindowBytes = 4 << 20;
 const headerLimits = { headerBlockBytesMax: 1 << 20, continuationFramesMax: 128 };
+const streamIdMax = 0x7fff_ffff;
 const settingBytes = 6;
 /** Opens each header block: no field is stored, so every table size of the server fits. */
 const emptyTable = Buffer.from([0x20]);
@@ -57,6 +58,7 @@ interface RequestState {
 export class Http2Client {
   readonly #socket: Duplex;
   readonly #onSettings: () => void;
+  readonly #onGoAway: () => void;
   readonly #decoder = new HpackDecoder({ listBytesMax: headerLimits.headerBlockBytesMax });
   readonly #assembly = new HeaderAssembly(headerLimits);
   readonly #waiting = new Set<RequestState>();
@@ -71,8 +73,10 @@ export class Http2Client {
   /**
    * @param socket is destroyed with an error if the server violates the protocol.
    * @param onSettings called when the server has shown that it speaks HTTP/2.
+   * @param onGoAway called when the connection stops accepting requests.
    */
-  constructor(socket: Duplex, onSettings: () => void) {
+  constructor(socket: Duplex, onSettings: () => void, onGoAway: () => void = () => {}) {
+    this.#onGoAway = onGoAway;
     this.#socket = socket;
     this.#onSettings = onSettings;
     const reader = new Http2FrameReader();
@@ -82,7 +86,7 @@ export class Http2Client {
         this.#openWaiting();
       } catch (error) {
         if (!(error instanceof ConnectionFault)) throw error;
-        socket.destroy(new Error(`it does not speak HTTP/2: ${error.reason}`));
+        socket.destroy(new Error(`invalid HTTP/2 from the server: ${error.reason}`));
       }
     });
     socket.on("close", () => this.#dropAfter(0));
@@ -139,16 +143,15 @@ export class Http2Client {
     this.#send(FrameType.ping, Flag.none, 0, Buffer.alloc(8));
   }
 
-  get hasRequests(): boolean {
-    return this.#open.size > 0;
-  }
-
   onFrame(frame: Frame): boolean {
     const { type, flags, streamId } = frame;
     const payload = frame.bytes.subarray(frame.from, frame.to);
     const request = this.#open.get(streamId);
     if (this.#assembly.streamId !== (type === FrameType.continuation ? streamId : 0)) {
-      throw new ConnectionFault(ErrorCode.protocolError, "a header block is torn apart");
+      throw new ConnectionFault(
+        ErrorCode.protocolError,
+        "a header block is interrupted by another frame",
+      );
     }
     switch (type) {
       case FrameType.data:
@@ -169,6 +172,7 @@ export class Http2Client {
         break;
       case FrameType.goaway:
         this.#dropAfter(uint32At(payload, 0));
+        this.#onGoAway();
         break;
       case FrameType.windowUpdate:
         this.#onWindow(streamId, uint32At(payload, 0));
@@ -250,6 +254,9 @@ export class Http2Client {
       this.#open.set(request.id, request);
       this.#sendHead(request);
       this.#sendBody(request);
+      if (this.#nextId <= streamIdMax) continue;
+      this.#dropAfter(streamIdMax);
+      process.nextTick(this.#onGoAway);
     }
   }
 

@@ -130,6 +130,6 @@ test("a cluster with users starts again, and its owner adds and removes members"
 
 test("a user without a password is a mistake of the program", () => {
   for (const options of [{ user: "ann" }, { password: "x" }, { user: "", password: "x" }]) {
-    assert.throws(() => connect("127.0.0.1:1", options), /belong together/);
+    assert.throws(() => connect("127.0.0.1:1", options), /must both be strings/);
   }
 });

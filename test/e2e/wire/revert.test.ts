@@ -394,7 +394,7 @@ test("quorlet revert ends with the reason when no member answers", async () => {
       args: [...args, "--prefix=app/", "--to-revision=3"],
     });
     assert.equal(answer.code, 1);
-    assert.match(answer.stderr, /^Error: no answer from 127\.0\.0\.1:\d+ within 300ms/);
+    assert.match(answer.stderr, /^Error: no response from 127\.0\.0\.1:\d+ within 300ms/);
   } finally {
     closing.close();
   }

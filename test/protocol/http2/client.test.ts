@@ -112,7 +112,7 @@ test("bytes of another protocol and short frames end the connection with a reaso
     const socket = new Duplex({ read() {}, write: (_bytes, _encoding, done) => done() });
     const call = ask(new Http2Client(socket, () => {}), "");
     socket.push(bytes);
-    assert.match(`${await once(socket, "error")}`, /does not speak HTTP\/2/);
+    assert.match(`${await once(socket, "error")}`, /invalid HTTP\/2/);
     await call.over();
   }
 });
