@@ -20,7 +20,10 @@ const linksIn = (page: string): string[] => matchesIn(page, /\]\((?![a-z]+:)([^)
 
 const anchorsIn = (page: string): string[] =>
   matchesIn(page, /^#+ (.*)$/gm).map((heading) =>
-    heading.toLowerCase().replace(/[^\w -]/g, "").replaceAll(" ", "-"),
+    heading
+      .toLowerCase()
+      .replace(/[^\w -]/g, "")
+      .replaceAll(" ", "-"),
   );
 
 function isValid(page: string, link: string): boolean {
@@ -31,7 +34,9 @@ function isValid(page: string, link: string): boolean {
 
 test("every link leads to an existing file and heading", () => {
   const broken = ["README.md", ...manual].flatMap((page) =>
-    linksIn(page).filter((link) => !isValid(page, link)).map((link) => `${page}: ${link}`),
+    linksIn(page)
+      .filter((link) => !isValid(page, link))
+      .map((link) => `${page}: ${link}`),
   );
   assert.deepEqual(broken, []);
 });
@@ -46,5 +51,8 @@ test("every source file that the internals pages name exists", () => {
 
 test("the README links to every page", () => {
   const linked = new Set(linksIn("README.md").map((link) => join(link)));
-  assert.deepEqual(manual.filter((page) => !linked.has(page)), []);
+  assert.deepEqual(
+    manual.filter((page) => !linked.has(page)),
+    [],
+  );
 });
