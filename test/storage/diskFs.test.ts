@@ -5,6 +5,8 @@ import fs from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { LogIndex, Term } from "../../src/base/brand.ts";
+import { silentLog } from "../../src/base/ports.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
@@ -147,4 +149,53 @@ test("a full disk stops the log and loses nothing that was acknowledged", async 
   } finally {
     execFileSync("umount", ["-l", mount]);
   }
+});
+
+function backgroundLog(directory: string): { disk: FsLogDisk; log: DiskRaftLog } {
+  const disk = new FsLogDisk(directory);
+  const log = openRaftLog(options(disk, { segmentBytesMax: 65_536, recentBytesMax: 0 }));
+  disk.runInBackground(silentLog);
+  return { disk, log };
+}
+
+test("in the background, saving, rotating and compacting never block", async (t) => {
+  const directory = freshPath();
+  const { disk, log } = backgroundLog(directory);
+  // No sync is recent enough to allow a direct write.
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => (nowMs += 100));
+  const blocking = (["writeSync", "fsyncSync", "fdatasyncSync", "renameSync"] as const).map(
+    (name) => t.mock.method(fs, name),
+  );
+  const saves = Array.from({ length: 60 }, (_, i) => save(log, i + 1, i + 2, 5_000));
+  const queued = pictureOf(log);
+  await Promise.all(saves);
+  assert.deepEqual(pictureOf(log), queued, "entries can be read before they are written");
+  for (let index = 61; index <= 100; index++) await save(log, index, index + 1, 5_000);
+  const hardState = { ...log.initialState().hardState, term: Term(1), commit: LogIndex(50) };
+  await new Promise((resolve) => log.save({ entries: [], hardState }, true, resolve));
+  const [oldest = ""] = disk.list().toSorted();
+  log.compact(LogIndex(50), log.base().membership);
+  const expected = pictureOf(log);
+  log.close();
+  await disk.settled();
+  for (const { mock } of blocking) assert.equal(mock.callCount(), 0);
+  assert.ok(!disk.list().includes(oldest));
+  const reopened = openRaftLog(options(new FsLogDisk(directory)));
+  assert.deepEqual(pictureOf(reopened), expected);
+  reopened.close();
+});
+
+test("in the background, an earlier sync does not acknowledge a save whose own sync fails", async (t) => {
+  const { disk, log } = backgroundLog(freshPath());
+  let syncs = 0;
+  t.mock.method(fs, "fdatasync", (_fd: number, done: (error: Error | null) => void) => {
+    setImmediate(done, ++syncs === 1 ? null : new Error("EIO"));
+  });
+  // The third save rotates, after which the log regards the second as synced.
+  const saves = [save(log, 1, 2, 10), save(log, 2, 3, 10), save(log, 3, 4, 70_000)];
+  const [, second, third] = await Promise.allSettled(saves);
+  assert.deepEqual([second?.status, third?.status], ["rejected", "rejected"]);
+  assert.equal(disk.list().length, 1, "nothing is created after a failure");
+  log.close();
 });

@@ -5,6 +5,7 @@ import { systemClock, systemLog } from "../../base/system.ts";
 import { ThreadGate } from "../../base/threadGate.ts";
 import type { Member } from "../../member/member.ts";
 import type { StoreBackend } from "../../storage/storeBackend.ts";
+import type { FsLogDisk } from "../../storage/wal/diskFs.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 import { BatchServer } from "../listener/batchServer.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
@@ -42,6 +43,7 @@ export class HostResources {
   readonly clock = new MovableClock(systemClock);
   // The rest is undefined until startup has opened it.
   accessLog: AccessFile | undefined;
+  logDisk: FsLogDisk | undefined;
   raftLog: RaftLog | undefined;
   backend: StoreBackend | undefined;
   member: Member | undefined;

@@ -246,6 +246,10 @@ export class Startup {
   #onLinks(members: readonly LinkInfo[]): void {
     this.#membershipLog.note(members);
     this.#host.peers.follow(members);
+    // Blocking I/O is cheaper, but a member whose clients could use a peer with a different disk
+    // must stay responsive when its own disk hangs.
+    const { data, logDisk, log } = this.#host;
+    if (data.mesh !== undefined && members.length > 1) logDisk?.runInBackground(log);
     const ids = this.#host.member?.roster.removedIds() ?? [];
     if (ids.length > 0) this.#host.post({ kind: "removed", ids });
   }
@@ -263,12 +267,9 @@ export class Startup {
     guard: IncarnationGuard | undefined,
   ): RaftLog {
     const { id, clusterId } = this.#host.data;
+    this.#host.logDisk = folders && new FsLogDisk(folders.log, () => guard?.check());
     return openRaftLog({
-      disk: this.#host.pages.watchDisk(
-        folders === undefined
-          ? this.#sharedDisk()
-          : new FsLogDisk(folders.log, () => guard?.check()),
-      ),
+      disk: this.#host.pages.watchDisk(this.#host.logDisk ?? this.#sharedDisk()),
       clock: systemClock,
       log: this.#host.log,
       owner: { clusterId, memberId: id },

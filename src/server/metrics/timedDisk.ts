@@ -23,6 +23,9 @@ export const slowSyncMs = 1_000;
 /** The same disk, except that files from `open` and `create` are measured. */
 export function timedDisk(disk: LogDisk, options: TimedDiskOptions): LogDisk {
   return {
+    get isBackground() {
+      return disk.isBackground === true;
+    },
     list: () => disk.list(),
     open: (name) => new TimedFile(disk.open(name), options),
     create: (name, head, bytes) => new TimedFile(disk.create(name, head, bytes), options),

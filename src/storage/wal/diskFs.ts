@@ -2,7 +2,11 @@
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
-import { syncDirectory } from "../syncDirectory.ts";
+import { promisify } from "node:util";
+import type { Log } from "../../base/ports.ts";
+import { syncDirectory, syncDirectoryAside } from "../syncDirectory.ts";
+import { DiskQueue, type Finish } from "./diskQueue.ts";
+import { type Check, FsSegmentFile, writeAll, writeAside } from "./fsSegmentFile.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import { useNativeCrc } from "./nativeCrc.ts";
 
@@ -14,8 +18,6 @@ const pieceBytes = 1024 * 1024;
 const piecesPerSync = 4;
 const unfinished = ".tmp";
 const zeros = Buffer.alloc(pieceBytes);
-
-type Check = () => void;
 
 interface Spare {
   readonly fd: number;
@@ -30,6 +32,8 @@ export class FsLogDisk implements LogDisk {
    * file.
    */
   readonly #spareName = `spare-${randomBytes(4).toString("hex")}${unfinished}`;
+  readonly #queue = new DiskQueue();
+  #log: Log | undefined;
   #spare: Spare | undefined;
   #preparing = false;
   #closed = false;
@@ -51,18 +55,38 @@ export class FsLogDisk implements LogDisk {
     }
   }
 
+  get isBackground(): boolean {
+    return this.#queue.isBackground;
+  }
+
+  /** From now on, the thread does not wait for the device. Call it after recovery, which needs to block. */
+  runInBackground(log: Log): void {
+    this.#log = log;
+    this.#queue.isBackground = true;
+  }
+
+  /** Resolves when the operations requested so far have finished. */
+  settled(): Promise<void> {
+    return new Promise((resolve) => this.#queue.after(resolve));
+  }
+
   list(): readonly string[] {
     return fs.readdirSync(this.#directory).filter((name) => !name.endsWith(unfinished));
   }
 
   open(name: string): SegmentFile {
     const fd = fs.openSync(this.#path(name), "r+");
-    return new FsSegmentFile({ name, fd, bytes: fs.fstatSync(fd).size, check: this.#check });
+    return this.#file(name, fd, fs.fstatSync(fd).size);
   }
 
   create(name: string, head: Uint8Array, bytes: number): SegmentFile {
     this.#check();
     const spare = this.#takeSpare(bytes);
+    if (this.isBackground) {
+      const file = this.#file(name, -1, bytes);
+      this.#enqueue(() => this.#createAside(file, head, spare));
+      return file;
+    }
     const temporary = this.#path(spare ? this.#spareName : name + unfinished);
     const fd = spare ? spare.fd : fs.openSync(temporary, "w+", 0o600);
     try {
@@ -76,7 +100,7 @@ export class FsLogDisk implements LogDisk {
       fs.rmSync(temporary, { force: true });
       throw error;
     }
-    return new FsSegmentFile({ name, fd, bytes, check: this.#check });
+    return this.#file(name, fd, bytes);
   }
 
   prepare(bytes: number, done: (error: Error | undefined) => void): void {
@@ -92,7 +116,10 @@ export class FsLogDisk implements LogDisk {
           code: "ENOSPC",
         });
         this.#prepared(error, undefined, done);
-      } else this.#fillSpare(bytes, done);
+      } else {
+        // The previous spare file may not have been renamed yet.
+        this.#queue.after(() => this.#fillSpare(bytes, done));
+      }
     });
   }
 
@@ -103,6 +130,10 @@ export class FsLogDisk implements LogDisk {
   }
 
   remove(name: string): void {
+    if (this.isBackground) {
+      this.#enqueue(() => this.#removeAside(name));
+      return;
+    }
     this.#check();
     fs.unlinkSync(this.#path(name));
     syncDirectory(this.#directory);
@@ -112,6 +143,47 @@ export class FsLogDisk implements LogDisk {
     this.#closed = true;
     this.#dropSpare(this.#spare);
     this.#spare = undefined;
+  }
+
+  #file(name: string, fd: number, bytes: number): FsSegmentFile {
+    return new FsSegmentFile({ name, fd, bytes, check: this.#check, queue: this.#queue });
+  }
+
+  #enqueue(operation: () => Promise<void>): void {
+    this.#queue.add({ run: (finish) => void operation().then(() => finish(), finish) });
+  }
+
+  async #createAside(
+    file: FsSegmentFile,
+    head: Uint8Array,
+    spare: Spare | undefined,
+  ): Promise<void> {
+    const temporary = this.#path(spare ? this.#spareName : file.name + unfinished);
+    const fd = spare?.fd ?? (await promisify(fs.open)(temporary, "w+", 0o600));
+    try {
+      if (!spare)
+        await promisify((done: Finish) => new Fill(fd, file.bytes, done).step(() => false))();
+      await promisify(writeAside)(fd, head, 0);
+      await promisify(fs.fsync)(fd);
+      this.#check();
+      await fs.promises.rename(temporary, this.#path(file.name));
+      await syncDirectoryAside(this.#directory);
+    } catch (error) {
+      fs.closeSync(fd);
+      await fs.promises.rm(temporary, { force: true });
+      throw error;
+    }
+    file.fd = fd;
+  }
+
+  async #removeAside(name: string): Promise<void> {
+    this.#check();
+    try {
+      await fs.promises.unlink(this.#path(name));
+      await syncDirectoryAside(this.#directory);
+    } catch (error) {
+      this.#log?.warn("could not remove a log segment", { file: name, why: `${error}` });
+    }
   }
 
   #fillSpare(bytes: number, done: (error: Error | undefined) => void): void {
@@ -153,58 +225,6 @@ export class FsLogDisk implements LogDisk {
 
   #path(name: string): string {
     return path.join(this.#directory, name);
-  }
-}
-
-class FsSegmentFile implements SegmentFile {
-  readonly name: string;
-  readonly bytes: number;
-  readonly #fd: number;
-  readonly #check: Check;
-  #syncing = 0;
-  #closed = false;
-
-  constructor(parts: { name: string; fd: number; bytes: number; check: Check }) {
-    this.name = parts.name;
-    this.bytes = parts.bytes;
-    this.#fd = parts.fd;
-    this.#check = parts.check;
-  }
-
-  read(into: Uint8Array, offset: number): number {
-    let got = 0;
-    while (got < into.length) {
-      const count = fs.readSync(this.#fd, into, got, into.length - got, offset + got);
-      if (count === 0) break;
-      got += count;
-    }
-    return got;
-  }
-
-  write(from: Uint8Array, count: number, offset: number): void {
-    this.#check();
-    writeAll(this.#fd, from, count, offset);
-  }
-
-  syncNow(): void {
-    fs.fdatasyncSync(this.#fd);
-    this.#check();
-  }
-
-  sync(done: (error: Error | undefined) => void): void {
-    this.#syncing++;
-    fs.fdatasync(this.#fd, (error) => {
-      this.#syncing--;
-      if (this.#closed && this.#syncing === 0) fs.closeSync(this.#fd);
-      done(error ?? failureOf(this.#check));
-    });
-  }
-
-  // The number of a closed file may be reused, so close it only after the last sync.
-  close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    if (this.#syncing === 0) fs.closeSync(this.#fd);
   }
 }
 
@@ -253,24 +273,8 @@ class Fill {
   }
 }
 
-function failureOf(check: Check): Error | undefined {
-  try {
-    check();
-    return undefined;
-  } catch (error) {
-    return error instanceof Error ? error : new Error(String(error));
-  }
-}
-
 function fillNow(fd: number, bytes: number): void {
   for (let offset = 0; offset < bytes; offset += pieceBytes) {
     writeAll(fd, zeros, Math.min(pieceBytes, bytes - offset), offset);
-  }
-}
-
-function writeAll(fd: number, from: Uint8Array, count: number, offset: number): void {
-  let written = 0;
-  while (written < count) {
-    written += fs.writeSync(fd, from, written, count - written, offset + written);
   }
 }

@@ -2,6 +2,11 @@
 // files.
 
 export interface LogDisk {
+  /**
+   * If true, `create`, `remove`, `write` and `syncNow` return immediately and take effect in order.
+   * Only `sync` then reports durability and errors, and it waits for every outstanding `syncNow`.
+   */
+  readonly isBackground?: boolean;
   /** Names of the files that `create` made and `remove` has not removed, in any order. */
   list(): readonly string[];
   /** @throws {Error} if the file cannot be read. */

@@ -176,12 +176,13 @@ export class LogFile {
    */
   sync(done: Done): boolean {
     if (this.#fault) return this.#refuse(done);
+    const mayBlock = this.#options.disk.isBackground !== true;
     if (this.#busy) {
       this.#wait(done);
-      if (this.#waiters.length >= syncWaitersMax) this.syncNow();
+      if (mayBlock && this.#waiters.length >= syncWaitersMax) this.syncNow();
       return false;
     }
-    if (this.#mode.next() === "inline") {
+    if (mayBlock && this.#mode.next() === "inline") {
       if (this.#syncInline()) return true;
       return this.#refuse(done);
     }

@@ -1,0 +1,72 @@
+// Runs the asynchronous file operations of a log one at a time, in order. A crash therefore leaves
+// the files as blocking operations would have left them at some earlier moment.
+
+export type Finish = (error?: Error | null) => void;
+
+export interface Step {
+  readonly run: (finish: Finish) => void;
+  /** Its caller already treats it as durable. */
+  readonly isBarrier?: boolean;
+  /** Runs even after a failure. */
+  readonly isCleanup?: boolean;
+}
+
+export class DiskQueue {
+  /** Whether writes and other blocking operations are queued as well as syncs. */
+  isBackground = false;
+  /** The first one is in progress. */
+  readonly #steps: Step[] = [];
+  #barriers = 0;
+  #failure: Error | undefined;
+
+  /** The first error. Nothing is written after it. */
+  get failure(): Error | undefined {
+    return this.#failure;
+  }
+
+  /** Whether all steps have finished without an error. */
+  get isClear(): boolean {
+    return this.#steps.length === 0 && this.#failure === undefined;
+  }
+
+  /** Whether `step` is the last one and has not started, so that it may take on more work. */
+  isWaitingLast(step: Step): boolean {
+    return this.#steps.length > 1 && this.#steps.at(-1) === step;
+  }
+
+  add(step: Step): void {
+    if (step.isBarrier) this.#barriers++;
+    if (this.#steps.push(step) === 1) this.#start(step);
+  }
+
+  /** Calls `run` after all steps so far; immediately if there are none. */
+  after(run: () => void): void {
+    this.add({
+      isCleanup: true,
+      run: (finish) => {
+        run();
+        finish();
+      },
+    });
+  }
+
+  /**
+   * Like `after`, but also waits for barriers that are added meanwhile: when a sync completes, the
+   * log acknowledges everything that it believes to be durable.
+   */
+  afterBarriers(run: () => void): void {
+    this.after(() => (this.#barriers === 0 ? run() : this.afterBarriers(run)));
+  }
+
+  #start(step: Step): void {
+    if (this.#failure === undefined || step.isCleanup) step.run(this.#finish);
+    else setImmediate(this.#finish);
+  }
+
+  readonly #finish: Finish = (error) => {
+    this.#failure ??= error ?? undefined;
+    if (this.#steps.shift()?.isBarrier) this.#barriers--;
+    const next = this.#steps[0];
+    if (next !== undefined) this.#start(next);
+  };
+}

@@ -1,0 +1,154 @@
+// One segment of the log as a real file.
+import fs from "node:fs";
+import type { DiskQueue, Finish, Step } from "./diskQueue.ts";
+import type { SegmentFile } from "./logDisk.ts";
+
+/** Throws if another process owns the files. */
+export type Check = () => void;
+
+/**
+ * For this long after a sync has shown that the device responds, a write to the page cache is made
+ * on the calling thread. Under load this halves the thread switches, and a device that then hangs
+ * blocks the next sync rather than the write.
+ */
+const responsiveMs = 5;
+
+/** Adjacent writes that wait in the queue, or are in progress. */
+interface QueuedWrite extends Step {
+  readonly offset: number;
+  readonly parts: Buffer[];
+  end: number;
+}
+
+export class FsSegmentFile implements SegmentFile {
+  readonly name: string;
+  readonly bytes: number;
+  /** -1 while the file is being created in the background. */
+  fd: number;
+  readonly #check: Check;
+  readonly #queue: DiskQueue;
+  readonly #writes: QueuedWrite[] = [];
+  #syncedMs = Number.NEGATIVE_INFINITY;
+  #closed = false;
+
+  constructor(parts: { name: string; fd: number; bytes: number; check: Check; queue: DiskQueue }) {
+    this.name = parts.name;
+    this.bytes = parts.bytes;
+    this.fd = parts.fd;
+    this.#check = parts.check;
+    this.#queue = parts.queue;
+  }
+
+  read(into: Uint8Array, offset: number): number {
+    const count = this.#readFile(into, offset);
+    for (const write of this.#writes) {
+      let at = write.offset - offset;
+      for (const part of write.parts) {
+        if (at < count && at + part.length > 0) part.copy(into, Math.max(0, at), Math.max(0, -at));
+        at += part.length;
+      }
+    }
+    return count;
+  }
+
+  write(from: Uint8Array, count: number, offset: number): void {
+    const mayBlock = !this.#queue.isBackground || (this.#queue.isClear && this.#isResponsive);
+    if (!mayBlock) this.#enqueue(Buffer.from(from.subarray(0, count)), offset);
+    else {
+      this.#check();
+      writeAll(this.fd, from, count, offset);
+    }
+  }
+
+  syncNow(): void {
+    if (this.#queue.isBackground) this.#queue.add({ run: this.#sync, isBarrier: true });
+    else {
+      fs.fdatasyncSync(this.fd);
+      this.#check();
+    }
+  }
+
+  sync(done: (error: Error | undefined) => void): void {
+    this.#queue.add({ run: this.#sync });
+    this.#queue.afterBarriers(() => done(this.#queue.failure));
+  }
+
+  // The number of a closed file may be reused, so close it only after the last operation.
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#queue.after(() => {
+      if (this.fd >= 0) fs.closeSync(this.fd);
+    });
+  }
+
+  readonly #sync = (finish: Finish): void => {
+    fs.fdatasync(this.fd, (error) => {
+      this.#syncedMs = performance.now();
+      finish(error ?? failureOf(this.#check));
+    });
+  };
+
+  get #isResponsive(): boolean {
+    return performance.now() - this.#syncedMs < responsiveMs;
+  }
+
+  #readFile(into: Uint8Array, offset: number): number {
+    if (this.fd < 0) return Math.max(0, Math.min(into.fill(0).length, this.bytes - offset));
+    let got = 0;
+    while (got < into.length) {
+      const count = fs.readSync(this.fd, into, got, into.length - got, offset + got);
+      if (count === 0) break;
+      got += count;
+    }
+    return got;
+  }
+
+  #enqueue(part: Buffer, offset: number): void {
+    const last = this.#writes.at(-1);
+    if (last?.end === offset && this.#queue.isWaitingLast(last)) {
+      last.parts.push(part);
+      last.end += part.length;
+      return;
+    }
+    const parts = [part];
+    const run = (finish: Finish): void => {
+      const bytes = parts.length === 1 ? part : Buffer.concat(parts);
+      const done: Finish = (error) => {
+        if (!error) this.#writes.shift();
+        finish(error);
+      };
+      const lost = failureOf(this.#check);
+      if (lost !== undefined) done(lost);
+      else if (!this.#isResponsive) writeAside(this.fd, bytes, offset, done);
+      else done(failureOf(() => writeAll(this.fd, bytes, bytes.length, offset)));
+    };
+    const write = { offset, end: offset + part.length, parts, run };
+    this.#writes.push(write);
+    this.#queue.add(write);
+  }
+}
+
+function failureOf(run: () => void): Error | undefined {
+  try {
+    run();
+    return undefined;
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error));
+  }
+}
+
+export function writeAll(fd: number, from: Uint8Array, count: number, offset: number): void {
+  let written = 0;
+  while (written < count) {
+    written += fs.writeSync(fd, from, written, count - written, offset + written);
+  }
+}
+
+/** The same, off the event loop. */
+export function writeAside(fd: number, bytes: Uint8Array, offset: number, finish: Finish): void {
+  fs.write(fd, bytes, 0, bytes.length, offset, (error, written) => {
+    if (error || written === bytes.length) finish(error);
+    else writeAside(fd, bytes.subarray(written), offset + written, finish);
+  });
+}
