@@ -296,6 +296,14 @@ export class Cluster implements AsyncDisposable {
     return this.#closing;
   }
 
+  /**
+   * Stops accepting requests and finishes the open ones, while all members still form a quorum.
+   * @internal
+   */
+  async drain(): Promise<void> {
+    await Promise.all(this.#supervisors.map((supervisor) => supervisor.drain()));
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

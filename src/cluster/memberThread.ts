@@ -2,6 +2,7 @@
 import { Worker } from "node:worker_threads";
 import { ThreadGate } from "../base/threadGate.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
+import { drainMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
 import { threadFile } from "./threadFile.ts";
 
 /** A thread that has not ended after this time is terminated. */
@@ -20,16 +21,22 @@ export class MemberThread {
   readonly #worker: Worker;
   readonly #gate = new ThreadGate();
   readonly #exited: Promise<void>;
+  readonly #drainMs: number;
+  #onDrained: (() => void) | undefined;
   #error: Error | undefined;
 
   constructor(data: Omit<MemberThreadData, "gate">, hooks: MemberThreadHooks) {
+    this.#drainMs = handOverMsMax + drainMsMax(data.timing);
     this.#worker = new Worker(threadFile(import.meta.url), {
       workerData: { ...data, gate: this.#gate.cell } satisfies MemberThreadData,
       name: data.name,
       execArgv: threadFlags(process.execArgv),
       transferList: data.logFeed === undefined ? [] : [data.logFeed.port],
     });
-    this.#worker.on("message", (message: FromMember) => hooks.onMessage(message));
+    this.#worker.on("message", (message: FromMember) => {
+      if (message.kind === "drained") this.#onDrained?.();
+      else hooks.onMessage(message);
+    });
     this.#worker.on("error", (error: unknown) => {
       this.#error = error instanceof Error ? error : new Error(String(error));
     });
@@ -52,10 +59,20 @@ export class MemberThread {
     this.#worker.unref();
   }
 
+  /** Resolves when the member has finished its open requests; it accepts no new ones. */
+  drain(): Promise<void> {
+    this.post({ kind: "drain" });
+    return new Promise((resolve) => {
+      this.#onDrained = resolve;
+      void this.#exited.then(resolve);
+      setTimeout(resolve, this.#drainMs).unref();
+    });
+  }
+
   /** Stops the member in order; resolves when the thread has ended. */
   async stop({ handOver }: { readonly handOver: boolean }): Promise<void> {
     this.post({ kind: "stop", handOver });
-    await this.#leave();
+    await this.#leave(handOver ? this.#drainMs : 0);
   }
 
   /** Crashes the member: nothing more is written. Resolves when the thread has ended. */
@@ -64,14 +81,14 @@ export class MemberThread {
     await this.#leave();
   }
 
-  async #leave(): Promise<void> {
-    const endMs = performance.now() + batchMsMax;
+  async #leave(extraMs = 0): Promise<void> {
+    const endMs = performance.now() + extraMs + batchMsMax;
     // Terminating a thread during a batch of its store would end the whole process.
     const insist = (): void => {
       if (this.#gate.close() || performance.now() > endMs) void this.#worker.terminate();
       else timer = setTimeout(insist, insistEveryMs);
     };
-    let timer = setTimeout(insist, leaveMsMax);
+    let timer = setTimeout(insist, extraMs + leaveMsMax);
     await this.#exited;
     clearTimeout(timer);
   }

@@ -197,6 +197,11 @@ export class Supervisor {
     return new Promise((resolve) => this.#advances.push(resolve));
   }
 
+  /** Lets the member finish its open requests before `stop`. */
+  async drain(): Promise<void> {
+    if (this.#state === "serving") await this.#thread?.drain();
+  }
+
   /** Crashes the thread, which stays down until `spawn`. */
   async kill(): Promise<void> {
     this.#wanted = false;

@@ -44,6 +44,7 @@ async function runDev({ warnings, ...config }: DevConfig): Promise<void> {
   });
   shutdown.closes(async () => {
     const cluster = await starting.catch(() => undefined);
+    await cluster?.drain();
     await cluster?.close();
   });
   try {

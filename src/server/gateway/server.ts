@@ -176,6 +176,7 @@ export class Gateway {
     const environment = this.#environment;
     const stats = environment.stats.of(route.rpc);
     stats.started++;
+    if (stats.isFinite) environment.stats.track(reply);
     environment.stats.client(route.kind, request.header("client-api-version")).calls++;
     return begin(route, { request, reply, messages, environment, stats, timeoutMs, utf8 });
   }

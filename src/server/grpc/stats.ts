@@ -2,6 +2,7 @@
 // are reported from the start with zeros, as etcd does.
 import { Histogram } from "../../base/histogram.ts";
 import { type MethodDescriptor, methodDescriptors } from "../../protocol/proto/descriptors.ts";
+import { isFiniteMethod } from "../api/finiteMethods.ts";
 
 const statusCodes = 17;
 /** Most values of the client's version header that get their own series. */
@@ -15,6 +16,9 @@ export class MethodStats {
   readonly service: string;
   readonly method: string;
   readonly #path: string;
+  readonly isFinite: boolean;
+  /** Requests over gRPC that have not ended. */
+  open = 0;
   started = 0;
   received = 0;
   sent = 0;
@@ -28,6 +32,7 @@ export class MethodStats {
     this.service = service;
     this.method = method;
     this.#path = path;
+    this.isFinite = isFiniteMethod(path);
   }
 
   get type(): string {
@@ -43,6 +48,8 @@ export class MethodStats {
 export class GrpcStats {
   receivedBytes = 0;
   sentBytes = 0;
+  #replies: { readonly isOver: boolean }[] = [];
+  #pruneAt = 0;
   readonly #methods = new Map<string, MethodStats>();
   /** Number of calls by their kind and the client's version. */
   readonly clients = new Map<string, ClientCount>();
@@ -57,6 +64,19 @@ export class GrpcStats {
   get methods(): ReadonlyMap<string, MethodStats> {
     for (const path of methodDescriptors().keys()) if (eagerPackages.test(path)) this.of(path);
     return this.#methods;
+  }
+
+  /** Whether a request for a finite method is in progress, over gRPC or the JSON gateway. */
+  get hasOpenRequests(): boolean {
+    if (this.#replies.some(({ isOver }) => !isOver)) return true;
+    return [...this.#methods.values()].some((method) => method.isFinite && method.open > 0);
+  }
+
+  /** Tracks a request of the JSON gateway, which does not report every way in which one ends. */
+  track(reply: { readonly isOver: boolean }): void {
+    if (this.#replies.push(reply) < this.#pruneAt) return;
+    this.#replies = this.#replies.filter(({ isOver }) => !isOver);
+    this.#pruneAt = 2 * this.#replies.length + 2;
   }
 
   of(path: string): MethodStats {

@@ -27,6 +27,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
     this.#reader = new MessageReader(call.context.limits, call.isGzip);
     const { timeoutMs, context, stats, client } = call;
     stats.started++;
+    stats.open++;
     client.calls++;
     if (timeoutMs !== undefined) this.#deadline = context.deadlines.add(timeoutMs, this);
   }
@@ -89,6 +90,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
 
   end(): void {
     if (!this.#claimEnd()) return;
+    this.#call.stats.open--;
     this.#call.stats.finish(StatusCode.ok);
     this.#stream.end();
     this.#boundReading();
@@ -130,6 +132,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   onAborted(): void {
     // If the method already ended the call, it need not know that the backlog was never read.
     if (this.#ended) return;
+    this.#call.stats.open--;
     this.#call.stats.finish(StatusCode.canceled);
     this.#cancel();
     this.#guard(() => this.#handler?.onCancel());
@@ -172,6 +175,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   }
 
   #endWith(error: EtcdError): void {
+    this.#call.stats.open--;
     this.#call.stats.finish(error.code);
     this.#stream.endWith(this.#call.context.status.of(error), 200);
   }

@@ -42,6 +42,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     this.#stream = stream;
     const { timeoutMs, context, stats, client } = call;
     stats.started++;
+    stats.open++;
     client.calls++;
     this.#startMs = context.stats.isTimed ? context.clock.nowMs() : 0;
     if (timeoutMs !== undefined) this.#deadline = context.deadlines.add(timeoutMs, this);
@@ -212,6 +213,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
 
   #count(code: StatusCode): void {
     const { context, stats } = this.#call;
+    stats.open--;
     stats.finish(code);
     if (!context.stats.isTimed) return;
     stats.handling.observe((context.clock.nowMs() - this.#startMs) / 1000);

@@ -179,6 +179,8 @@ export type ToMember =
    * other members continue: first let one of them lead, and answer open calls.
    */
   | { readonly kind: "stop"; readonly handOver: boolean }
+  /** Accept no more requests, finish the open ones, and then send "drained". */
+  | { readonly kind: "drain" }
   /** Crash: exit without writing anything more. */
   | { readonly kind: "die" };
 
@@ -197,6 +199,7 @@ export type FromMember =
   | { readonly kind: "advanced"; readonly isBehind: boolean }
   /** From the live page; answered by "ordered". Without an order it asks for the faults in force. */
   | { readonly kind: "order"; readonly ticket: number; readonly order: Order | undefined }
+  | { readonly kind: "drained" }
   | { readonly kind: "fileCreated"; readonly name: string; readonly buffer: SharedArrayBuffer }
   | { readonly kind: "fileRemoved"; readonly name: string }
   /** All removed members that this one knows, sent whenever its list of members changes. */

@@ -1,8 +1,6 @@
 // Schedules a member's work: one turn after the events of each event-loop iteration, and the ticks.
 
 export class EventLoop {
-  /** Called after each turn. */
-  afterTurn: (() => void) | undefined;
   readonly #work: () => void;
   #ticker: NodeJS.Timeout | undefined;
   #turnTimer: NodeJS.Timeout | undefined;
@@ -42,6 +40,5 @@ export class EventLoop {
     this.#isTurnRequested = false;
     if (this.#isStopped) return;
     this.#work();
-    this.afterTurn?.();
   };
 }

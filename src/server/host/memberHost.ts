@@ -100,6 +100,9 @@ export class MemberHost {
       case "ordered":
         this.#host.dashboard?.onOutcome(message.ticket, message.outcome);
         break;
+      case "drain":
+        void this.#shutdown.drain().then(() => this.#host.post({ kind: "drained" }));
+        break;
       case "stop":
         void this.#shutdown.stop(message);
         break;

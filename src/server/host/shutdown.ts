@@ -1,12 +1,15 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { EventLoop } from "./eventLoop.ts";
 import { isEnvironmentError, messageOf } from "./failure.ts";
 import { isPermanent } from "./permanent.ts";
 import type { HostResources } from "./resources.ts";
+import { drainMsMax, handOverMsMax } from "./shutdownLimits.ts";
 
-/** Time for open calls when the member stops in order. */
+/** Connections that stay open, such as those of watches, are closed after this time without output. */
 const graceMs = 500;
-/** Longest wait for another leader and for the outcome of open calls, before the member stops. */
-const handOverMsMax = 1_000;
+/** Time for requests that clients sent before they learned of the shutdown. */
+const inTransitMs = 150;
+const pollMs = 10;
 
 export class Shutdown {
   readonly #host: HostResources;
@@ -14,6 +17,9 @@ export class Shutdown {
   readonly #exit: (code: number) => void;
   #isStopping = false;
   #isClosed = false;
+  /** Set once the listener is closing. */
+  #deadlineMs: number | undefined;
+  #hasClients = true;
   #isRemoved = false;
 
   constructor(host: HostResources, loop: EventLoop, exit: (code: number) => void) {
@@ -58,38 +64,59 @@ export class Shutdown {
   async stop({ handOver }: { readonly handOver: boolean }): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
-    const closed = handOver ? await this.#depart() : undefined;
+    if (handOver) {
+      await this.#handOver();
+      await this.drain();
+    }
     this.#host.member?.handle({ kind: "stop" });
     this.#host.flush();
     this.#host.sockets.goAway();
     this.#host.dashboard?.close();
-    await (closed?.done ?? this.#host.listener.close({ graceMs }));
+    if (this.#deadlineMs === undefined) await this.#host.listener.close({ graceMs });
+    else await this.#flushOutput(this.#deadlineMs + graceMs);
     this.close(0);
   }
 
-  /**
-   * Waits until another member leads, closes the doors to new clients, and lets open calls finish,
-   * for at most `handOverMsMax`.
-   */
-  async #depart(): Promise<{ readonly done: Promise<void> } | undefined> {
-    const member = this.#host.member;
-    if (member === undefined) return undefined;
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, handOverMsMax);
+  /** Stops accepting requests on every protocol, and waits for those in progress. */
+  async drain(): Promise<void> {
+    const { data, member, listener, embedded, pages, log } = this.#host;
+    if (member === undefined || this.#deadlineMs !== undefined) return;
+    const limitMs = drainMsMax(data.timing);
+    this.#deadlineMs = performance.now() + limitMs;
+    void listener.close({ graceMs: limitMs + graceMs }).then(() => {
+      this.#hasClients = false;
     });
-    const isLed = new Promise<void>((resolve) => member.handOver(resolve));
-    await Promise.race([isLed, late]);
-    const done = this.#host.listener.close({ graceMs });
-    const isIdle = new Promise<void>((resolve) => {
-      this.#loop.afterTurn = () => {
-        if (member.isIdle) resolve();
-      };
+    embedded.drain();
+    const isBusy = (): boolean => pages.stats.hasOpenRequests || embedded.hasOpenRequests;
+    const arrivedMs = performance.now() + inTransitMs;
+    await this.#waitWhile(this.#deadlineMs, () => performance.now() < arrivedMs || isBusy());
+    if (this.#hasClients && isBusy())
+      log.warn("shutdown timeout expired; cancelling open requests");
+  }
+
+  #handOver(): Promise<void> {
+    return new Promise((resolve) => {
+      const { member } = this.#host;
+      if (member === undefined) resolve();
+      else member.handOver(resolve);
+      setTimeout(resolve, handOverMsMax).unref();
     });
-    this.#loop.requestTurn();
-    await Promise.race([isIdle, late]);
-    clearTimeout(timer);
-    return { done };
+  }
+
+  /** Waits while clients are still reading their responses. */
+  #flushOutput(deadlineMs: number): Promise<void> {
+    let written = -1;
+    let activeMs = 0;
+    return this.#waitWhile(deadlineMs, () => {
+      const { bytes, isBuffered } = this.#host.listener.output;
+      if (isBuffered || bytes > written) activeMs = performance.now();
+      written = bytes;
+      return performance.now() - activeMs < graceMs;
+    });
+  }
+
+  async #waitWhile(deadlineMs: number, isBusy: () => boolean): Promise<void> {
+    while (this.#hasClients && performance.now() < deadlineMs && isBusy()) await sleep(pollMs);
   }
 
   // Ends like a crash, except that an LMDB batch on the pool must finish before the thread may end.
@@ -108,7 +135,11 @@ export class Shutdown {
     this.#attempt(() => this.#host.embedded.close());
     this.#attempt(() => this.#host.pages.close());
     this.#attempt(() => this.#host.raftLog?.close());
-    const closed = [() => this.#host.backend?.close(), () => this.#host.accessLog?.close()];
+    const closed = [
+      () => this.#host.logDisk?.settled(),
+      () => this.#host.backend?.close(),
+      () => this.#host.accessLog?.close(),
+    ];
     const done = Promise.allSettled(closed.map((close) => this.#attempt(close)));
     done.then(() => this.#exit(code));
   }

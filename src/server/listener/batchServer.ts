@@ -76,6 +76,15 @@ export class BatchServer {
     for (const session of this.#sessions) session.flush();
   }
 
+  /** Rejects new calls of the connected clients. */
+  drain(): void {
+    for (const session of this.#sessions) session.drain();
+  }
+
+  get hasOpenRequests(): boolean {
+    return [...this.#sessions].some((session) => session.hasOpenRequests);
+  }
+
   close(): void {
     for (const session of [...this.#sessions]) session.close();
   }

@@ -89,6 +89,7 @@ export class Listener {
   readonly #fresh = new Map<Socket, Fresh>();
   /** All sockets that are not closed. */
   readonly #sockets = new Set<Socket>();
+  readonly #tlsSockets = new Set<Socket>();
   #http2: Http2Server | undefined;
   #http1: Http1Server | undefined;
 
@@ -137,6 +138,8 @@ export class Listener {
         clock: this.#timers,
         onSecure: (socket, callerName) => {
           socket.allowHalfOpen = true;
+          this.#tlsSockets.add(socket);
+          socket.once("close", () => this.#tlsSockets.delete(socket));
           this.#welcome(socket, { serves, secure: undefined, callerName });
         },
       });
@@ -207,6 +210,15 @@ export class Listener {
     await Promise.all([drained, this.#http1?.close(options.graceMs)]);
     for (const socket of this.#sockets) socket.destroy();
     await stopped;
+  }
+
+  /** Bytes written to the open connections, and whether some of them are still buffered. */
+  get output(): { readonly bytes: number; readonly isBuffered: boolean } {
+    const sockets = [...this.#sockets, ...this.#tlsSockets];
+    return {
+      bytes: sockets.reduce((sum, { bytesWritten }) => sum + bytesWritten, 0),
+      isBuffered: sockets.some(({ writableLength }) => writableLength > 0),
+    };
   }
 
   #onConnection(socket: Socket, way: Way): void {

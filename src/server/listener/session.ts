@@ -4,6 +4,7 @@
 import { copyBytes, totalBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
+  errNoLeader,
   errServiceNotServed,
   errTooManyRequests,
   errUnknownMethod,
@@ -25,6 +26,7 @@ import {
   type UnaryMethod,
   wholeBytesMax,
 } from "../api/call.ts";
+import { isFiniteMethod } from "../api/finiteMethods.ts";
 import { errNotStream, errNotUnary, errResponseBacklog } from "../grpc/errors.ts";
 import { LargeResponses } from "./largeResponses.ts";
 import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";
@@ -80,8 +82,8 @@ export interface SessionHost {
 }
 
 type Route =
-  | { readonly kind: "unary"; readonly method: UnaryMethod }
-  | { readonly kind: "stream"; readonly method: StreamMethod }
+  | { readonly kind: "unary"; readonly method: UnaryMethod; readonly isFinite: boolean }
+  | { readonly kind: "stream"; readonly method: StreamMethod; readonly isFinite: boolean }
   | { readonly kind: "none"; readonly refusal: EtcdError };
 
 export class Session implements CallVisitor, CallOwner {
@@ -91,6 +93,9 @@ export class Session implements CallVisitor, CallOwner {
   readonly #answers = new BatchWriter();
   readonly #calls = new Map<number, SessionCall>();
   readonly #streams = new Map<number, SessionStream>();
+  /** The calls and streams that a graceful shutdown does not wait for. */
+  readonly #openEnded = new WeakSet<SessionCall | SessionStream>();
+  #isDraining = false;
   readonly #long = new LargeResponses();
   /** Reads that wait for room, by call. */
   readonly #line: ResponseQueue<number>;
@@ -150,13 +155,26 @@ export class Session implements CallVisitor, CallOwner {
     else this.#headers.set(name, value);
   }
 
+  /** Rejects new calls from now on. */
+  drain(): void {
+    this.#isDraining = true;
+  }
+
+  /** Whether a request for a finite method is in progress. */
+  get hasOpenRequests(): boolean {
+    const open = [...this.#calls.values(), ...this.#streams.values()];
+    return !this.#long.isEmpty || open.some((each) => !this.#openEnded.has(each));
+  }
+
   onCall(head: BatchedCallHead, message: Uint8Array): void {
     const route = this.#routes[head.method];
     if (route === undefined || this.#isUsed(head.id)) this.close();
     else if (route.kind === "none") this.onFailed(head.id, route.refusal);
     else if (route.kind === "stream") this.onFailed(head.id, errNotUnary);
     else if (this.#calls.size >= this.#limits.callsMax) this.onFailed(head.id, errTooManyRequests);
-    else this.#run(route.method, head, message);
+    // This error means that the request was not applied, and sends clients to another member.
+    else if (this.#isDraining) this.onFailed(head.id, errNoLeader);
+    else this.#run(route, head, message);
   }
 
   onOpen(head: OpenHead): void {
@@ -170,6 +188,7 @@ export class Session implements CallVisitor, CallOwner {
     else {
       const stream = new SessionStream(this, head, this.#limits);
       this.#streams.set(head.id, stream);
+      if (!route.isFinite) this.#openEnded.add(stream);
       this.guard(stream, () => stream.start(route.method));
     }
   }
@@ -287,11 +306,16 @@ export class Session implements CallVisitor, CallOwner {
     if (batch === undefined || !readCalls(batch, this)) this.close();
   }
 
-  #run(method: UnaryMethod, { id, timeoutMs }: BatchedCallHead, message: Uint8Array): void {
+  #run(
+    route: Route & { kind: "unary" },
+    { id, timeoutMs }: BatchedCallHead,
+    message: Uint8Array,
+  ): void {
     const call = new SessionCall(this, { id, deadlineMs: this.#nowMs + timeoutMs });
     this.#calls.set(id, call);
+    if (!route.isFinite) this.#openEnded.add(call);
     try {
-      method(call, message);
+      route.method(call, message);
     } catch (error) {
       if (error instanceof EtcdError) call.fail(error);
       else this.#host.onMistake(error);
@@ -359,9 +383,10 @@ export class Session implements CallVisitor, CallOwner {
 
 function routeOf(path: string, table: MethodTable): Route {
   const unary = table.unary.get(path);
-  if (unary !== undefined) return { kind: "unary", method: unary };
+  if (unary !== undefined) return { kind: "unary", method: unary, isFinite: isFiniteMethod(path) };
   const stream = table.stream.get(path);
-  if (stream !== undefined) return { kind: "stream", method: stream };
+  if (stream !== undefined)
+    return { kind: "stream", method: stream, isFinite: isFiniteMethod(path) };
   return { kind: "none", refusal: refusalFor(path, table) };
 }
 

@@ -1,0 +1,9 @@
+// Time limits of a graceful shutdown, which the member's thread and the main thread both need.
+import { type MemberTiming, requestTicksMax } from "../../member/events.ts";
+
+/** Longest wait for a leadership transfer. */
+export const handOverMsMax = 1_000;
+
+/** Longest wait for open requests: by then each has a result or has timed out. */
+export const drainMsMax = (timing: MemberTiming): number =>
+  (requestTicksMax(timing) + 1) * timing.tickMs;
