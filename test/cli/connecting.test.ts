@@ -1,7 +1,7 @@
 // How the command finds a cluster: endpoints, variables, certificates, DNS; and what it says when nobody answers.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
@@ -133,6 +133,34 @@ test("concurrent calls wait for the login, and streams log in again", async (t) 
   for await (const _ of cluster.download("/etcdserverpb.Maintenance/Snapshot", new Uint8Array()))
     parts++;
   assert.ok(parts > 0);
+});
+
+test("lease keep-alive outlives its token and ends when the lease is revoked", async () => {
+  await using server = await Server.start({ members: 1 });
+  const environment = {
+    ETCDCTL_ENDPOINTS: server.endpoints.join(),
+    ETCDCTL_USER: "root:secret",
+    ETCDCTL_DIAL_TIMEOUT: "1m",
+    ETCDCTL_COMMAND_TIMEOUT: "1m",
+  };
+  const ctl = (line: string, input = "") => ownCtl({ args: line.split(" "), input, environment });
+  for (const line of ["user add root:secret", "auth enable"])
+    assert.equal((await ctl(line)).code, 0);
+  const [, id = ""] = (await ctl("lease grant 9")).stdout.split(" ");
+  const output = new EventEmitter();
+  const kept = ownCtl({
+    args: ["lease", "keep-alive", id],
+    environment,
+    onWrite: () => output.emit("line"),
+  });
+  await once(output, "line");
+  assert.equal((await ctl("user passwd root --interactive=false", "secret\n")).code, 0);
+  await Promise.race([once(output, "line"), kept]);
+  assert.equal((await ctl(`lease revoke ${id}`)).code, 0);
+  assert.match(
+    (await kept).stdout,
+    /^(.* keepalived with TTL\(9\)\n){2,}.* expired or revoked\.\n$/,
+  );
 });
 
 test("variables stand for flags, and only the short name takes both", async () => {

@@ -54,5 +54,5 @@ test("calls, locks and pages go through unix sockets", { skip }, async (t) => {
   ]);
   assert.match(wrong.stderr, /does not match certificate/);
   assert.match(missing.stderr, /no such socket/);
-  assert.match(empty.stderr, /not an address/);
+  assert.match(empty.stderr, /an endpoint must be host:port/);
 });

@@ -404,7 +404,7 @@ test("quorlet revert refuses a line that does not say what to revert", async () 
   const rows = [
     { args: [], why: 'required flag(s) "prefix", "to-revision" not set' },
     { args: ["--to-revision=3"], why: 'required flag(s) "prefix" not set' },
-    { args: ["--prefix=a", "--to-revision=0"], why: "--to-revision must be 1 or more" },
+    { args: ["--prefix=a", "--to-revision=0"], why: "--to-revision must be at least 1, got 0" },
     { args: ["--prefix=a", "--to-revision=3", "b"], why: "revert takes no arguments, only flags" },
   ];
   for (const { args, why } of rows) {
