@@ -17,7 +17,8 @@ export async function askToAdd(
   writer.strings(0x0a, peerUrls);
   const answer = await channel.unary("/etcdserverpb.Cluster/MemberAdd", writer.finish());
   const id = addedId(answer);
-  if (id === undefined) throw new EtcdError(StatusCode.internal, "the answer names no member");
+  if (id === undefined)
+    throw new EtcdError(StatusCode.internal, "the MemberAdd response contains no member");
   return id;
 }
 

@@ -96,7 +96,9 @@ function tlsOf({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptio
       return readFileSync(path);
     } catch (error) {
       const why = error instanceof Error ? error.message : `${error}`;
-      throw new StartError(`certificate for the registry: ${why}`, { cause: error });
+      throw new StartError(`cannot load the certificate for the discovery service: ${why}`, {
+        cause: error,
+      });
     }
   };
   return {

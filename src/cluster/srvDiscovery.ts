@@ -46,7 +46,8 @@ export async function discoverMembers(
       failures.push(error instanceof Error ? error.message : String(error));
     }
   }
-  if (urls.length === 0) throw new StartError(`no member in DNS: ${failures.join("; ")}`);
+  if (urls.length === 0)
+    throw new StartError(`no members found in DNS SRV records: ${failures.join("; ")}`);
   const own = await ownPlaces(self.peerUrls, resolver);
   const members: Omit<MemberSeed, "id">[] = [];
   let found = false;
@@ -56,9 +57,7 @@ export async function discoverMembers(
     members.push({ name: isOwn ? self.name : String(members.length), peerUrls: [url] });
   }
   if (!found) {
-    throw new StartError(
-      `DNS of ${domain} does not name ${self.peerUrls.join()} among its members`,
-    );
+    throw new StartError(`the SRV records of ${domain} do not include ${self.peerUrls.join()}`);
   }
   return members;
 }

@@ -1,4 +1,4 @@
-// The guided tour of the live page: a simulated cluster whose faults follow a script. Each chapter
+// The guided tour of the dashboard: a simulated cluster whose faults follow a script. Each chapter
 // waits until what it tells has happened, so its words stay true when the code changes.
 import { unreachable } from "../base/assert.ts";
 import { Prng } from "../base/prng.ts";
@@ -49,15 +49,15 @@ function* script(cluster: SimCluster): Generator<Pick<Chapter, "title" | "text">
   write(cluster, first);
   yield {
     title: "The first election",
-    text: `Five members start as followers, and each waits a random time for a leader. m${first.id} runs out of patience, asks whether the others would vote for it, and then asks for their votes. Three of five are a majority, so it leads. It sends each write to all logs; an entry is committed once three of them hold it.`,
+    text: `Five members start as followers, and each has a random election timeout. m${first.id} times out first, checks with a pre-vote that it can win, and requests votes. Three of five votes are a majority, so it becomes the leader. It replicates each write to the followers, and an entry is committed once three members have stored it.`,
   };
 
   first.crash("tour");
   const second = electedAmong(cluster, members);
   write(cluster, second);
   yield {
-    title: "A lost leader",
-    text: `m${first.id} dies and its heartbeats stop. After a second of silence the others vote again, and m${second.id} wins a new term. Nobody votes for a log that is behind its own, so the winner has every committed entry. Writes go on without m${first.id}.`,
+    title: "Leader failover",
+    text: `m${first.id} crashes and its heartbeats stop. After the election timeout, the others elect m${second.id} for a new term. A member never votes for a candidate whose log is behind its own, so the winner has every committed entry. Writes continue without m${first.id}.`,
   };
 
   const majority = members.filter((member) => member !== second && member.isUp);
@@ -69,8 +69,8 @@ function* script(cluster: SimCluster): Generator<Pick<Chapter, "title" | "text">
   const third = electedAmong(cluster, majority);
   write(cluster, third);
   yield {
-    title: "A split",
-    text: `The network cuts m${second.id} off. It still takes a write into its log, but alone it cannot commit it: the entry stays hollow, and no client hears that it succeeded. The other three are a majority. They elect m${third.id} and commit entries of their own.`,
+    title: "Network partition",
+    text: `A partition isolates m${second.id}. It appends a write to its log but cannot commit it without a majority, so the entry is drawn unfilled and is never acknowledged. The other three are a majority. They elect m${third.id} and commit entries of their own.`,
   };
 
   network.mend();
@@ -78,7 +78,7 @@ function* script(cluster: SimCluster): Generator<Pick<Chapter, "title" | "text">
   until(cluster, () => new Set(members.map(({ applier }) => applier?.applied)).size === 1);
   yield {
     title: "Catching up",
-    text: `The network heals and m${first.id} starts again. m${third.id} finds where each log last agrees with its own, and sends the rest. m${first.id} gets what it missed, and the hollow entry of m${second.id} is replaced. All five logs are equal again.`,
+    text: `The partition heals and m${first.id} restarts. m${third.id} finds where each log last agrees with its own, and sends the rest. m${first.id} receives the entries it missed, and the uncommitted entry of m${second.id} is replaced. All five logs are equal again.`,
   };
 }
 

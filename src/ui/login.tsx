@@ -15,7 +15,7 @@ export function Login({ refusedUser, onLogIn }: LoginProps) {
   return (
     <Card title="Log in" class="login">
       <Form class="stack" onSubmit={() => onLogIn({ user, password })}>
-        <p class="muted">This cluster has users. The page shows what yours may see.</p>
+        <p class="muted">This cluster requires authentication.</p>
         <Field label="User" value={user} onInput={setUser} autocomplete="username" required />
         <Field
           label="Password"
@@ -24,8 +24,8 @@ export function Login({ refusedUser, onLogIn }: LoginProps) {
           onInput={setPassword}
           autocomplete="current-password"
         />
-        <Problem text={refusedUser && "The user or the password is wrong."} />
-        {!isSecureContext && <p class="note">Without TLS, the password travels in the clear.</p>}
+        <Problem text={refusedUser && "Incorrect user name or password."} />
+        {!isSecureContext && <p class="note">Without TLS, the password is sent unencrypted.</p>}
         <button type="submit" class="primary">
           Log in
         </button>

@@ -1,4 +1,4 @@
-// Entry of the live page.
+// Entry of the dashboard.
 import { render } from "preact";
 import { App } from "./app.tsx";
 

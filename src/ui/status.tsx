@@ -7,12 +7,12 @@ export function Status({ session }: { readonly session: Session }) {
   const scene = session.history.scenes.value.at(-1);
   const leader = scene && leaderOf(scene);
   const isHeard = scene?.members.some(({ health }) => health === "up");
-  const without = isHeard ? "No leader in sight" : "No member answers";
+  const without = isHeard ? "No leader" : "Cluster unreachable";
   return (
     <>
       {!session.hello.value?.mayWrite && <span class="tag">read only</span>}
       <span role="status" aria-label="Cluster" class={`status ${leader ? "good" : "bad"}`}>
-        {leader ? `${leader.name} leads in term ${leader.raft?.term}` : without}
+        {leader ? `${leader.name} is leader in term ${leader.raft?.term}` : without}
       </span>
     </>
   );
@@ -26,7 +26,8 @@ export function Banners({ session }: { readonly session: Session }) {
       <Problem text={alarms && `The cluster has raised an alarm: ${alarms}`} />
       {address && (
         <p class="note">
-          The members have changed. <a href={address}>Open the page again</a> to reach all of them.
+          The cluster membership has changed. <a href={address}>Reload the dashboard</a> to connect
+          to all members.
         </p>
       )}
     </>

@@ -133,11 +133,14 @@ test("records with TLS come first and have https URLs; a suffix names other serv
 test("no records, or none of ours, is one line", async () => {
   await assert.rejects(discover({}, { peerUrls: ["http://a.test:1"] }), (error) => {
     assert.ok(error instanceof StartError);
-    assert.match(error.message, /^no member in DNS: .*_etcd-server-ssl\._tcp\.example\.test/);
+    assert.match(
+      error.message,
+      /^no members found in DNS SRV records: .*_etcd-server-ssl\._tcp\.example\.test/,
+    );
     return true;
   });
   await assert.rejects(
     discover({ "_etcd-server._tcp.example.test": plain }, { peerUrls: ["http://c.test:2380"] }),
-    /DNS of example\.test does not name http:\/\/c\.test:2380/,
+    /the SRV records of example\.test do not include http:\/\/c\.test:2380/,
   );
 });

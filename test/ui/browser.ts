@@ -1,4 +1,4 @@
-// A real Chromium for the tests of the live page.
+// A real Chromium for the tests of the dashboard.
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";

@@ -20,7 +20,7 @@ describe("the live cluster", { skip }, () => {
     const byName = url.replace("127.0.0.1", "localhost");
     await using tab = await Tab.open(browser, byName, { viewport: { width: 360, height: 740 } });
     await tab.sees("3 of 3 up");
-    await tab.sees(/m\d leads in term \d/);
+    await tab.sees(/m\d is leader in term \d/);
     await tab.sees("read only");
     await tab.page.locator(".traffic .heartbeat").first().waitFor({ state: "attached" });
     assert.equal(await tab.button("Kill").count(), 0);
@@ -48,7 +48,7 @@ describe("the live cluster", { skip }, () => {
         await tab.button("Kill").click();
         await seat(`${name} down`).waitFor();
         await seat(`(?!${name})m\\d leader`).waitFor();
-        await tab.sees(new RegExp(`(?!${name})m\\d leads in term`), "Events");
+        await tab.sees(new RegExp(`(?!${name})m\\d is leader in term`), "Events");
         await cluster.client().put("after/election", "1", { retryForMs: 30_000, repeatable: true });
         await tab.sees("after/election", "Changed keys");
       },
@@ -58,30 +58,30 @@ describe("the live cluster", { skip }, () => {
       await tab.field("Time").press("Home");
       await seat(`${name} (leader|follower)`).waitFor();
       assert.ok(await tab.button("Kill").isDisabled());
-      await tab.button("Back to now").click();
+      await tab.button("Go live").click();
     });
 
     await t.test("the member comes back", async () => {
       await tab.button("Restart").click();
-      await tab.sees(`${name} is back`, "Events");
+      await tab.sees(`${name} recovered`, "Events");
     });
 
     await t.test("links are cut and a member is paused, until all is mended", async () => {
-      await tab.button("Cut one way").click();
-      await tab.sees(`Cut: ${name} → m`, "Events");
-      await tab.button("Cut both").click();
-      await tab.page.getByRole("img", { name: /^Cut: m\d ↔ m\d$/ }).waitFor();
+      await tab.button("Partition one way").click();
+      await tab.sees(`Partition: ${name} → m`, "Events");
+      await tab.button("Partition").click();
+      await tab.page.getByRole("img", { name: /^Partition: m\d ↔ m\d$/ }).waitFor();
       await tab.button("Isolate").click();
       await tab.page.getByRole("img", { name: /↔.*↔/ }).waitFor();
       await tab.button("Pause").click();
       await tab.sees(`${name} is paused`, "Events");
-      await tab.button("Mend all").click();
-      await tab.sees("Links are mended", "Events");
+      await tab.button("Heal all").click();
+      await tab.sees("Partition healed", "Events");
       await tab.sees("3 of 3 up");
     });
 
     await t.test("a member is added and removed", async () => {
-      await tab.button("Add a member").click();
+      await tab.button("Add member").click();
       await seat("m4 follower").click();
       await tab.button("Remove").click();
       await tab.button("Really remove?").click();
@@ -115,8 +115,8 @@ describe("the live cluster", { skip }, () => {
     await tab.button("Kill").click();
     await tab.sees("cannot kill m1");
     await cluster.member(0).kill();
-    await tab.sees("No member answers");
+    await tab.sees("Cluster unreachable");
     await cluster.member(0).restart();
-    await tab.sees("m1 is back", "Events");
+    await tab.sees("m1 recovered", "Events");
   });
 });

@@ -58,9 +58,9 @@ test("the data of a cluster", { skip }, async (t) => {
     // The page has read their change by itself, and must still compare with what the edit began on.
     await tab.sees(lease.id.toString(16));
     await tab.button("Save").click();
-    await tab.sees("theirs", "Their change");
+    await tab.sees("theirs", "Conflicting change");
     assert.equal((await client.get("config"))?.text(), "theirs");
-    await tab.button("Save over their change").click();
+    await tab.button("Overwrite").click();
     await tab.sees("mine", "Value");
     assert.equal((await client.get("config"))?.lease, lease.id);
     await tab.button("Delete").click();
@@ -72,7 +72,7 @@ test("the data of a cluster", { skip }, async (t) => {
     await tab.button(/version 2$/).click();
     await page.locator("del", { hasText: "first" }).waitFor();
     await page.locator("ins", { hasText: "theirs" }).waitFor();
-    await tab.button("Put back").click();
+    await tab.button("Restore").click();
     await tab.sees("theirs", "Value");
   });
 
@@ -81,8 +81,8 @@ test("the data of a cluster", { skip }, async (t) => {
     await page.goto(`${url}/watch/%3c`);
     await tab.sees("Waiting for a change…");
     await client.put(markup, markup.repeat(50));
-    await tab.sees("<…", "Who watches");
-    await tab.sees("127.0.0.1:", "Who watches");
+    await tab.sees("<…", "Watchers");
+    await tab.sees("127.0.0.1:", "Watchers");
     await tab.card("Changes").getByRole("link", { name: markup }).click();
     assert.equal(await tab.card("Value").textContent(), markup.repeat(50));
     await tab.sees(markup, "Difference");
@@ -104,11 +104,11 @@ test("the data of a cluster", { skip }, async (t) => {
     ]);
     await client.delete(bytes);
     await client.put("out/text", "new");
-    await tab.field("File of an export").setInputFiles(await download.path());
+    await tab.field("File to import").setInputFiles(await download.path());
     await tab.button("Import 2 keys").click();
-    await tab.sees("1 written, 1 left as they were.");
+    await tab.sees("1 written, 1 skipped.");
     assert.deepEqual(Buffer.from((await client.get(bytes))?.value ?? []), bytes);
-    await tab.field("Overwrite keys that exist").check();
+    await tab.field("Overwrite existing keys").check();
     await tab.button("Import 2 keys").click();
     await tab.sees("2 written");
     assert.equal((await client.get("out/text"))?.text(), "old");
@@ -122,7 +122,7 @@ test("the data of a cluster", { skip }, async (t) => {
       await client.election("chief").campaign("node-a");
       await tab.visit("Locks");
       await tab.sees("lock · 1 waiting", "job");
-      await tab.sees(/leads\s*node-a/, "chief");
+      await tab.sees(/leader\s*node-a/, "chief");
       await tab.visit("Leases");
       await page
         .getByRole("row", { name: /\d:\d\d of 5:00 job\// })
@@ -143,10 +143,10 @@ test("the data of a cluster", { skip }, async (t) => {
       };
       await cluster.asOwner((channel) => switchUsersOn(channel, users));
       await tab.logIn("bob", "wrong");
-      await tab.sees("The user or the password is wrong.");
+      await tab.sees("Incorrect user name or password.");
       await tab.logIn("bob", "b");
       await page.goto(`${url}/keys/config`);
-      await tab.sees("There are no keys that you may read.");
+      await tab.sees("No keys are visible to this user.");
       await tab.sees("permission denied", "config");
       await tab.visit("Cluster");
       await tab.sees("Keys appear here as they are written.");
@@ -170,13 +170,13 @@ test("the data of a cluster", { skip }, async (t) => {
     await tab.visit("Keys");
     const buffer = Buffer.from('{"key":"out/new","value":""}');
     await tab
-      .field("File of an export")
+      .field("File to import")
       .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
     await tab.button("Import 1 key").click();
     await tab.sees(/stopped at out\/new: .*permission denied/);
     await tab.visit("Users");
-    await tab.field("Try a key").fill("out/x");
-    await tab.sees("ann may read it, by the role ann.");
-    await tab.sees("ann may not write it.");
+    await tab.field("Check a key").fill("out/x");
+    await tab.sees("ann can read this key through the role ann.");
+    await tab.sees("ann cannot write this key.");
   });
 });

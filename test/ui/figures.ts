@@ -1,4 +1,4 @@
-// Measures what the manual says about the live page, on three members of `quorlet dev`.
+// Measures what the manual says about the dashboard, on three members of `quorlet dev`.
 //   node .build/test/ui/figures.js cpu|frames|keys
 import { setTimeout as sleep } from "node:timers/promises";
 import { usageOf } from "../../bench/measure/usage.ts";

@@ -72,10 +72,10 @@ test("the simulator in the page", { skip }, async (t) => {
     await tab.field("Time").press("ArrowLeft");
     await tab.sees("Step 1 of");
     await tab.field("Speed").selectOption({ label: "3×" });
-    await tab.button("2. A lost leader").click();
+    await tab.button("2. Leader failover").click();
     await tab.sees("its heartbeats stop");
     await tab.sees(/m\d is down/, "Events");
-    await tab.card("Events").getByText("leads in term").nth(1).waitFor();
+    await tab.card("Events").getByText("is leader in term").nth(1).waitFor();
   });
 
   await t.test("a seed runs as it does in Node, line for line", async () => {
@@ -91,7 +91,7 @@ test("the simulator in the page", { skip }, async (t) => {
       assert.equal(digestOf(trace), digestOf(lines.join()), `seed ${seed}`);
     }
     await run("x");
-    await tab.sees("A seed is a whole number.");
+    await tab.sees("The seed must be a non-negative integer.");
   });
 
   await t.test("a run that fails opens at its failure", async () => {
@@ -101,7 +101,7 @@ test("the simulator in the page", { skip }, async (t) => {
       route.fulfill({ contentType: "text/javascript", body }),
     );
     await run(1);
-    await tab.sees(/Fails at .* throws Error: planted/);
+    await tab.sees(/Failed at .* throws Error: planted/);
     await tab.sees(/Step (\d+) of \1 /);
   });
 });

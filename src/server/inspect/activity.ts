@@ -10,7 +10,7 @@ import type { Access } from "../../state/auth/access.ts";
 import { isTombstone, StoredHead } from "../../state/mvcc/row.ts";
 import type { StreamCall, StreamHandler } from "../api/call.ts";
 import { Probe, raftViewOf } from "./probe.ts";
-import { type KeyChange, type Pulse, pulseMs, type Sum } from "./protocol.ts";
+import { type ActivitySample, type KeyChange, pulseMs, type Sum } from "./protocol.ts";
 
 /** Open pages of one member. */
 export const readersMax = 64;
@@ -88,7 +88,7 @@ export class Activity {
     }
   }
 
-  #take(probe: Probe): Omit<Pulse, "isRoot"> {
+  #take(probe: Probe): Omit<ActivitySample, "isRoot"> {
     const { member } = this.#parts;
     return {
       raft: raftViewOf(member),
@@ -133,7 +133,7 @@ export class Activity {
   }
 }
 
-function seenBy(access: Access, pulse: Omit<Pulse, "isRoot">): Pulse {
+function seenBy(access: Access, pulse: Omit<ActivitySample, "isRoot">): ActivitySample {
   const guard = access.guard();
   const mayRead = ({ key }: KeyChange): boolean => !guard({ from: key, to: `${key}\0` });
   return { ...pulse, changes: pulse.changes.filter(mayRead), isRoot: !access.root() };

@@ -29,7 +29,7 @@ export async function sendFile(
     reply.whole(
       503,
       plainType,
-      "The files of the page cannot be read. In a checkout: npm run build\n",
+      "Cannot read the dashboard files. In a source checkout, run: npm run build\n",
     );
     return;
   }

@@ -6,11 +6,11 @@ import { rowValue } from "../../protocol/proto/row.ts";
 import type { KeyVersion } from "../../state/mvcc/keyHistory.ts";
 import type { KeyBounds } from "../../state/mvcc/sortedKeys.ts";
 import { clip, laterKey, withPrefix } from "./intervals.ts";
-import type { AnswerOf, KeyEntry, KeyRevision, RequestOf } from "./protocol.ts";
-import type { Look } from "./view.ts";
+import type { KeyEntry, KeyRevision, RequestOf, ResponseOf } from "./protocol.ts";
+import type { QueryContext } from "./view.ts";
 
 /** The keys and folders directly below a prefix. The keys within a folder are skipped, not read. */
-export function listKeys(look: Look, request: RequestOf<"List">): AnswerOf<"List"> {
+export function listKeys(look: QueryContext, request: RequestOf<"List">): ResponseOf<"List"> {
   const { prefix, withDeleted } = request;
   const { to } = withPrefix(prefix);
   const items: KeyEntry[] = [];
@@ -33,7 +33,7 @@ export function listKeys(look: Look, request: RequestOf<"List">): AnswerOf<"List
 }
 
 /** The keys whose name, or value, contains a text. */
-export function searchKeys(look: Look, request: RequestOf<"Search">): AnswerOf<"Search"> {
+export function searchKeys(look: QueryContext, request: RequestOf<"Search">): ResponseOf<"Search"> {
   const { text, inValues, from, withDeleted } = request;
   const bytes = fromLatin1(text);
   const isInValue = (version: KeyVersion): boolean => {
@@ -53,8 +53,11 @@ export function searchKeys(look: Look, request: RequestOf<"Search">): AnswerOf<"
   return { items, next };
 }
 
-/** The puts and deletions of a key, over all of its lives, back to the last compaction. */
-export function historyOf(look: Look, { key, from }: RequestOf<"History">): AnswerOf<"History"> {
+/** The puts and deletions of a key, over all of its lives, since the last compaction. */
+export function historyOf(
+  look: QueryContext,
+  { key, from }: RequestOf<"History">,
+): ResponseOf<"History"> {
   const refusal = look.access.read({ key: fromLatin1(key), rangeEnd: emptyBytes });
   if (refusal !== undefined) throw refusal;
   const { store } = look.applier;
@@ -75,7 +78,7 @@ export function historyOf(look: Look, { key, from }: RequestOf<"History">): Answ
  * @returns the first key that was not visited, if the budget ended the walk.
  */
 function walk(
-  { applier, access, budget }: Look,
+  { applier, access, budget }: QueryContext,
   bounds: Interval,
   visit: (key: string, version: KeyVersion | undefined) => boolean,
 ): string | undefined {
@@ -99,7 +102,11 @@ function folderOf(key: string, { prefix, separator }: RequestOf<"List">): string
   return at < 0 ? undefined : key.slice(0, at + separator.length);
 }
 
-function countKeys({ applier, access }: Look, bounds: Interval, withDeleted: boolean): number {
+function countKeys(
+  { applier, access }: QueryContext,
+  bounds: Interval,
+  withDeleted: boolean,
+): number {
   let count = 0;
   for (const interval of clip(access.readable(), bounds)) {
     const { all, dead } = applier.store.read.countDead(boundsOf(interval));
@@ -108,7 +115,7 @@ function countKeys({ applier, access }: Look, bounds: Interval, withDeleted: boo
   return count;
 }
 
-function entryOf({ budget }: Look, key: string, version: KeyVersion | undefined): KeyEntry {
+function entryOf({ budget }: QueryContext, key: string, version: KeyVersion | undefined): KeyEntry {
   budget.onItem(key.length);
   return { kind: version === undefined ? "deleted" : "key", key };
 }

@@ -1,8 +1,8 @@
 // Lists leases, and finds the locks and elections that their keys stand in line for.
 import type { GrantedLease } from "../../state/lease/lessor.ts";
 import { withPrefix } from "./intervals.ts";
-import type { AnswerOf, LeaseEntry, RequestOf } from "./protocol.ts";
-import type { Look } from "./view.ts";
+import type { LeaseEntry, RequestOf, ResponseOf } from "./protocol.ts";
+import type { QueryContext } from "./view.ts";
 
 const shownKeysMax = 20;
 const shownBytesMax = 64 << 10;
@@ -10,7 +10,10 @@ const shownBytesMax = 64 << 10;
 const checkedKeysMax = 2_048;
 
 /** As in etcd, a user sees a lease only if it may read all of its keys. */
-export function listLeases(look: Look, { from }: RequestOf<"Leases">): AnswerOf<"Leases"> {
+export function listLeases(
+  look: QueryContext,
+  { from }: RequestOf<"Leases">,
+): ResponseOf<"Leases"> {
   const { applier, access, budget } = look;
   const isRoot = access.root() === undefined;
   const items: LeaseEntry[] = [];
@@ -31,7 +34,10 @@ export function listLeases(look: Look, { from }: RequestOf<"Leases">): AnswerOf<
 }
 
 /** A place in a queue is a key that ends with the id of its own lease (base/queueKeys.ts). */
-export function listQueues(look: Look, { from }: RequestOf<"Queues">): AnswerOf<"Queues"> {
+export function listQueues(
+  look: QueryContext,
+  { from }: RequestOf<"Queues">,
+): ResponseOf<"Queues"> {
   const guard = look.access.guard();
   const names = new Set<string>();
   const next = walk(look, from, ({ id }, keyCount) => {
@@ -53,7 +59,7 @@ const visitedPerSkipped = 0.02;
 
 /** @returns the position at which to continue, if the budget ended the walk. */
 function walk(
-  { applier: { lessor }, budget }: Look,
+  { applier: { lessor }, budget }: QueryContext,
   from: number,
   visit: (lease: GrantedLease, keyCount: number) => void,
 ): number | undefined {

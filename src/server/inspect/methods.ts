@@ -9,11 +9,11 @@ import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
 import { historyOf, listKeys, searchKeys } from "./keys.ts";
 import { listLeases, listQueues } from "./leases.ts";
-import { type AnswerOf, type CallName, type Harm, inspectPath, type Order } from "./protocol.ts";
-import { LookQueue } from "./queryQueue.ts";
+import { type CallName, type Harm, inspectPath, type Order, type ResponseOf } from "./protocol.ts";
+import { QueryQueue } from "./queryQueue.ts";
 import { JsonRequest } from "./request.ts";
 import { listUsers } from "./users.ts";
-import type { Look } from "./view.ts";
+import type { QueryContext } from "./view.ts";
 import { listWatchers } from "./watchers.ts";
 
 export interface InspectParts extends ActivityParts {
@@ -44,17 +44,17 @@ const writePaths: ReadonlySet<string> = new Set([
 
 const errReadOnly = new EtcdError(
   StatusCode.permissionDenied,
-  "the page may only read: see --ui of the server",
+  "the dashboard is read-only; start the server with --ui write",
 );
 const errNoFaults = new EtcdError(
   StatusCode.failedPrecondition,
-  "only the members of quorlet dev can be harmed on purpose",
+  "fault injection requires a single-process cluster, such as quorlet dev",
 );
 
 export function pageMethods(parts: InspectParts): MethodTable {
   const { methods, mayWrite } = parts;
   const activity = new Activity(parts);
-  const queue = new LookQueue();
+  const queue = new QueryQueue();
   const own = methods.bindMore(({ access }) => {
     const stream: StreamMethod = (call) => activity.open(call, access);
     return {
@@ -72,13 +72,13 @@ export function pageMethods(parts: InspectParts): MethodTable {
 function callsOf(
   parts: InspectParts,
   access: Access,
-  queue: LookQueue,
+  queue: QueryQueue,
 ): ReadonlyMap<string, UnaryMethod> {
   const { member, clock, mayWrite, askOwner, onMistake } = parts;
 
   function looking<Name extends CallName>(
     name: Name,
-    answer: (look: Look, request: JsonRequest) => AnswerOf<Name>,
+    answer: (look: QueryContext, request: JsonRequest) => ResponseOf<Name>,
   ): [string, UnaryMethod] {
     return method(name, async (request, call) => {
       // A stranger takes no place in the queue, and a user may be deleted while its call waits.
@@ -99,7 +99,7 @@ function callsOf(
 
   function method<Name extends CallName>(
     name: Name,
-    answer: (request: JsonRequest, call: UnaryCall) => AnswerOf<Name> | Promise<AnswerOf<Name>>,
+    answer: (request: JsonRequest, call: UnaryCall) => ResponseOf<Name> | Promise<ResponseOf<Name>>,
   ): [string, UnaryMethod] {
     const serve: UnaryMethod = async (call, message) => {
       try {

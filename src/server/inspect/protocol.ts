@@ -27,7 +27,7 @@ interface Calls {
 type Nothing = Readonly<Record<string, never>>;
 export type CallName = keyof Calls;
 export type RequestOf<Name extends CallName> = Parameters<Calls[Name]>[0];
-export type AnswerOf<Name extends CallName> = ReturnType<Calls[Name]>;
+export type ResponseOf<Name extends CallName> = ReturnType<Calls[Name]>;
 
 /** A part of a list. It may be empty although more follows, since each call has little time. */
 export interface Slice<Item, Cursor> {
@@ -45,7 +45,7 @@ export interface Hello {
 }
 
 /** What a member did since its last pulse. */
-export interface Pulse {
+export interface ActivitySample {
   readonly raft: RaftView;
   readonly revision: number;
   readonly roster: readonly MemberDirectoryEntry[];

@@ -7,7 +7,7 @@ import { errTooManyRequests } from "../../base/errors.ts";
 export const waitingCallsMax = 1_024;
 export const waitingBytesMax = 32 << 20;
 
-export class LookQueue {
+export class QueryQueue {
   #last: Promise<void> = Promise.resolve();
   #calls = 0;
   #bytes = 0;

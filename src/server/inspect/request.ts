@@ -19,11 +19,11 @@ export class JsonRequest {
 
   constructor(message: Uint8Array) {
     this.bytes = message.length;
-    if (hasTooMuchSyntax(message)) throw errInvalid("it has too many parts");
+    if (hasTooMuchSyntax(message)) throw errInvalid("the body has too many JSON elements");
     try {
       this.#fields = Object(JSON.parse(utf8Text(message)));
     } catch {
-      throw errInvalid("it is no JSON");
+      throw errInvalid("the body must be valid JSON");
     }
   }
 
@@ -43,7 +43,7 @@ export class JsonRequest {
   natural(name: string): number {
     const value = this.#fields[name];
     if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
-    throw errInvalid(`${name} must be a whole number from 0`);
+    throw errInvalid(`${name} must be a non-negative integer`);
   }
 
   flag(name: string): boolean {
@@ -68,7 +68,7 @@ export class JsonRequest {
       case "add":
         return { kind };
       default:
-        throw errInvalid("kind names no order");
+        throw errInvalid("kind must name a dashboard action");
     }
   }
 }

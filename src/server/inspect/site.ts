@@ -1,4 +1,4 @@
-// The live page on a member's client port. The host loads this room at the first request for it.
+// The dashboard on a member's client port. The host loads this room at the first request for it.
 import type { IncomingMessage } from "node:http";
 import type { MethodTable } from "../api/call.ts";
 import { type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";
@@ -11,7 +11,7 @@ export interface SiteParts extends InspectParts {
 }
 
 const strangeHostText =
-  "The page is not served under this name. Use an address, an advertised name or TLS, or add the name to --host-whitelist.\n";
+  "The dashboard is not served under this host name. Use an IP address, an advertised name or TLS, or add the name to --host-whitelist.\n";
 
 export class Site {
   readonly methods: MethodTable;

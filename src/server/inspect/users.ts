@@ -3,9 +3,9 @@
 import { type Permission, PermissionKind } from "../../protocol/proto/auth.ts";
 import { intervalOf } from "../../state/auth/keySet.ts";
 import type { Grant, UserList } from "./protocol.ts";
-import type { Look } from "./view.ts";
+import type { QueryContext } from "./view.ts";
 
-export function listUsers({ applier: { auth }, access }: Look): UserList {
+export function listUsers({ applier: { auth }, access }: QueryContext): UserList {
   return {
     isEnabled: auth.isEnabled,
     users: [...auth.users.values()]

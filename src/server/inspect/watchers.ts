@@ -1,9 +1,9 @@
 // Lists who watches on this member, as far as the user may read the watched keys.
 import { Pace } from "../../state/watch/watcher.ts";
 import type { WatcherEntry, WatcherList } from "./protocol.ts";
-import type { Look } from "./view.ts";
+import type { QueryContext } from "./view.ts";
 
-export function listWatchers({ hub, access, budget }: Look): WatcherList {
+export function listWatchers({ hub, access, budget }: QueryContext): WatcherList {
   const guard = access.guard();
   const isRoot = access.root() === undefined;
   const watchers: WatcherEntry[] = [];

@@ -5,7 +5,7 @@ import type { Id } from "../../server/inspect/scene.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";
-import { happeningsOf, positionAt, reignsOf } from "../drawing/story.ts";
+import { eventsOf, leaderTermsOf, positionAt } from "../drawing/story.ts";
 import { Timeline } from "../drawing/timeline.tsx";
 import { Card, Empty, KeyLink, Scroller } from "../kit/parts.tsx";
 import type { LiveScene } from "../live/history.ts";
@@ -45,7 +45,7 @@ export function ClusterView({ session }: ViewProps) {
         class={past && "primary"}
         onClick={() => (past ? setPast(undefined) : goTo(position))}
       >
-        {past ? "Back to now" : "Hold"}
+        {past ? "Go live" : "Freeze"}
       </button>
     </>
   );
@@ -68,17 +68,17 @@ export function ClusterView({ session }: ViewProps) {
         )}
         {hasFaults && !session.mayWrite && (
           <p class="faults muted">
-            Start with <code>--ui write</code> to kill, pause and cut members here.
+            Start with <code>--ui write</code> to kill, pause and partition members here.
           </p>
         )}
       </Card>
       <Logs scene={scene} />
-      <Events happenings={happeningsOf(scenes)} timeText={clockText} onGo={goTo} />
+      <Events events={eventsOf(scenes)} timeText={clockText} onGo={goTo} />
       <Changes changes={scene.changes} />
-      <Card title="The last minutes" class="whole" aside={clock}>
+      <Card title="Recent activity" class="whole" aside={clock}>
         <Timeline
           span={span}
-          reigns={reignsOf(scenes)}
+          reigns={leaderTermsOf(scenes)}
           atMs={scene.atMs}
           atText={past ? clockText(scene.atMs) : "now"}
           onSeek={(atMs) => goTo(positionAt(scenes, atMs))}
@@ -92,7 +92,7 @@ export function ClusterView({ session }: ViewProps) {
 
 function Changes({ changes }: { readonly changes: readonly KeyChange[] }) {
   return (
-    <Card title="Changed keys" class="feed" aside="a sample">
+    <Card title="Changed keys" class="feed" aside="sampled">
       <Scroller label="List of changed keys">
         {changes.length === 0 && <Empty>Keys appear here as they are written.</Empty>}
         <ol>

@@ -34,7 +34,7 @@ export function FaultButtons({
   return (
     <fieldset
       class="faults"
-      aria-label={`Faults of ${name}`}
+      aria-label={`Faults for ${name}`}
       aria-busy={action.isBusy}
       disabled={isPast}
     >
@@ -56,13 +56,13 @@ export function FaultButtons({
             textOf={(id) => `to ${nameOf(id)}`}
             onInput={choosePeer}
           />
-          {button("Cut one way", { kind: "cutOneWay", member, peer })}
-          {button("Cut both", { kind: "cut", member, peer })}
+          {button("Partition one way", { kind: "cutOneWay", member, peer })}
+          {button("Partition", { kind: "cut", member, peer })}
         </div>
       )}
       <div class="row">
-        {button("Mend all", { kind: "mend" })}
-        {button("Add a member", { kind: "add" })}
+        {button("Heal all", { kind: "mend" })}
+        {button("Add member", { kind: "add" })}
       </div>
       <Problem text={action.problem} />
     </fieldset>

@@ -1,22 +1,22 @@
 // Elections and faults in words, newest first. Each leads to its moment.
 import { Card, Empty, Scroller } from "../kit/parts.tsx";
-import type { Happening } from "./story.ts";
+import type { ClusterEvent } from "./story.ts";
 
 const shownMax = 50;
 
 interface EventsProps {
-  readonly happenings: readonly Happening[];
+  readonly events: readonly ClusterEvent[];
   readonly timeText: (atMs: number) => string;
   readonly onGo: (position: number) => void;
 }
 
-export function Events({ happenings, timeText, onGo }: EventsProps) {
+export function Events({ events, timeText, onGo }: EventsProps) {
   return (
     <Card title="Events" class="feed">
       <Scroller label="List of events">
-        {happenings.length === 0 && <Empty>No election and no fault in this time.</Empty>}
+        {events.length === 0 && <Empty>No elections or faults in this period.</Empty>}
         <ol>
-          {happenings
+          {events
             .slice(-shownMax)
             .reverse()
             .map(({ position, atMs, text, tone }) => (

@@ -9,7 +9,7 @@ export const termClass = (term: number): string => `term-${term % 4}`;
 export function Logs({ scene: { members } }: { readonly scene: Scene }) {
   const newest = Math.max(...members.map(({ raft }) => raft?.last ?? 0));
   return (
-    <Card title="Logs" class="logs" aside="An entry shows its term, and is filled once committed">
+    <Card title="Logs" class="logs" aside="Numbers are terms; filled entries are committed">
       <Table columns={["Member", "Newest entries", "Last", "Committed", "Applied"]}>
         {members.map(({ id, name, health, raft }) => (
           <tr key={id} class={health === "up" ? undefined : "stale"}>

@@ -1,7 +1,7 @@
 // The members in a ring, with the links between them.
 import type { Id, Scene } from "../../server/inspect/scene.ts";
 import { along, type Seat, seatRadius, seatsOf, type Track, tracksOf } from "./geometry.ts";
-import { cutsText, isCut, standingOf } from "./story.ts";
+import { cutsText, isCut, statusOf } from "./story.ts";
 import { cutShare, families, Traffic, type TrafficProps } from "./traffic.tsx";
 
 interface RingProps extends TrafficProps {
@@ -18,7 +18,7 @@ export function Ring(props: RingProps) {
         <svg
           viewBox="0 0 100 100"
           role="img"
-          aria-label={cuts ? `Cut: ${cuts}` : "Links between the members"}
+          aria-label={cuts ? `Partition: ${cuts}` : "Links between the members"}
         >
           {tracksOf(scene).map((track) => (
             <Wire key={`${track.from} ${track.to}`} track={track} scene={scene} />
@@ -38,7 +38,7 @@ export function Ring(props: RingProps) {
         ))}
         <span>
           <i class="mark reply" />
-          answer
+          response
         </span>
       </p>
     </>
@@ -53,7 +53,7 @@ function Wire({ track, scene }: { readonly track: Track; readonly scene: Scene }
 }
 
 function Member({ scene, seat: { member, x, y }, choice }: RingProps & { readonly seat: Seat }) {
-  const standing = standingOf(member);
+  const standing = statusOf(member);
   const look = {
     class: `seat ${standing}`,
     style: { left: `${x}%`, top: `${y}%`, width: `${2 * seatRadius(scene)}%` },

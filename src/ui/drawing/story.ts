@@ -1,7 +1,7 @@
 // What scenes mean: who leads, and what has happened from one to the next.
 import type { Link, Scene, SceneMember } from "../../server/inspect/scene.ts";
 
-export interface Happening {
+export interface ClusterEvent {
   /** Position of the scene that first shows it. */
   readonly position: number;
   readonly atMs: number;
@@ -10,20 +10,20 @@ export interface Happening {
 }
 
 /** The time in which one member led in one term. */
-export interface Reign {
+export interface LeaderTerm {
   readonly name: string;
   readonly term: number;
   readonly fromMs: number;
   readonly toMs: number;
 }
 
-type News = Pick<Happening, "text" | "tone">;
+type EventSummary = Pick<ClusterEvent, "text" | "tone">;
 
 const healthNews = {
-  up: { text: "is back", tone: "good" },
+  up: { text: "recovered", tone: "good" },
   paused: { text: "is paused", tone: "warn" },
   down: { text: "is down", tone: "bad" },
-  silent: { text: "does not answer", tone: "bad" },
+  silent: { text: "is unreachable", tone: "bad" },
 } as const;
 
 /** A leader that is cut off may not know of its successor yet: the highest term counts. */
@@ -34,7 +34,8 @@ export function leaderOf({ members }: Scene): SceneMember | undefined {
 }
 
 /** One word for a member: its role, or why it has none. */
-export function standingOf({ health, raft }: SceneMember): string {
+export function statusOf({ health, raft }: SceneMember): string {
+  if (health === "silent") return "unreachable";
   if (health !== "up" || raft === undefined) return health;
   return raft.role === "preCandidate" ? "pre-vote" : raft.role;
 }
@@ -49,9 +50,9 @@ export const positionAt = (scenes: readonly Scene[], atMs: number): number =>
     scenes.findLastIndex((scene) => scene.atMs <= atMs),
   );
 
-export function reignsOf(scenes: readonly Scene[]): readonly Reign[] {
-  const reigns: Reign[] = [];
-  let open: (Omit<Reign, "toMs"> & { toMs: number }) | undefined;
+export function leaderTermsOf(scenes: readonly Scene[]): readonly LeaderTerm[] {
+  const reigns: LeaderTerm[] = [];
+  let open: (Omit<LeaderTerm, "toMs"> & { toMs: number }) | undefined;
   for (const scene of scenes) {
     const leader = leaderOf(scene);
     if (open !== undefined) open.toMs = scene.atMs;
@@ -65,9 +66,9 @@ export function reignsOf(scenes: readonly Scene[]): readonly Reign[] {
 }
 
 /** Scenes never change, so each is compared with the one before it only once. */
-const knownNews = new WeakMap<Scene, readonly News[]>();
+const knownNews = new WeakMap<Scene, readonly EventSummary[]>();
 
-export function happeningsOf(scenes: readonly Scene[]): readonly Happening[] {
+export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
   return scenes.flatMap((scene, position) => {
     const news = knownNews.get(scene) ?? newsOf(scenes[position - 1] ?? unheard(scene), scene);
     knownNews.set(scene, news);
@@ -80,7 +81,7 @@ const unheard = (scene: Scene): Scene => ({
   members: scene.members.map((member) => ({ ...member, raft: undefined })),
 });
 
-function newsOf(before: Scene, now: Scene): News[] {
+function newsOf(before: Scene, now: Scene): EventSummary[] {
   const news = now.members.flatMap((member) =>
     memberNews(
       before.members.find(({ id }) => id === member.id),
@@ -93,23 +94,26 @@ function newsOf(before: Scene, now: Scene): News[] {
   }
   const cuts = now.cuts.filter((cut) => !isCut(before, cut));
   if (before.cuts.some((cut) => !isCut(now, cut)))
-    news.push({ text: "Links are mended", tone: "good" });
-  if (cuts.length > 0) news.push({ text: `Cut: ${cutsText({ ...now, cuts })}`, tone: "bad" });
+    news.push({ text: "Partition healed", tone: "good" });
+  if (cuts.length > 0) news.push({ text: `Partition: ${cutsText({ ...now, cuts })}`, tone: "bad" });
   return news;
 }
 
-function memberNews(before: SceneMember | undefined, { name, health, raft }: SceneMember): News[] {
+function memberNews(
+  before: SceneMember | undefined,
+  { name, health, raft }: SceneMember,
+): EventSummary[] {
   if (before === undefined) return [{ text: "A member was added", tone: "good" }];
-  const news: News[] = [];
+  const news: EventSummary[] = [];
   const was = before.raft;
   if (health !== before.health && was !== undefined) news.push(healthNews[health]);
   if (raft !== undefined && (raft.role !== was?.role || raft.term !== was.term)) {
     const { role, term } = raft;
-    if (role === "leader") news.push({ text: `leads in term ${term}`, tone: "good" });
+    if (role === "leader") news.push({ text: `is leader in term ${term}`, tone: "good" });
     else if (role === "candidate")
-      news.push({ text: `asks for votes in term ${term}`, tone: "warn" });
-    else if (role === "preCandidate") news.push({ text: "hears no leader", tone: "warn" });
-    else if (was?.role === "leader") news.push({ text: "leads no more", tone: "warn" });
+      news.push({ text: `started an election for term ${term}`, tone: "warn" });
+    else if (role === "preCandidate") news.push({ text: "started a pre-vote", tone: "warn" });
+    else if (was?.role === "leader") news.push({ text: "stepped down", tone: "warn" });
   }
   return news.map(({ text, tone }) => ({ text: `${name} ${text}`, tone }));
 }

@@ -1,6 +1,6 @@
 // Who led when, as a band that one can drag over.
 import { termClass } from "./logs.tsx";
-import type { Reign } from "./story.ts";
+import type { LeaderTerm } from "./story.ts";
 
 export interface TimeSpan {
   readonly fromMs: number;
@@ -13,7 +13,7 @@ export const percentOf = ({ fromMs, toMs }: TimeSpan, atMs: number): number =>
 
 interface TimelineProps {
   readonly span: TimeSpan;
-  readonly reigns: readonly Reign[];
+  readonly reigns: readonly LeaderTerm[];
   readonly atMs: number;
   /** The same time for a screen reader. */
   readonly atText: string;

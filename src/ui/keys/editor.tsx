@@ -50,17 +50,19 @@ export function Editor({ client, seen, onDone }: EditorProps) {
       />
       {draft.isEscaped && (
         <p class="muted">
-          This value is no plain text: <code>\xNN</code> stands for one byte.
+          This value contains binary data: <code>\xNN</code> stands for one byte.
         </p>
       )}
-      {wasJson && !isJson(draft.text) && <p class="note">The value was JSON, and this is not.</p>}
+      {wasJson && !isJson(draft.text) && (
+        <p class="note">The previous value was JSON, but the new value is not valid JSON.</p>
+      )}
       {conflict && (
         <>
           <Problem
-            text={`Not saved: somebody has ${conflict.pair ? "changed" : "deleted"} the key meanwhile.`}
+            text={`Not saved: another client ${conflict.pair ? "changed" : "deleted"} the key while you were editing.`}
           />
           <Difference
-            label="Their change"
+            label="Conflicting change"
             before={before}
             after={conflict.pair?.value ?? emptyBytes}
           />
@@ -69,7 +71,7 @@ export function Editor({ client, seen, onDone }: EditorProps) {
       <Problem text={action.problem} />
       <div class="row">
         <button type="submit" class="primary" disabled={action.isBusy}>
-          {conflict ? "Save over their change" : "Save"}
+          {conflict ? "Overwrite" : "Save"}
         </button>
         <button type="button" onClick={onDone}>
           Cancel

@@ -38,7 +38,7 @@ export function KeyPanel({ session, name }: { readonly session: Session; readonl
     action.run(async () => {
       const conflict = await writeIfUnchanged(client, seen, value);
       reload();
-      if (conflict) throw new Error("Somebody has changed the key meanwhile. Nothing was written.");
+      if (conflict) throw new Error("Another client changed the key. Nothing was written.");
     });
   function onDone(): void {
     setEditing(false);

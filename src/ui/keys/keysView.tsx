@@ -39,7 +39,7 @@ export function KeysView({ session, subject }: ViewProps) {
   }, [subject]);
   const noKeys = session.isRoot.value
     ? "There are no keys yet."
-    : "There are no keys that you may read.";
+    : "No keys are visible to this user.";
 
   return (
     <div class="keys">

@@ -40,7 +40,7 @@ export function Revisions(props: RevisionsProps) {
         </button>
       )}
       {next === undefined ? (
-        "back to the last compaction"
+        "since the last compaction"
       ) : (
         <button type="button" onClick={() => setFrom(next + 1)}>
           Older
@@ -60,7 +60,7 @@ export function Revisions(props: RevisionsProps) {
               aria-pressed={item === chosen}
               onClick={() => pick(item.revision)}
             >
-              {numberText(item.revision)} <span class="muted">{deedOf(item)}</span>
+              {numberText(item.revision)} <span class="muted">{changeLabelOf(item)}</span>
             </button>
           ))}
         </Scroller>
@@ -70,7 +70,7 @@ export function Revisions(props: RevisionsProps) {
   );
 }
 
-const deedOf = ({ version }: KeyRevision): string =>
+const changeLabelOf = ({ version }: KeyRevision): string =>
   ["deleted", "created"][version] ?? `version ${numberText(version)}`;
 
 interface ComparisonProps extends RevisionsProps {
@@ -96,7 +96,7 @@ function Comparison({ session, name, current, onPutBack, chosen, items }: Compar
   return (
     <div class="stack">
       <div class="row">
-        <span>Revision {numberText(chosen.revision)} against</span>
+        <span>Revision {numberText(chosen.revision)} compared with</span>
         <Select
           label="Compare with"
           value={base}
@@ -106,7 +106,7 @@ function Comparison({ session, name, current, onPutBack, chosen, items }: Compar
         />
         {onPutBack && sides && isPastPut && (
           <button type="button" class="apart" onClick={() => onPutBack(sides.after)}>
-            Put back
+            Restore
           </button>
         )}
       </div>

@@ -28,7 +28,7 @@ export async function* exportLines(client: Client, prefix: Uint8Array): AsyncGen
 export function parseLines(file: Uint8Array): readonly FilePair[] {
   // A lenient decoder would import other bytes than those of the file.
   const text = utf8Of(file)?.replace(/^\ufeff/, "");
-  if (text === undefined) throw new SyntaxError("The file is not in UTF-8.");
+  if (text === undefined) throw new SyntaxError("The file must be encoded in UTF-8.");
   return text.split("\n").flatMap((line, i) => {
     if (line.trim() === "") return [];
     try {
@@ -37,7 +37,9 @@ export function parseLines(file: Uint8Array): readonly FilePair[] {
       if (key.length === 0) throw new SyntaxError("the key is empty");
       return [{ key, value: fieldOf(fields, "value") }];
     } catch (cause) {
-      throw new SyntaxError(`Line ${i + 1} is no object with a key and a value.`, { cause });
+      throw new SyntaxError(`Line ${i + 1} must be a JSON object with a key and a value.`, {
+        cause,
+      });
     }
   });
 }

@@ -10,7 +10,7 @@ import { exportLines, type FilePair, importPairs, parseLines } from "./transfer.
 
 /** A file is held in the browser's memory. */
 const fileMiBMax = 500;
-const tooLarge = `The page moves at most ${fileMiBMax} MiB at a time. Take a longer prefix, or a snapshot.`;
+const tooLarge = `Imports and exports are limited to ${fileMiBMax} MiB. Use a longer prefix or a snapshot.`;
 /** Time for the browser to begin a download. */
 const downloadMsMax = 60_000;
 
@@ -51,7 +51,7 @@ export function ImportCard({ session }: { readonly session: Session }) {
   const { value: pairs = [], problem } = useLoaded(async () => file && pairsIn(file), [file]);
   async function run(): Promise<void> {
     for await (const { written, kept } of importPairs(session.client, pairs, { overwrites })) {
-      setNews(`${numberText(written)} written, ${numberText(kept)} left as they were.`);
+      setNews(`${numberText(written)} written, ${numberText(kept)} skipped.`);
     }
   }
   return (
@@ -59,10 +59,10 @@ export function ImportCard({ session }: { readonly session: Session }) {
       <Form class="row" onSubmit={() => action.run(run)}>
         <input
           type="file"
-          aria-label="File of an export"
+          aria-label="File to import"
           onChange={(event) => setFile(event.currentTarget.files?.[0])}
         />
-        <Check label="Overwrite keys that exist" value={overwrites} onInput={setOverwrites} />
+        <Check label="Overwrite existing keys" value={overwrites} onInput={setOverwrites} />
         <button type="submit" class="apart" disabled={action.isBusy || pairs.length === 0}>
           Import {pairs.length > 0 && counted(pairs.length, "key")}
         </button>

@@ -15,7 +15,7 @@ export function Value({ bytes }: { readonly bytes: Uint8Array }) {
   return (
     <>
       <Choice<ValueForm>
-        label="Form"
+        label="Format"
         value={form}
         options={["JSON", "Text", "Bytes"]}
         onInput={pick}

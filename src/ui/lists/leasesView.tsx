@@ -39,7 +39,7 @@ export function LeasesView({ session }: ViewProps) {
     <Card title="Leases" class="leases" aside={paging}>
       <Problem text={problem ?? action.problem} />
       {value?.leases.length === 0 ? (
-        <Empty>There are no leases that you may see.</Empty>
+        <Empty>No leases to show.</Empty>
       ) : (
         <Table columns={["Lease", "Time left", "Keys", ...(session.mayWrite ? ["Action"] : [])]}>
           {value?.leases.map((lease) => (

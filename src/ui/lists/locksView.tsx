@@ -40,7 +40,7 @@ export function LocksView({ session }: ViewProps) {
       <Problem text={problem} />
       {value?.queues.length === 0 && (
         <Card title="Locks and elections">
-          <Empty>Nobody holds a lock or leads an election that you may see.</Empty>
+          <Empty>No locks or elections to show.</Empty>
         </Card>
       )}
       <div class="tiles">
@@ -60,13 +60,13 @@ export function LocksView({ session }: ViewProps) {
 function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue }) {
   // Only candidates have values.
   const isElection = pairs.some(({ value }) => value.length > 0);
-  const [kind, deed] = isElection ? ["election", "leads"] : ["lock", "holds"];
+  const [kind, deed] = isElection ? ["election", "leader"] : ["lock", "holder"];
   return (
     <Card title={shownKey(name)} aside={`${kind} · ${numberText(count - 1)} waiting`}>
       <ol class="stack">
         {pairs.map(({ key, value, lease, createRevision }, i) => (
           <li key={latin1Of(key)} class="row">
-            <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? deed : "waits"}</span>
+            <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? deed : "waiting"}</span>
             <a class="code" href={hrefOf("keys", latin1Of(key))}>
               {shownValue(value) || lease.toString(16)}
             </a>

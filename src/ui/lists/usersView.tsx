@@ -29,12 +29,12 @@ export function UsersView({ session }: ViewProps) {
       <Problem text={problem} />
       {!list.isEnabled && (
         <p class="note">
-          Authentication is off: everybody may do everything, until <code>quorlet auth enable</code>
-          .
+          Authentication is disabled. All clients have full access until you run{" "}
+          <code>quorlet auth enable</code>.
         </p>
       )}
       <div class="tiles">
-        <Card title="Users" aside={!session.isRoot.value && "only root sees the others"}>
+        <Card title="Users" aside={!session.isRoot.value && "only root can list other users"}>
           {user === undefined ? (
             <Empty>
               Add one with <code>quorlet user add</code>.
@@ -68,7 +68,7 @@ export function UsersView({ session }: ViewProps) {
               Add one with <code>quorlet role add</code>.
             </Empty>
           ) : (
-            <Table columns={["Role", "May"]}>
+            <Table columns={["Role", "Permissions"]}>
               {list.roles.map(({ name }) => (
                 <tr key={name}>
                   <td>{name}</td>
@@ -90,13 +90,15 @@ function WhatMay({ name, rights }: { readonly name: string; readonly rights: rea
   const onKey = rights.filter(({ keys }) => contains(keys, typed(key)));
   const verdict = (deed: string, right: Right | undefined) => (
     <p class={`status ${right ? "good" : "bad"}`}>
-      {right ? `${name} may ${deed} it, by the role ${right.role}.` : `${name} may not ${deed} it.`}
+      {right
+        ? `${name} can ${deed} this key through the role ${right.role}.`
+        : `${name} cannot ${deed} this key.`}
     </p>
   );
   return (
-    <Card title={`What may ${name} do?`}>
+    <Card title={`Permissions of ${name}`}>
       <Rights rights={rights} />
-      <Field label="Try a key" value={key} onInput={setKey} />
+      <Field label="Check a key" value={key} onInput={setKey} />
       <div role="status">
         {key !== "" &&
           verdict(
@@ -114,7 +116,7 @@ function WhatMay({ name, rights }: { readonly name: string; readonly rights: rea
 }
 
 function Rights({ rights }: { readonly rights: readonly Right[] }) {
-  if (rights.length === 0) return <span class="muted">nothing</span>;
+  if (rights.length === 0) return <span class="muted">none</span>;
   return (
     <ul class="stack">
       {rights.map(({ keys, mayRead, mayWrite }, i) => (

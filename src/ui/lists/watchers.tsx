@@ -1,4 +1,4 @@
-// Who watches which keys. Each member knows only its own watchers, so all are asked.
+// Watchers which keys. Each member knows only its own watchers, so all are asked.
 import { Card, Empty, Problem, Scroller, Table } from "../kit/parts.tsx";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import { inspect } from "../live/inspect.ts";
@@ -11,13 +11,10 @@ export function Watchers({ session }: { readonly session: Session }) {
     watchers.map((watcher) => ({ ...watcher, name })),
   );
   return (
-    <Card
-      title="Who watches"
-      aside={lists?.some(({ isComplete }) => !isComplete) && "the first of each member"}
-    >
+    <Card title="Watchers" aside={lists?.some(({ isComplete }) => !isComplete) && "list truncated"}>
       <Problem text={problem} />
       {rows?.length === 0 ? (
-        <Empty>Nobody watches keys that you may read.</Empty>
+        <Empty>No watchers to show.</Empty>
       ) : (
         <Scroller label="List of watchers">
           <Table columns={["Keys", "Client", "Member", "State"]}>
@@ -30,7 +27,7 @@ export function Watchers({ session }: { readonly session: Session }) {
                 <td>{name}</td>
                 <td>
                   <span class={`tag ${isBehind ? "warn" : "good"}`}>
-                    {isBehind ? "catches up" : "live"}
+                    {isBehind ? "catching up" : "live"}
                   </span>
                 </td>
               </tr>

@@ -1,6 +1,11 @@
-// The last minutes of the cluster, as scenes. The page keeps them, so the members need not.
+// Recent activity of the cluster, as scenes. The page keeps them, so the members need not.
 import { signal } from "@preact/signals";
-import { type KeyChange, type Pulse, pulseMs, type Work } from "../../server/inspect/protocol.ts";
+import {
+  type ActivitySample,
+  type KeyChange,
+  pulseMs,
+  type Work,
+} from "../../server/inspect/protocol.ts";
 import type { Scene } from "../../server/inspect/scene.ts";
 
 const scenesMax = 300_000 / pulseMs;
@@ -18,7 +23,7 @@ export interface LiveScene extends Scene {
 export class History {
   /** Oldest first. */
   readonly scenes = signal<readonly LiveScene[]>([]);
-  #pulses: Pulse[] = [];
+  #pulses: ActivitySample[] = [];
   #changes: readonly KeyChange[] = [];
   #lastMs = nowMs();
 
@@ -27,7 +32,7 @@ export class History {
     return nowMs() - this.#lastMs > 2 * pulseMs;
   }
 
-  onPulse(pulse: Pulse): void {
+  onPulse(pulse: ActivitySample): void {
     this.#pulses.push(pulse);
     // Every member tells the same changes.
     const known = this.#changes[0]?.revision ?? 0;

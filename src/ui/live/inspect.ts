@@ -2,10 +2,10 @@
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Channel } from "../../client/connection/channel.ts";
 import {
-  type AnswerOf,
   type CallName,
   inspectPath,
   type RequestOf,
+  type ResponseOf,
   type Slice,
 } from "../../server/inspect/protocol.ts";
 
@@ -13,7 +13,7 @@ export async function inspect<Name extends CallName>(
   channel: Channel,
   name: Name,
   request: RequestOf<Name>,
-): Promise<AnswerOf<Name>> {
+): Promise<ResponseOf<Name>> {
   const answer = await channel.unary(inspectPath(name), utf8Bytes(JSON.stringify(request)));
   return JSON.parse(utf8Text(answer));
 }

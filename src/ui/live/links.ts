@@ -8,7 +8,7 @@ import type {
   StreamReader,
 } from "../../client/connection/channel.ts";
 import { memberOrigin } from "../../server/inspect/memberOrigin.ts";
-import type { MemberDirectoryEntry, Pulse } from "../../server/inspect/protocol.ts";
+import type { ActivitySample, MemberDirectoryEntry } from "../../server/inspect/protocol.ts";
 import type { Id } from "../../server/inspect/scene.ts";
 import { type LinkEvents, MemberLink } from "./memberLink.ts";
 
@@ -39,7 +39,7 @@ export class Links implements Channel {
   }
 
   /** The pulse of the member that has applied the most, among those that are heard. */
-  newestPulse(): Pulse | undefined {
+  newestPulse(): ActivitySample | undefined {
     return this.#all()
       .flatMap(({ isHeard, pulse }) => (isHeard && pulse ? [pulse] : []))
       .sort((a, b) => b.raft.applied - a.raft.applied)[0];

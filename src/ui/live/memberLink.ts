@@ -6,7 +6,12 @@ import { dialWith, type WebSocketClass } from "../../client/connection/browserSo
 import type { Channel, Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
-import { type Hello, inspectPath, type Pulse, pulseMs } from "../../server/inspect/protocol.ts";
+import {
+  type ActivitySample,
+  type Hello,
+  inspectPath,
+  pulseMs,
+} from "../../server/inspect/protocol.ts";
 import { inspect } from "./inspect.ts";
 
 const silentAfterMs = 6 * pulseMs;
@@ -15,7 +20,7 @@ const retryMs = 300;
 export interface LinkEvents {
   /** @returns whether this is a member of the cluster. Nobody else is sent a token. */
   onHello(hello: Hello): boolean;
-  onPulse(pulse: Pulse, link: MemberLink): void;
+  onPulse(pulse: ActivitySample, link: MemberLink): void;
   onError(error: unknown): void;
 }
 
@@ -32,7 +37,7 @@ export class MemberLink {
   readonly #events: LinkEvents;
   #heardMs = Number.NEGATIVE_INFINITY;
   id: string | undefined;
-  pulse: Pulse | undefined;
+  pulse: ActivitySample | undefined;
 
   /** @param pageUrl where this member serves the page. */
   constructor(pageUrl: string, { credentials, issuer }: LinkLogin, events: LinkEvents) {
@@ -86,7 +91,7 @@ export class MemberLink {
     });
   }
 
-  #onPulse(pulse: Pulse): void {
+  #onPulse(pulse: ActivitySample): void {
     this.#heardMs = performance.now();
     this.pulse = pulse;
     this.#events.onPulse(pulse, this);

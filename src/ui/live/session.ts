@@ -5,15 +5,15 @@ import { Client } from "../../client/client.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
 import {
-  type AnswerOf,
+  type ActivitySample,
   type CallName,
   type Harm,
   type Hello,
   type MemberDirectoryEntry,
   type Order,
-  type Pulse,
   pulseMs,
   type RequestOf,
+  type ResponseOf,
 } from "../../server/inspect/protocol.ts";
 import type { Id, SceneMember } from "../../server/inspect/scene.ts";
 import { messageOf, refreshMs } from "../kit/tasks.ts";
@@ -71,7 +71,7 @@ export class Session {
     return this.#roster;
   }
 
-  ask<Name extends CallName>(name: Name, request: RequestOf<Name>): Promise<AnswerOf<Name>> {
+  ask<Name extends CallName>(name: Name, request: RequestOf<Name>): Promise<ResponseOf<Name>> {
     return inspect(this.links, name, request);
   }
 
@@ -94,7 +94,7 @@ export class Session {
     return hello.clusterId === clusterId;
   }
 
-  #onPulse(pulse: Pulse): void {
+  #onPulse(pulse: ActivitySample): void {
     const isFirst = this.phase.value === "connecting";
     this.history.onPulse(pulse);
     if (isFirst || this.history.isLate) this.#addScene();
@@ -136,7 +136,7 @@ export class Session {
     this.history.add({ members, cuts: this.#harm.cuts });
   }
 
-  #learn({ roster, isRoot, alarms }: Pulse): void {
+  #learn({ roster, isRoot, alarms }: ActivitySample): void {
     // A member has no name before its first start. It stands last.
     this.#roster = roster.toSorted(
       (a, b) => Number(!a.name) - Number(!b.name) || byName.compare(a.name, b.name),

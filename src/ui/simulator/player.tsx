@@ -4,7 +4,7 @@ import type { Chapter, Recording, Step } from "../../server/inspect/scene.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";
-import { happeningsOf, positionAt, reignsOf } from "../drawing/story.ts";
+import { eventsOf, leaderTermsOf, positionAt } from "../drawing/story.ts";
 import { Timeline } from "../drawing/timeline.tsx";
 import { Choice, Select } from "../kit/inputs.tsx";
 import { Card, Problem, Scroller } from "../kit/parts.tsx";
@@ -30,10 +30,7 @@ export function Player({
   const [speed, setSpeed] = useState(0.2);
   const playback = usePlayback(steps, { start: failure === undefined ? 0 : last, speed });
   const { position, from, atMs, isPlaying, go } = playback;
-  const [reigns, happenings] = useMemo(
-    () => [reignsOf(steps), happeningsOf(steps)] as const,
-    [steps],
-  );
+  const [reigns, events] = useMemo(() => [leaderTermsOf(steps), eventsOf(steps)] as const, [steps]);
   const step = steps[position];
   if (step === undefined) return null;
 
@@ -48,13 +45,13 @@ export function Player({
     go(start, chapters.find((chapter) => chapter.last > start)?.last ?? last);
   }
   const verdict = !failure && chapters.length === 0 && (
-    <span class="tag good">every check passed</span>
+    <span class="tag good">all checks passed</span>
   );
 
   return (
     <>
       <Card title={title} aside={verdict}>
-        <Problem text={failure && `Fails at ${secondsText(span.toMs)}. ${failure}`} />
+        <Problem text={failure && `Failed at ${secondsText(span.toMs)}. ${failure}`} />
         <Guide chapters={chapters} playback={playback} />
         <div class="row">
           <button
@@ -94,7 +91,7 @@ export function Player({
         </Card>
         <Logs scene={scene} />
         <Events
-          happenings={happenings.filter((each) => each.position <= position)}
+          events={events.filter((each) => each.position <= position)}
           timeText={secondsText}
           onGo={go}
         />
@@ -132,7 +129,7 @@ function Guide({
 function Trace({ steps }: { readonly steps: readonly Step[] }) {
   return (
     <Card title="Trace" class="feed trace" aside="newest first">
-      <Scroller label="Lines of the trace">
+      <Scroller label="Trace lines">
         {steps.toReversed().map(({ lines }, i) => (
           <pre key={i}>{lines.map((line) => line.trim()).join("\n")}</pre>
         ))}

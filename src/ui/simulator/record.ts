@@ -24,7 +24,7 @@ export function record(name: RunName, signal: AbortSignal): Promise<Recording> {
       reject(
         new Error(
           message ||
-            "The simulator cannot be loaded: the member that served this page does not answer.",
+            "The simulator cannot be loaded: the member that served this page is unreachable.",
         ),
       );
     worker.postMessage(name);

@@ -18,7 +18,7 @@ export function SimulatorView({ subject }: { readonly subject: string }) {
     <>
       <Form class="row runs" onSubmit={() => location.assign(hrefOf("simulator", seed.trim()))}>
         <p class="muted">
-          The code of real members runs in your browser, on a simulated network.{" "}
+          The server's Raft code runs in your browser on a simulated network.{" "}
           {subject !== "" && <a href={hrefOf("simulator", "")}>Take the tour</a>}
         </p>
         <Field
@@ -50,5 +50,5 @@ export function SimulatorView({ subject }: { readonly subject: string }) {
 function runNamed(subject: string): RunName {
   if (subject === "") return "tour";
   if (/^\d+$/.test(subject) && Number.isSafeInteger(Number(subject))) return Number(subject);
-  throw new RangeError("A seed is a whole number.");
+  throw new RangeError("The seed must be a non-negative integer.");
 }

@@ -25,8 +25,8 @@ export async function* addressesOf(
 ): AsyncGenerator<ReadonlySet<string>, void> {
   const prefix = `services/${service}/`;
   const addresses = new Set<string>();
-  for await (const { isWhole, events } of client.follow({ prefix }, { signal })) {
-    if (isWhole) addresses.clear();
+  for await (const { isSnapshot, events } of client.follow({ prefix }, { signal })) {
+    if (isSnapshot) addresses.clear();
     for (const { kind, pair } of events) {
       const address = pair.keyText().slice(prefix.length);
       if (kind === "put") addresses.add(address);

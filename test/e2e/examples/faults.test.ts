@@ -2,19 +2,19 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { CallError, type Client } from "../../../src/quorlet.ts";
-import { type HarmName, type TestCluster, testCluster } from "../../../src/testing.ts";
+import { type FaultName, type TestCluster, testCluster } from "../../../src/testing.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import { type Cron, cron } from "./cron.ts";
 import { addressesOf, announce } from "./discovery.ts";
 import { changeSettings, followSettings, type Settings } from "./liveConfig.ts";
 
-const harms: readonly HarmName[] = [
-  "leaderDies",
-  "leaderFreezes",
-  "leaderIsCutOff",
-  "leasesEnd",
-  "historyIsGone",
-  "allDie",
+const faults: readonly FaultName[] = [
+  "leaderCrash",
+  "leaderPause",
+  "leaderPartition",
+  "leaseExpiry",
+  "compaction",
+  "clusterCrash",
 ];
 
 let run: TestCluster;
@@ -23,14 +23,14 @@ before(async () => {
 });
 after(() => run.close());
 
-/** Each harm for as long as `meanwhile` takes. */
-async function throughAll(meanwhile: (name: HarmName) => Promise<void>): Promise<void> {
-  for (const name of harms) {
-    const harm = await run.harm(name);
+/** Each fault for as long as `meanwhile` takes. */
+async function throughAll(meanwhile: (name: FaultName) => Promise<void>): Promise<void> {
+  for (const name of faults) {
+    const fault = await run.injectFault(name);
     // Nothing can be done while no member answers.
-    if (name === "allDie") await harm.mend();
+    if (name === "clusterCrash") await fault.heal();
     await meanwhile(name);
-    await harm.mend();
+    await fault.heal();
   }
 }
 
@@ -64,7 +64,7 @@ test("discovery knows who lives, whatever happens to the cluster", async () => {
     turnsUntil(() => seen.toSorted().join() === wanted.join(), when);
   await sees(names, "all are there");
   await throughAll(async (name) => {
-    const address = `10.0.1.${harms.indexOf(name)}:80`;
+    const address = `10.0.1.${faults.indexOf(name)}:80`;
     const leave = background((client, signal) => announce(client, { service, address }, signal));
     await sees([...names, address], `${name}: one comes`);
     await leave();
@@ -116,7 +116,7 @@ test("no run of a job happens twice, whoever leads", async () => {
   let minutes = 0;
   const job = (worker: string): Cron => ({
     worker,
-    // A run is always due: each claim waits for the cluster, so one is under way at every harm.
+    // A run is always due: each claim waits for the cluster, so one is under way at every fault.
     next: async () => new Date(++minutes * 60_000).toISOString(),
     run: async (at) => void runs.push(at),
   });

@@ -90,7 +90,7 @@ test("requests that would hold the member are refused", async () => {
   await assert.rejects(inspect(root, "Search", { ...fields, text: long }), /at most 250/);
   await assert.rejects(inspect(root, "List", { ...fields, separator: long }), /at most 250/);
   const nested = Buffer.from("[".repeat(2_000) + "]".repeat(2_000));
-  await assert.rejects(root.unary(inspectPath("Hello"), nested), /too many parts/);
+  await assert.rejects(root.unary(inspectPath("Hello"), nested), /too many JSON elements/);
 });
 
 test("a lease shows fewer keys if they are long", async () => {

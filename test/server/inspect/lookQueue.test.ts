@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
-  LookQueue,
+  QueryQueue,
   waitingBytesMax,
   waitingCallsMax,
 } from "../../../src/server/inspect/queryQueue.ts";
 
 test("one call runs in each turn, and a bounded number waits", async () => {
-  const queue = new LookQueue();
+  const queue = new QueryQueue();
   let served = 0;
   for (let i = 0; i < waitingCallsMax; i++) void queue.turn(1).then(() => served++);
   await assert.rejects(queue.turn(1), /too many requests/);

@@ -6,7 +6,7 @@ import { dialWith, type WebSocketClass } from "../../../src/client/connection/br
 import type { Channel, Credentials } from "../../../src/client/connection/channel.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import type { Cluster } from "../../../src/cluster/cluster.ts";
-import { inspectPath, type Pulse } from "../../../src/server/inspect/protocol.ts";
+import { type ActivitySample, inspectPath } from "../../../src/server/inspect/protocol.ts";
 
 export function pageChannel(
   { endpoints }: Pick<Cluster, "endpoints">,
@@ -20,11 +20,11 @@ export function pageChannel(
 /** Opens a stream of activity, which stays open. Resolves with the first pulse that matches. */
 export function pulseOf(
   channel: Channel,
-  matches: (pulse: Pulse) => boolean = () => true,
-): Promise<Pulse> {
+  matches: (pulse: ActivitySample) => boolean = () => true,
+): Promise<ActivitySample> {
   return new Promise((resolve, reject) => {
     function onMessage(message: Uint8Array): void {
-      const pulse: Pulse = JSON.parse(utf8Text(message));
+      const pulse: ActivitySample = JSON.parse(utf8Text(message));
       if (matches(pulse)) resolve(pulse);
     }
     channel.stream(inspectPath("Activity"), { onMessage, onEnd: reject });

@@ -137,10 +137,10 @@ test("advertised and listed names are served, and no name adds to the policy", (
 test("the member refuses the writes and orders of a page that may only read", async () => {
   using channel = pageChannel(cluster);
   const client = new Client(channel);
-  await assert.rejects(client.put("a", "1"), /may only read/);
-  await assert.rejects(client.create("a", "1"), /may only read/);
+  await assert.rejects(client.put("a", "1"), /is read-only/);
+  await assert.rejects(client.create("a", "1"), /is read-only/);
   await assert.rejects(client.delete("a"), /unknown method/);
-  await assert.rejects(inspect(channel, "Order", { kind: "add" }), /may only read/);
+  await assert.rejects(inspect(channel, "Order", { kind: "add" }), /is read-only/);
   assert.equal(await client.get("a", { serializable: true }), undefined);
 });
 
