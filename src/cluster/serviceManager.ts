@@ -130,11 +130,11 @@ export class ServiceManager {
     for (const [program, ...args] of senders) {
       const failure = await this.#run(program, [...args, ...lines]);
       if (failure === "missing") continue;
-      if (failure !== undefined) return `cannot report the start to systemd: ${failure.message}`;
+      if (failure !== undefined) return `cannot notify systemd of readiness: ${failure.message}`;
       const isHeard = program !== "systemd-notify" || this.#isRoot;
-      return isHeard ? undefined : "if systemd keeps waiting, the unit lacks NotifyAccess=all";
+      return isHeard ? undefined : "if systemd keeps waiting, add NotifyAccess=all to the unit";
     }
-    return "cannot report the start to systemd: neither systemd-notify nor perl is installed; use Type=exec";
+    return "cannot notify systemd of readiness: neither systemd-notify nor perl is installed; use Type=exec";
   }
 }
 
@@ -143,6 +143,6 @@ const runProgram: RunProgram = (program, args) =>
     execFile(program, args, { timeout: sendMsMax }, (error, _, stderr) => {
       if (error === null) resolve(undefined);
       else if (error.code === "ENOENT") resolve("missing");
-      else resolve(new Error(stderr.trim() || "it took too long"));
+      else resolve(new Error(stderr.trim() || "timed out"));
     });
   });

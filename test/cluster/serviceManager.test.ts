@@ -81,12 +81,12 @@ test("another program speaks where systemd-notify is missing; without any there 
   bare.manager.ready("serves");
   await bare.manager.stopping();
   assert.deepEqual(bare.complaints, [
-    "cannot report the start to systemd: neither systemd-notify nor perl is installed; use Type=exec",
+    "cannot notify systemd of readiness: neither systemd-notify nor perl is installed; use Type=exec",
   ]);
   const refused = new Machine(["systemd-notify"], { failure: new Error("Connection refused") });
   refused.manager.ready("serves");
   await refused.manager.stopping();
-  assert.deepEqual(refused.complaints, ["cannot report the start to systemd: Connection refused"]);
+  assert.deepEqual(refused.complaints, ["cannot notify systemd of readiness: Connection refused"]);
 });
 
 test("who is not root learns what the unit needs", async () => {
@@ -94,7 +94,7 @@ test("who is not root learns what the unit needs", async () => {
   machine.manager.ready("serves");
   await machine.manager.stopping();
   assert.deepEqual(machine.complaints, [
-    "if systemd keeps waiting, the unit lacks NotifyAccess=all",
+    "if systemd keeps waiting, add NotifyAccess=all to the unit",
   ]);
   assert.equal(findServiceManager({}, { complain: assert.fail }), undefined, "nobody listens");
 });

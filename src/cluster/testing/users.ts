@@ -37,7 +37,11 @@ export async function switchUsersOn(
     await ask("RoleAdd", encodeRole(writer, { name, permissions: [] }));
     const grants = [
       ...read.map((prefix) => ({ kind: PermissionKind.read, prefix })),
-      ...write.map((prefix) => ({ kind: PermissionKind.write, prefix })),
+      // A second grant for the same prefix replaces the first.
+      ...write.map((prefix) => ({
+        kind: read.includes(prefix) ? PermissionKind.readWrite : PermissionKind.write,
+        prefix,
+      })),
     ];
     for (const { kind, prefix } of grants) {
       const permissions = [{ kind, ...rangeOf({ prefix }) }];

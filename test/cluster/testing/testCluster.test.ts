@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "../../../src/cluster/testing/runner.ts";
 import { type HarmName, keySpace, testCluster } from "../../../src/testing.ts";
 
-test("each harm happens, and is over when it is mended", async (t) => {
+test("each fault can be injected and healed under its 0.2.0 name", async (t) => {
   const run = await testCluster(t, { members: 3 });
   const client = run.client();
   const { revision } = (await client.put("a", "1")).header;
@@ -49,6 +49,8 @@ test("clients come with certificates and users where the cluster wants them", as
   });
   const alice = run.client({ user: "alice", password: "secret" });
   await alice.put("shared/a", "1");
+  await alice.put("shared/a", "1");
+  assert.equal((await alice.get("shared/a"))?.text(), "1");
   await alice.put("alice/a", "1");
   await assert.rejects(alice.get("alice/a"), /permission denied/);
   await assert.rejects(alice.put("bob/a", "1"), /permission denied/);

@@ -207,7 +207,11 @@ test("the program of the README is one in TypeScript and in CommonJS as well", a
 });
 
 test("the examples of the README and the pages run as they stand", async () => {
-  const pages = ["README.md", "src/docs/reference/cluster.md", "src/docs/reference/client.md"];
+  const pages = [
+    "README.md",
+    "src/docs/guide/local-development.md",
+    "src/docs/reference/client.md",
+  ];
   const examples = pages.flatMap((page) => {
     const text = readFileSync(join(projectRoot, page), "utf8");
     return [...text.matchAll(/```js\n(.*?)```/gs)].map(([, example = ""]) => example);

@@ -1,0 +1,89 @@
+// The reference covers every public method, and the names of earlier releases still work.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { clusterOptions } from "../../src/cluster/clusterOptions.ts";
+import { CompactedError, KeyValue, type MemberNotice, op, Pair } from "../../src/quorlet.ts";
+import { testCluster } from "../../src/testing.ts";
+import { projectRoot } from "../support/paths.ts";
+
+const read = (path: string): string => readFileSync(join(projectRoot, "src", path), "utf8");
+
+/** Each public type with its source file. The reference calls an instance by the lowercase name. */
+const types: readonly [type: string, file: string, instance?: string][] = [
+  ["Client", "client/client"],
+  ["KeyValue", "client/results", "pair"],
+  ["Txn", "client/txn"],
+  ["Watch", "client/watch"],
+  ["Maintenance", "client/maintenance"],
+  ["Lease", "client/concurrency/lease"],
+  ["Lock", "client/concurrency/lock"],
+  ["Election", "client/concurrency/election"],
+  ["Leadership", "client/concurrency/election"],
+  ["Cluster", "cluster/cluster"],
+  ["MemberHandle", "cluster/clusterOptions", "member"],
+  ["Faults", "cluster/faults"],
+  ["ClusterClock", "cluster/clusterClock", "clock"],
+  ["KeySpace", "cluster/testing/keySpace", "space"],
+  ["TestCluster", "cluster/testing/testCluster", "run"],
+  ["Fault", "cluster/testing/namedFaults"],
+];
+const method = /(\/\*\*(?:(?!\*\/).)*\*\/)?\n {2}(?:static |async |\*)*(get )?(\w+)[(<]/gs;
+
+test("every public method is in the reference, and those of Client and Cluster have examples", async () => {
+  const reference = read("docs/reference/client.md") + read("docs/reference/cluster.md");
+  const expected = [
+    ...Object.keys(op).map((name) => `op.${name}`),
+    ...Object.keys({ ...clusterOptions, ...(await import("../../src/testing.ts")) }).map(
+      (name) => `\`${name}`,
+    ),
+  ];
+  for (const [type, file, instance = type] of types) {
+    const body = new RegExp(`^export (class|interface) ${type} .*?^}`, "ms").exec(
+      read(`${file}.ts`),
+    );
+    const methods = [...(body?.[0] ?? "").matchAll(method)];
+    assert.ok(methods.length > 0, type);
+    for (const [, comment = "", getter, name] of methods) {
+      if (name === "constructor" || /@internal|@deprecated/.test(comment)) continue;
+      expected.push(`${instance}.${name}`);
+      if (!getter && ["Client", "Cluster"].includes(type)) assert.match(comment, /@example/, name);
+    }
+  }
+  assert.deepEqual(
+    expected.filter((name) => !new RegExp(`${name.replace(".", "\\.")}\\b`, "i").test(reference)),
+    [],
+  );
+});
+
+test("the names of release 0.2.0 are aliases of the current ones", async (t) => {
+  assert.equal(Pair, KeyValue);
+  const { floor, compactRevision } = new CompactedError(7);
+  assert.deepEqual([floor, compactRevision], [7, 7]);
+
+  const notices: MemberNotice[] = [];
+  const run = await testCluster(t, { onMember: (notice) => notices.push(notice) });
+  const client = run.client();
+  const { value: batch } = await client.follow("k").next();
+  assert.deepEqual([batch?.isWhole, batch?.isSnapshot], [true, true]);
+
+  const { faults } = run.cluster;
+  const lease = await client.lease({ ttl: 60 });
+  const spies = [
+    t.mock.method(faults, "partition", () => {}),
+    t.mock.method(faults, "heal"),
+    t.mock.method(lease, "stopKeepAlive"),
+  ];
+  faults.cut("m1", "m2", "oneWay");
+  faults.mend();
+  lease.letGo();
+  assert.deepEqual(
+    spies.map(({ mock }) => mock.calls[0]?.arguments),
+    [["m1", "m2", "oneWay"], [], []],
+  );
+
+  await (await run.harm("allDie")).mend();
+  assert.ok(notices[0]?.reason);
+  assert.equal(notices[0].why, notices[0].reason);
+});
