@@ -74,7 +74,7 @@ export const lockOptions: OptionsOf<LockOptions> = { ttl: true, lease: true, sig
 
 const limits: OptionTable = {
   ...Object.fromEntries(Object.keys(defaultBatchChannelLimits).map((name) => [name, true])),
-  silenceMsMax: true,
+  idleTimeoutMs: true,
 };
 export const clientOptions: OptionsOf<ClientOptions & Pick<SocketOptions, "limits">> = {
   user: true,

@@ -103,6 +103,14 @@ test("an unknown option warns once with a suggestion, and valid options never wa
     ["timeoutMs", () => client.election("e").leader(timeout)],
     ["timeoutMs", () => client.txn().commit(timeout)],
     ["limits.timeoutMsDefault", () => connect(endpoints, timeout).close()],
+    [
+      "limits.idleTimeoutMs",
+      () =>
+        connect(endpoints, {
+          limits: untyped({ idleTimeout: 1, idleTimeoutMs: 900, silenceMsMax: 900 }),
+        }).close(),
+    ],
+    ["timeoutMs", () => client.maintenance.alarms(timeout)],
     ["user", () => run.cluster.client(untyped({ username: "ann" }))],
     ["lease", () => client.create("k", "v", untyped({ leaseId: 1n, previous: true }))],
     [

@@ -4,7 +4,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { clusterOptions } from "../../src/cluster/clusterOptions.ts";
-import { CompactedError, KeyValue, type MemberNotice, op, Pair } from "../../src/quorlet.ts";
+import {
+  CompactedError,
+  type ConnectionEvent,
+  KeyValue,
+  type MemberNotice,
+  op,
+  Pair,
+} from "../../src/quorlet.ts";
 import { testCluster } from "../../src/testing.ts";
 import { projectRoot } from "../support/paths.ts";
 
@@ -83,7 +90,11 @@ test("the names of release 0.2.0 are aliases of the current ones", async (t) => 
     [["m1", "m2", "oneWay"], [], []],
   );
 
+  const events: ConnectionEvent[] = [];
+  client.on("connection", (event) => events.push(event));
   await (await run.harm("allDie")).mend();
+  assert.equal(typeof events[0]?.reason, "string");
+  assert.equal(events[0]?.why, events[0]?.reason);
   assert.ok(notices[0]?.reason);
   assert.equal(notices[0].why, notices[0].reason);
 });

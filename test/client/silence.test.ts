@@ -97,7 +97,7 @@ test("a follower that is busy keeps its writes for longer than it takes to be fo
     isFoundSilent = true;
     return false;
   };
-  const client = new BatchChannel({ limits: { silenceMsMax: 100 }, onSilent });
+  const client = new BatchChannel({ limits: { idleTimeoutMs: 100 }, onSilent });
   const [busy, leader] = [new FakeMember(silent), new FakeMember(echo)];
   t.after(() => {
     client.close();

@@ -64,7 +64,7 @@ test("a member with etcd's flags takes no orders, and logs who gave one", async 
   await new Client(channel).put("a", "1");
   await assert.rejects(
     inspect(channel, "Order", { kind: "add" }),
-    /only the members of quorlet dev/,
+    /requires a single-process cluster/,
   );
   await child.line({ pattern: /"remote":.*"Inspect\/Order".*add/, timeoutMs: 60_000 });
 });
