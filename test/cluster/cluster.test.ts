@@ -92,7 +92,7 @@ test("a port in use is one clear line, and nothing is made", async () => {
   const dataDir = join(dir.path, "data");
   await assert.rejects(Cluster.start({ dataDir, clientPorts: [0, address.port, 0] }), {
     name: "StartError",
-    message: `127.0.0.1:${address.port} is in use by another process: end that, or listen on another port`,
+    message: `127.0.0.1:${address.port} is in use by another process: stop that process or choose another port`,
   });
   assert.deepEqual(readdirSync(dir.path), []);
   server.close();

@@ -79,7 +79,7 @@ export class CounterReader {
     if (this.#offset + tailBytes > this.#to) throw new FrameFault(cutOff);
     const value = readTail(this.#bytes, this.#offset, tailBytes);
     if (tailBytes === 8 && !isLargeCounter(value)) {
-      throw new FrameFault("the header holds a number that is no counter");
+      throw new FrameFault("the header holds a number that is not a counter");
     }
     this.#offset += tailBytes;
     return value;

@@ -192,7 +192,8 @@ function readEntries(reader: FrameReader, prevIndex: LogIndex): readonly Entry[]
     const kind = entryKind(reader.counter());
     const runLength = reader.counter();
     const runEnd = entries.length + runLength;
-    if (runLength === 0 || runEnd > count) throw new FrameFault("a run of entries is off");
+    if (runLength === 0 || runEnd > count)
+      throw new FrameFault("a run of entries has an invalid length");
     while (entries.length < runEnd) {
       const index = LogIndex(prevIndex + 1 + entries.length);
       entries.push({ term, index, kind, data: pieces.next(reader.counter()) });

@@ -27,15 +27,15 @@ const freePortMin = 1_024;
 function describe(text: string, error: unknown, { port }: Address): string {
   if (!(error instanceof Error)) return `${text} cannot be used: ${error}`;
   if (error instanceof CertificateFileError) {
-    return `the certificates for clients cannot be used: ${error.message}`;
+    return `the certificates of the client listener cannot be used: ${error.message}`;
   }
   switch ("code" in error ? error.code : undefined) {
     case "EADDRINUSE":
-      return `${text} is in use by another process: end that, or listen on another port`;
+      return `${text} is in use by another process: stop that process or choose another port`;
     case "EACCES":
       return port < freePortMin
-        ? `${text} may not be used: ports below ${freePortMin} need root or CAP_NET_BIND_SERVICE`
-        : `${text} may not be used: permission denied`;
+        ? `${text} cannot be used: ports below ${freePortMin} need root or CAP_NET_BIND_SERVICE`
+        : `${text} cannot be used: permission denied`;
     case "EADDRNOTAVAIL":
       return `${text} is not an address of this machine`;
     case "ENOTFOUND":

@@ -16,7 +16,7 @@ const messageRows = 8_192;
 /** Most messages with heads that wait for the member's thread. */
 export const unreadMessagesMax = 32;
 
-export interface CheckOrder {
+export interface CheckRequest {
   readonly file: string;
   /** Shared: the number of those messages. The receiver lowers it and notifies. */
   readonly unread: Int32Array;
@@ -29,7 +29,7 @@ export type CheckEvent =
   | { readonly kind: "end"; readonly isIntact: boolean };
 
 /** @param post copies the message. */
-export function runCheck({ file, unread }: CheckOrder, post: (news: CheckEvent) => void): void {
+export function runCheck({ file, unread }: CheckRequest, post: (news: CheckEvent) => void): void {
   useNativeCrc();
   post(planOf(file));
   const writer = new RowHeadsWriter(messageRows, (heads) => {

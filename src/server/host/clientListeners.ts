@@ -7,13 +7,13 @@ import type { DoorRules, Listener } from "../listener/listener.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
 import type { Address } from "./address.ts";
 import { type Bound, bindEvery } from "./bindEvery.ts";
-import type { ClientListeners, DoorManner } from "./control.ts";
+import type { ClientListeners, ListenerMode } from "./control.ts";
 
 /**
  * @returns the port of the main address.
  * @throws {BindError} for an address that cannot be used.
  */
-export async function bindClientDoor(
+export async function bindClientListeners(
   listener: Listener,
   listen: Address,
   door: ClientListeners = {},
@@ -21,14 +21,14 @@ export async function bindClientDoor(
   const { more = [] } = door;
   const addresses = more.flatMap(({ at }) => ("path" in at ? [] : [at.host]));
   const tls = tlsOf([listen.host, ...addresses], door);
-  const rulesOf = (secure: boolean, serves: DoorManner["serves"]): DoorRules => {
+  const rulesOf = (secure: boolean, serves: ListenerMode["serves"]): DoorRules => {
     if (!secure) return { serves };
     if (tls === undefined) throw new RangeError("TLS without a certificate");
     return { serves, tls };
   };
   const { secure, serves } = door.main ?? { secure: tls !== undefined, serves: "all" };
-  const open: (Address & DoorManner)[] = [];
-  const bind = async (at: Address, manner: DoorManner): Promise<Bound> => {
+  const open: (Address & ListenerMode)[] = [];
+  const bind = async (at: Address, manner: ListenerMode): Promise<Bound> => {
     // The same address may be given twice, as in http://localhost:2379,http://127.0.0.1:2379.
     if (open.some((other) => isWithin({ ...at, ...manner }, other)))
       return { ...at, close: nothing };
@@ -63,7 +63,7 @@ export function http2LimitsOf({
 const nothing = (): Promise<void> => Promise.resolve();
 
 /** Whether `other` already accepts all connections to `address` and serves them in the same way. */
-function isWithin(address: Address & DoorManner, other: Address & DoorManner): boolean {
+function isWithin(address: Address & ListenerMode, other: Address & ListenerMode): boolean {
   if (address.port !== other.port) return false;
   if (address.secure !== other.secure || address.serves !== other.serves) return false;
   const isAny = other.host === "::" || (other.host === "0.0.0.0" && isIPv4(address.host));

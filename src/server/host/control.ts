@@ -43,9 +43,9 @@ export interface ClientListeners {
   /** Applies to every address. */
   readonly tls?: ServerTlsSettings | AutoTls;
   /** What `listen` serves. Default: everything, with TLS if there is a certificate. */
-  readonly main?: DoorManner;
+  readonly main?: ListenerMode;
   /** Additional addresses. */
-  readonly more?: readonly (DoorManner & { readonly at: Address | { readonly path: string } })[];
+  readonly more?: readonly (ListenerMode & { readonly at: Address | { readonly path: string } })[];
   /** Allowed origins of web pages. Default: all for JSON, only the member's own for WebSockets. */
   readonly cors?: readonly string[];
   readonly hostWhitelist?: readonly string[];
@@ -67,7 +67,7 @@ export interface ClientListeners {
   readonly keepAlive?: { readonly afterMs: number; readonly answerMsMax: number };
 }
 
-export interface DoorManner {
+export interface ListenerMode {
   readonly secure: boolean;
   /** "grpc" and "http" exclude each other; "metrics" serves only metrics and health. */
   readonly serves: "all" | "grpc" | "http" | "metrics";

@@ -78,7 +78,7 @@ export class DashboardRoutes {
       ({ Site }) => new Site({ ...this.#parts, askOwner }),
     );
     const onMissing = (error: unknown): void => {
-      this.#parts.log.warn("the live page cannot be loaded", { why: String(error) });
+      this.#parts.log.warn("failed to load the dashboard", { why: String(error) });
       giveUp();
     };
     this.#site.then((site) => (this.#isClosed ? giveUp() : use(site)), onMissing).catch(onMistake);

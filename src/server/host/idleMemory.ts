@@ -56,7 +56,7 @@ export class IdleMemory {
     if (!this.#trimStore() && usedBytes - this.#leastBytes < grownBytesMin) return;
     this.#memory.collect();
     this.#leastBytes = this.#memory.usedBytes();
-    this.#log.debug("gave back memory", { usedBytes, leastBytes: this.#leastBytes });
+    this.#log.debug("released unused memory", { usedBytes, leastBytes: this.#leastBytes });
   }
 }
 

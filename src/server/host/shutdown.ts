@@ -46,7 +46,7 @@ export class Shutdown {
     if (this.#isClosed || this.#isRemoved) return;
     this.#isRemoved = true;
     const message = `${this.#host.data.name} was removed from the cluster`;
-    this.#host.log.warn("member stops permanently", { why: message });
+    this.#host.log.warn("member is stopping permanently", { why: message });
     this.#host.post({ kind: "fault", message, permanent: true, removed: true });
     void this.stop({ handOver: false });
   }
@@ -56,7 +56,7 @@ export class Shutdown {
     const message = messageOf(error, this.#host.data);
     // The main thread prints errors that the user has to fix outside of the server.
     const level = isEnvironmentError(error) ? "debug" : "error";
-    this.#host.log[level]("member stops", { why: message });
+    this.#host.log[level]("member is stopping", { why: message });
     this.#host.post({ kind: "fault", message, permanent: options.permanent });
     this.close(1);
   }
@@ -148,7 +148,9 @@ export class Shutdown {
     try {
       return close();
     } catch (error) {
-      this.#host.log.error("member could not close", { why: messageOf(error, this.#host.data) });
+      this.#host.log.error("failed to close a resource during shutdown", {
+        why: messageOf(error, this.#host.data),
+      });
       return undefined;
     }
   }

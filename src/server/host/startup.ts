@@ -22,7 +22,7 @@ import { openHttpFrontend } from "../listener/httpFrontend.ts";
 import type { Exclusion } from "../transport/handshake.ts";
 import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
-import { accessOf, bindClientDoor } from "./clientListeners.ts";
+import { accessOf, bindClientListeners } from "./clientListeners.ts";
 import type { ToMember } from "./control.ts";
 import { DashboardRoutes } from "./dashboardRoutes.ts";
 import type { EventLoop } from "./eventLoop.ts";
@@ -64,7 +64,7 @@ export class Startup {
   /** @returns the client port. */
   async bind(): Promise<number> {
     const { listen, mesh, door } = this.#host.data;
-    const port = await bindClientDoor(this.#host.listener, listen, door);
+    const port = await bindClientListeners(this.#host.listener, listen, door);
     if (mesh !== undefined) await this.#host.peers.listen(mesh);
     return port;
   }
@@ -257,7 +257,7 @@ export class Startup {
   #onExcluded(why: Exclusion, peer: MemberId): void {
     if (why === "removed") this.#shutdown.onRemoved();
     else {
-      const message = `member ${peer.toString(16)} knows this one with another data directory, and entries that it acknowledged are lost: remove this member from the cluster and add it again`;
+      const message = `member ${peer.toString(16)} knows this member with a different data directory, so entries that it acknowledged are lost: remove this member from the cluster and add it again`;
       this.#shutdown.fail(new LostDataError(message), { permanent: true });
     }
   }

@@ -7,7 +7,7 @@ import type { Log, OnProgress } from "../../base/ports.ts";
 import { systemRandom } from "../../base/system.ts";
 import { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
 import { drawHashSeed } from "../../state/mvcc/keyHash.ts";
-import type { CheckEvent, CheckOrder } from "./checkThread.ts";
+import type { CheckEvent, CheckRequest } from "./checkThread.ts";
 
 /** For a smaller file, starting a thread takes longer than it saves. */
 export const surveyedBytesMin = 32 << 20;
@@ -22,7 +22,7 @@ export async function surveyStore(
   log: Log,
   onProgress: OnProgress,
 ): Promise<IndexBuilder | undefined> {
-  const order: CheckOrder = { file, unread: new Int32Array(new SharedArrayBuffer(4)) };
+  const order: CheckRequest = { file, unread: new Int32Array(new SharedArrayBuffer(4)) };
   try {
     const options = { name: "check", workerData: order, execArgv: [] };
     return await follow(new Worker(checkFile(import.meta.url), options), order, onProgress);
@@ -35,7 +35,7 @@ export async function surveyStore(
 
 async function follow(
   worker: Worker,
-  { unread }: CheckOrder,
+  { unread }: CheckRequest,
   onProgress: OnProgress,
 ): Promise<IndexBuilder | undefined> {
   let builder: IndexBuilder | undefined;

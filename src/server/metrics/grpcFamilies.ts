@@ -9,10 +9,10 @@ export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
     labels: labelsOf(method),
   }));
   const started = "grpc_server_started_total";
-  text.family(started, "counter", "Calls that clients have started.");
+  text.family(started, "counter", "RPCs started on the server.");
   for (const { method, labels } of methods) text.sample(started, labels, method.started);
   const handled = "grpc_server_handled_total";
-  text.family(handled, "counter", "Calls that have ended, by their status.");
+  text.family(handled, "counter", "RPCs completed on the server, by status code.");
   for (const { method, labels } of methods) {
     for (const [code, name] of statusNames.entries()) {
       text.sample(handled, [["grpc_code", name], ...labels], method.handled[code] ?? 0);
@@ -27,7 +27,7 @@ export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
   writeStreamFailures(text, stats);
   if (!stats.isTimed) return;
   const handling = "grpc_server_handling_seconds";
-  text.family(handling, "histogram", "Seconds from a unary call to its answer.");
+  text.family(handling, "histogram", "Latency of unary RPCs in seconds.");
   for (const { method, labels } of methods) {
     if (method.type === "unary") text.buckets(handling, labels, method.handling);
   }
@@ -43,7 +43,7 @@ export function writeClients(text: MetricsText, stats: GrpcStats): void {
   text.counter(`${bytes}_sent_bytes_total`, "Bytes sent to clients.", stats.sentBytes);
   if (stats.clients.size === 0) return;
   const requests = "etcd_server_client_requests_total";
-  text.family(requests, "counter", "Calls by the API version that the client names.");
+  text.family(requests, "counter", "Requests by client API version.");
   for (const { kind, version, calls } of stats.clients.values()) {
     text.sample(
       requests,

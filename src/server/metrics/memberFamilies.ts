@@ -13,7 +13,7 @@ export function writeLeases(text: MetricsText, { tally, renewedLeases }: MemberN
     "Leases that this member renewed as leader.",
     renewedLeases,
   );
-  text.histogram(`${lease}_ttl_total`, "Seconds for which leases were granted.", apply.leaseTtlSec);
+  text.histogram(`${lease}_ttl_total`, "TTLs of granted leases in seconds.", apply.leaseTtlSec);
   const expired = "etcd_debugging_server_lease_expired_total";
   text.counter(expired, "Leases that expired.", apply.leasesExpired);
 }
@@ -92,12 +92,12 @@ export function writeSnapshots(text: MetricsText, { tally, ...numbers }: MemberN
   text.histogram(saved, "Seconds to build a store from a received snapshot.", snapshots.saveSec);
   text.histogram(
     "etcd_snap_db_fsync_duration_seconds",
-    "Seconds of the last sync of that store.",
+    "Duration of the final sync of a received snapshot in seconds.",
     snapshots.syncSec,
   );
   text.gauge(
     "etcd_mvcc_db_open_read_transactions",
-    "Read transactions that hold a state of the store.",
+    "Open read transactions.",
     numbers.sendingTo.length + numbers.openBackups,
   );
 }
@@ -105,7 +105,7 @@ export function writeSnapshots(text: MetricsText, { tally, ...numbers }: MemberN
 /** Defragmentation of the store. */
 export function writeDefrag(text: MetricsText, { tally, isDefragmenting }: MemberNumbers): void {
   const took = "etcd_disk_backend_defrag_duration_seconds";
-  text.histogram(took, "Seconds that a defragmentation took.", tally.defragSec);
+  text.histogram(took, "Duration of defragmentations in seconds.", tally.defragSec);
   text.gauge(
     "etcd_disk_defrag_inflight",
     "1 while the store is being defragmented.",

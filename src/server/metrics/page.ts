@@ -4,6 +4,7 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { MemberNumbers } from "../../member/counters.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
+import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";
 import { type GatedChecks, writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
@@ -18,7 +19,6 @@ import { readProcess, writeProcess } from "./process.ts";
 import { writeApply, writeRequests } from "./requestFamilies.ts";
 import { writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
-import { writeStill } from "./still.ts";
 import { type Labels, MetricsText } from "./text.ts";
 import type { DiskCounters } from "./timedDisk.ts";
 
@@ -79,7 +79,7 @@ export class MetricsPage {
     writeSnapshots(text, numbers);
     writeDefrag(text, numbers);
     writeLeader(text, numbers);
-    writeStill(text);
+    writeConstants(text);
     writePeers(text, this.#sources);
     writeRoutes(text, this.#sources.link, this.#sources.peers());
     writeAlarms(text, this.#sources.alarms());
@@ -105,7 +105,7 @@ export class MetricsPage {
     );
     text.sample("promhttp_metric_handler_requests_total", [["code", "200"]], this.#scrapes);
     const inFlight = "promhttp_metric_handler_requests_in_flight";
-    text.gauge(inFlight, "Scrapes that are being answered, this one included.", 1);
+    text.gauge(inFlight, "Scrapes in progress, including this one.", 1);
     return text.take();
   }
 
@@ -113,11 +113,7 @@ export class MetricsPage {
   // which is subtracted.
   #writeLoop(text: MetricsText): void {
     const name = "quorlet_event_loop_delay_seconds";
-    text.family(
-      name,
-      "summary",
-      "Seconds by which the event loop was late, since the last scrape.",
-    );
+    text.family(name, "summary", "Event loop delay in seconds since the last scrape.");
     const floorNs = loopResolutionMs * 1e6;
     for (const quantile of [0.5, 0.99, 1]) {
       const lateNs = Math.max(0, this.#loop.percentile(quantile * 100) - floorNs);
@@ -157,14 +153,10 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
     "Index of the last applied entry.",
     status.applied,
   );
-  text.gauge(
-    `${server}_proposals_pending`,
-    "Commands that wait for their outcome.",
-    numbers.pendingCommands,
-  );
+  text.gauge(`${server}_proposals_pending`, "Pending proposals.", numbers.pendingCommands);
   text.counter(
     `${server}_proposals_failed_total`,
-    "Commands that failed or timed out.",
+    "Proposals that failed or timed out.",
     numbers.failedCommands,
   );
   text.counter(
@@ -189,22 +181,14 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
     "Quota of the store in bytes; +Inf for none.",
     numbers.quota.bytes,
   );
-  text.counter(
-    `${server}_health_success`,
-    "Answers of /health that said healthy.",
-    sources.health.successes,
-  );
-  text.counter(
-    `${server}_health_failures`,
-    "Answers of /health that said unhealthy.",
-    sources.health.failures,
-  );
+  text.counter(`${server}_health_success`, "Successful /health checks.", sources.health.successes);
+  text.counter(`${server}_health_failures`, "Failed /health checks.", sources.health.failures);
   writeChecks(text, sources.health);
   const { etcdVersion, id } = sources;
   labelled(text, `${server}_version`, "Version that the server reports.", [
     ["server_version", etcdVersion],
   ]);
-  labelled(text, `${server}_id`, "Id of the member.", [["server_id", id.toString(16)]]);
+  labelled(text, `${server}_id`, "ID of the member.", [["server_id", id.toString(16)]]);
   labelled(text, "etcd_cluster_version", "Version of the cluster.", [
     ["cluster_version", etcdVersion.replace(/\.\d+$/, "")],
   ]);
@@ -275,11 +259,11 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
   text.gauge(`${debugging}_watcher_total`, "Watchers.", watch.watchers);
   text.gauge(
     `${debugging}_slow_watcher_total`,
-    "Watchers that have not caught up with the present.",
+    "Watchers that have not caught up with the current revision.",
     watch.behind,
   );
   text.counter(`${debugging}_events_total`, "Events sent to watchers.", watch.events);
-  const pending = "Events that wait to be sent.";
+  const pending = "Events waiting to be sent.";
   text.gauge(`${debugging}_pending_events_total`, pending, watch.pendingEvents);
   text.histogram(
     `${debugging}_index_compaction_pause_duration_milliseconds`,
@@ -312,7 +296,7 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
 function writeAlarms(text: MetricsText, alarms: ReturnType<MetricsSources["alarms"]>): void {
   if (alarms.length === 0) return;
   const name = "etcd_debugging_server_alarms";
-  text.family(name, "gauge", "1 for each alarm that is on.");
+  text.family(name, "gauge", "1 for each active alarm.");
   for (const { memberId, kind } of alarms) {
     const type = alarmTypes[kind] ?? String(kind);
     text.sample(
@@ -358,7 +342,7 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
     }
   }
   const trip = `${network}_peer_round_trip_time_seconds`;
-  text.family(trip, "histogram", "Seconds from a frame of the leader to its answer.");
+  text.family(trip, "histogram", "Round-trip time from the leader to each peer in seconds.");
   for (const { tally, hex } of peers) text.buckets(trip, [["To", hex]], tally.roundTripSec);
 }
 
@@ -369,22 +353,14 @@ function writeOurs(text: MetricsText, numbers: MemberNumbers): void {
     "Commands in one entry of the log.",
     tally.batchCommands,
   );
-  text.gauge(
-    "quorlet_pending_commands",
-    "Commands that wait for their outcome.",
-    numbers.pendingCommands,
-  );
+  text.gauge("quorlet_pending_commands", "Pending proposals.", numbers.pendingCommands);
   const slow = "quorlet_slow_commands_total";
   text.counter(
     slow,
-    "Commands whose outcome took as long as --warning-unary-request-duration.",
+    "Proposals that took at least --warning-unary-request-duration.",
     tally.slowCommands,
   );
-  text.gauge(
-    "quorlet_pending_reads",
-    "Linearizable reads that wait for their answer.",
-    numbers.pendingReads,
-  );
+  text.gauge("quorlet_pending_reads", "Pending linearizable reads.", numbers.pendingReads);
   text.gauge(
     "quorlet_unflushed_bytes",
     "Bytes that are applied and not yet in the store.",
@@ -392,17 +368,17 @@ function writeOurs(text: MetricsText, numbers: MemberNumbers): void {
   );
   text.gauge(
     "quorlet_quota_used_bytes",
-    "Bytes that count for the quota: the store without its free pages, and what is on its way there.",
+    "Bytes counted against the quota: used pages of the store plus pending writes.",
     numbers.quota.usedBytes,
   );
   text.gauge(
     "quorlet_quota_reached_seconds",
-    "Seconds until the quota is reached, by the growth of the last 15 minutes.",
+    "Seconds until the quota is reached, estimated from the growth in the last 15 minutes.",
     numbers.quota.secondsLeft,
   );
   text.gauge(
     "quorlet_watch_behind",
-    "Watchers that have not caught up with the present.",
+    "Watchers that have not caught up with the current revision.",
     watch.behind,
   );
 }

@@ -41,7 +41,7 @@ export function writeRequests(text: MetricsText, { tally: { requests } }: Member
   text.family(range, "histogram", "Seconds to read a range, or a part of a stream.");
   writeBySuccess(text, range, [], requests.rangeReads);
   const request = "etcd_server_request_duration_seconds";
-  const help = "Seconds from a request to its answer; writes of one batch count as its first.";
+  const help = "Request latency in seconds; all writes of a batch are timed from the first.";
   text.family(request, "histogram", help);
   writeBySuccess(text, request, [["type", "Range"]], requests.ranges);
   writeBySuccess(text, request, [["type", "ReadonlyTxn"]], requests.readOnlyTxns);

@@ -31,7 +31,11 @@ export class Runtime {
     text.sample("go_info", [["version", `node${process.version}`]], 1);
     text.family("etcd_server_go_version", "gauge", "The runtime: Node, not Go.");
     text.sample("etcd_server_go_version", [["server_go_version", `node${process.version}`]], 1);
-    text.gauge("go_goroutines", "Handles and requests that keep the event loop.", activeCount());
+    text.gauge(
+      "go_goroutines",
+      "Handles and requests that keep the event loop alive.",
+      activeCount(),
+    );
     text.gauge("go_threads", "Threads of the process.", threadCount());
     const memory: readonly (readonly [name: string, bytes: number])[] = [
       ["alloc", heap.used_heap_size + heap.external_memory],
@@ -56,7 +60,7 @@ export class Runtime {
   #writePauses(text: MetricsText): void {
     const name = "go_gc_duration_seconds";
     const sorted = this.#pausesSec.toSorted((a, b) => a - b);
-    text.family(name, "summary", "Seconds of the last 512 pauses for garbage collection.");
+    text.family(name, "summary", "Duration of the last 512 garbage collection pauses in seconds.");
     for (const quantile of quantiles) {
       const pauseSec = sorted[Math.floor(quantile * (sorted.length - 1))] ?? 0;
       text.sample(name, [["quantile", `${quantile}`]], pauseSec);

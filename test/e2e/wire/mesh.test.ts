@@ -204,7 +204,7 @@ test("a port in use is one line, and nothing is made", async (t) => {
     assert.equal(stdout, "", why);
     assert.equal(
       stderr,
-      `quorlet: ${taken} is in use by another process: end that, or listen on another port\n`,
+      `quorlet: ${taken} is in use by another process: stop that process or choose another port\n`,
       why,
     );
     assert.equal(existsSync(dataDir), false, why);

@@ -1,12 +1,12 @@
 // Every family on the page of /metrics moves in the life of a cluster: under work, and when members are
-// added, stand still and die. What stays as it is has a reason, in this file or in server/metrics/still.ts.
+// added, stand still and die. What stays as it is has a reason, in this file or in server/metrics/constantFamilies.ts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster, type MemberHandle, op } from "../../../src/quorlet.ts";
 import { GrpcStats } from "../../../src/server/grpc/stats.ts";
+import { constantFamilies } from "../../../src/server/metrics/constantFamilies.ts";
 import { writeGrpc } from "../../../src/server/metrics/grpcFamilies.ts";
-import { stillFamilies } from "../../../src/server/metrics/still.ts";
 import { MetricsText } from "../../../src/server/metrics/text.ts";
 import { type GatewayAnswer, GatewayClient } from "../../support/gatewayClient.ts";
 import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";
@@ -45,7 +45,7 @@ const readByBoards = [
 
 /** Right as they are: what would move them does not happen here. */
 const fixed: Readonly<Record<string, string>> = {
-  ...Object.fromEntries(stillFamilies.map(({ name, why }) => [name, why])),
+  ...Object.fromEntries(constantFamilies.map(({ name, why }) => [name, why])),
   etcd_cluster_version: "of the release",
   etcd_server_version: "of the release",
   etcd_server_go_version: "of Node",
@@ -128,7 +128,7 @@ test("each family moves, or there is a reason why not", async () => {
   const still = [...pages.seen].filter((name) => !pages.moved.has(name) && !(name in fixed));
   assert.deepEqual(still, [], "never moved");
   // Nor may a reason outlive what it is the reason for.
-  const moving = stillFamilies.filter(({ name }) => pages.moved.has(name));
+  const moving = constantFamilies.filter(({ name }) => pages.moved.has(name));
   assert.deepEqual(moving, []);
 });
 

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { Address } from "../../../src/server/host/address.ts";
 import { BindError } from "../../../src/server/host/bindError.ts";
 import { type Bound, bindEvery } from "../../../src/server/host/bindEvery.ts";
-import { bindClientDoor } from "../../../src/server/host/clientListeners.ts";
+import { bindClientListeners } from "../../../src/server/host/clientListeners.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 
 /** In place of a hosts file. */
@@ -39,7 +39,7 @@ test("every address of a name gets the same port, and one that this machine has 
   await assert.rejects(
     bindEvery({ host: "name", port }, bind, addresses),
     new BindError(
-      `name:${port} (127.0.0.2:${port}) is in use by another process: end that, or listen on another port`,
+      `name:${port} (127.0.0.2:${port}) is in use by another process: stop that process or choose another port`,
     ),
   );
   await (await bind({ host: "127.0.0.1", port })).close();
@@ -76,19 +76,22 @@ test("a port for which rights are missing says which", async () => {
   await assert.rejects(
     bindEvery({ host: "127.0.0.1", port: 80 }, () => Promise.reject(refusal)),
     new BindError(
-      "127.0.0.1:80 may not be used: ports below 1024 need root or CAP_NET_BIND_SERVICE",
+      "127.0.0.1:80 cannot be used: ports below 1024 need root or CAP_NET_BIND_SERVICE",
     ),
   );
 });
 
 test("an address that is named twice for clients is bound once", async () => {
   const listener = new Listener();
-  const port = await bindClientDoor(listener, { host: "127.0.0.1", port: 0 });
+  const port = await bindClientListeners(listener, { host: "127.0.0.1", port: 0 });
   const manner = { secure: false, serves: "all" } as const;
   const again = [{ at: { host: "127.0.0.1", port }, ...manner }];
   const other = new Listener();
-  await assert.rejects(bindClientDoor(other, { host: "127.0.0.1", port }), BindError);
+  await assert.rejects(bindClientListeners(other, { host: "127.0.0.1", port }), BindError);
   await listener.close({ graceMs: 0 });
-  assert.equal(await bindClientDoor(other, { host: "127.0.0.1", port }, { more: again }), port);
+  assert.equal(
+    await bindClientListeners(other, { host: "127.0.0.1", port }, { more: again }),
+    port,
+  );
   await other.close({ graceMs: 0 });
 });

@@ -3,7 +3,7 @@
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 import type { MetricsText } from "./text.ts";
 
-export interface StillFamily {
+export interface ConstantFamily {
   readonly name: string;
   readonly bounds: readonly number[];
   readonly why: string;
@@ -11,7 +11,7 @@ export interface StillFamily {
 
 const ms = exponentialBounds(0.001, 2, 14);
 
-export const stillFamilies: readonly StillFamily[] = [
+export const constantFamilies: readonly ConstantFamily[] = [
   {
     name: "etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
     bounds: ms,
@@ -20,7 +20,7 @@ export const stillFamilies: readonly StillFamily[] = [
   {
     name: "etcd_debugging_disk_backend_commit_spill_duration_seconds",
     bounds: ms,
-    why: "LMDB spills no pages apart from its write",
+    why: "LMDB has no separate spill phase",
   },
   {
     name: "etcd_debugging_snap_save_marshalling_duration_seconds",
@@ -40,12 +40,12 @@ export const stillFamilies: readonly StillFamily[] = [
   {
     name: "etcd_mvcc_hash_duration_seconds",
     bounds: exponentialBounds(0.01, 2, 15),
-    why: "Hash, of the bytes of a store, is not served; HashKV, of its content, is",
+    why: "the Hash RPC is not supported; use HashKV",
   },
 ];
 
-export function writeStill(text: MetricsText): void {
-  for (const { name, bounds, why } of stillFamilies) {
+export function writeConstants(text: MetricsText): void {
+  for (const { name, bounds, why } of constantFamilies) {
     text.histogram(name, `Constant: ${why}.`, new Histogram(bounds));
   }
 }
