@@ -1,9 +1,12 @@
 // Calls any method by its definition.
+
 import { unreachable } from "../base/assert.ts";
 import { findMethod } from "../protocol/proto/descriptors.ts";
 import type { ResponseHeader } from "../protocol/proto/responses.ts";
 import type { Cluster } from "./cluster.ts";
+import type { Call } from "./command.ts";
 import { encode, type Fields, Message } from "./message.ts";
+import { headerLines } from "./output/fieldLines.ts";
 import type { EncodedResponse } from "./output/report.ts";
 
 export interface MethodResult {
@@ -35,4 +38,19 @@ export function headerOf(message: Message): ResponseHeader {
     revision: header?.number("revision") ?? 0,
     raftTerm: header?.number("raft_term") ?? 0,
   };
+}
+
+/** Calls a method of the Auth service whose response has only a header, and prints `confirmation`. */
+export async function changeAuth(
+  call: Pick<Call, "cluster" | "print">,
+  method: string,
+  fields: Fields,
+  confirmation: string,
+): Promise<void> {
+  const result = await callMethod(await call.cluster(), `/etcdserverpb.Auth/${method}`, fields);
+  await call.print({
+    encoded: result.encoded,
+    simple: () => [confirmation],
+    fields: () => headerLines(headerOf(result.message)),
+  });
 }

@@ -31,3 +31,9 @@ export const badArguments = (message: string): Failure =>
   new Failure(message, ExitCode.badArguments);
 
 export const badFeature = (message: string): Failure => new Failure(message, ExitCode.badFeature);
+
+/** @throws {Failure} with `message` unless there is exactly one argument. */
+export function onlyArgument([word, ...more]: readonly string[], message: string): string {
+  if (word === undefined || more.length > 0) throw badArguments(message);
+  return word;
+}

@@ -20,7 +20,7 @@ import type { ResponseHeader } from "../../protocol/proto/responses.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { stringOf } from "../byteStrings.ts";
 import { command } from "../command.ts";
-import { badArguments, ExitCode, Failure } from "../failure.ts";
+import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { NotANumber, parseInt64 } from "../goText.ts";
 import { firstOf } from "../holding.ts";
@@ -29,10 +29,7 @@ import { fieldLine, headerLines } from "../output/fieldLines.ts";
 import type { EncodedResponse, Report } from "../output/report.ts";
 
 export const grant = command({}, async ({ words, ...call }) => {
-  const [text] = words;
-  if (text === undefined || words.length > 1) {
-    throw badArguments("lease grant command needs TTL argument");
-  }
+  const text = onlyArgument(words, "lease grant command needs TTL argument");
   const request = { ttlSec: ttlOf(text), id: LeaseId(0n) };
   const cluster = await call.cluster();
   const bytes = await cluster

@@ -5,7 +5,7 @@ import { callMethod, headerOf } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { type Command, command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
-import { badArguments, ExitCode, Failure } from "../failure.ts";
+import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { hexId, NotANumber, parseHexId, parseInt64 } from "../goText.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
@@ -98,10 +98,7 @@ const compactionFlags = {
 } as const satisfies FlagTable;
 
 export const compaction = command(compactionFlags, async ({ flags, words, io, ...call }) => {
-  const [text] = words;
-  if (text === undefined || words.length > 1) {
-    throw badArguments("compaction command needs 1 argument");
-  }
+  const text = onlyArgument(words, "compaction command needs 1 argument");
   const revision = numbered(() => parseInt64(text, 10), ExitCode.error);
   const { physical } = flags;
   await callMethod(await call.cluster(), "/etcdserverpb.KV/Compact", { revision, physical });
@@ -109,10 +106,7 @@ export const compaction = command(compactionFlags, async ({ flags, words, io, ..
 });
 
 export const moveLeader = command({}, async ({ words, ...call }) => {
-  const [text] = words;
-  if (text === undefined || words.length > 1) {
-    throw badArguments("move-leader command needs 1 argument");
-  }
+  const text = onlyArgument(words, "move-leader command needs 1 argument");
   const targetID = numbered(() => parseHexId(text), ExitCode.badArguments);
   const cluster = await call.cluster();
   for (const endpoint of cluster.endpoints) {

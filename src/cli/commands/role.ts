@@ -3,9 +3,9 @@
 import { emptyBytes } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/requests.ts";
 import { bytesOf, stringOf } from "../byteStrings.ts";
-import { callMethod, headerOf } from "../callMethod.ts";
+import { callMethod, changeAuth, headerOf } from "../callMethod.ts";
 import { command } from "../command.ts";
-import { badArguments } from "../failure.ts";
+import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
 import { headerLines } from "../output/fieldLines.ts";
@@ -19,27 +19,17 @@ const rangeFlags = {
 const permissionTypes: Readonly<Record<string, number>> = { READ: 0, WRITE: 1, READWRITE: 2 };
 
 export const add = command({}, async ({ words, ...call }) => {
-  const name = oneOf(words, "role add command requires role name as its argument");
-  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleAdd", { name });
-  await call.print({
-    encoded: result.encoded,
-    simple: () => [`Role ${name} created`],
-    fields: () => headerLines(headerOf(result.message)),
-  });
+  const name = onlyArgument(words, "role add command requires role name as its argument");
+  await changeAuth(call, "RoleAdd", { name }, `Role ${name} created`);
 });
 
 export const remove = command({}, async ({ words, ...call }) => {
-  const role = oneOf(words, "role delete command requires role name as its argument");
-  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleDelete", { role });
-  await call.print({
-    encoded: result.encoded,
-    simple: () => [`Role ${role} deleted`],
-    fields: () => headerLines(headerOf(result.message)),
-  });
+  const role = onlyArgument(words, "role delete command requires role name as its argument");
+  await changeAuth(call, "RoleDelete", { role }, `Role ${role} deleted`);
 });
 
 export const get = command({}, async ({ words, ...call }) => {
-  const role = oneOf(words, "role get command requires role name as its argument");
+  const role = onlyArgument(words, "role get command requires role name as its argument");
   const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleGet", { role });
   await call.print(roleReport(role, result));
 });
@@ -71,15 +61,8 @@ export const grantPermission = command(rangeFlags, async ({ flags, words, ...cal
   const permType = permissionTypes[type.toUpperCase()];
   if (permType === undefined) throw badArguments(`invalid permission type: ${type}`);
   const { key, rangeEnd } = rangeOf(keys, flags);
-  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleGrantPermission", {
-    name,
-    perm: { permType, key, range_end: rangeEnd },
-  });
-  await call.print({
-    encoded: result.encoded,
-    simple: () => [`Role ${name} updated`],
-    fields: () => headerLines(headerOf(result.message)),
-  });
+  const perm = { permType, key, range_end: rangeEnd };
+  await changeAuth(call, "RoleGrantPermission", { name, perm }, `Role ${name} updated`);
 });
 
 export const revokePermission = command(rangeFlags, async ({ flags, words, ...call }) => {
@@ -90,20 +73,10 @@ export const revokePermission = command(rangeFlags, async ({ flags, words, ...ca
     );
   }
   const { key, rangeEnd } = rangeOf(keys, flags);
-  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleRevokePermission", {
-    role,
-    key,
-    range_end: rangeEnd,
-  });
   const end = stringOf(rangeEnd);
   const range = end === "\0" ? `[${keys[0]}, <open ended>` : `[${keys[0]}, ${end})`;
-  await call.print({
-    encoded: result.encoded,
-    simple: () => [
-      `Permission of ${end === "" ? `key ${keys[0]}` : `range ${range}`} is revoked from role ${role}`,
-    ],
-    fields: () => headerLines(headerOf(result.message)),
-  });
+  const confirmation = `Permission of ${end === "" ? `key ${keys[0]}` : `range ${range}`} is revoked from role ${role}`;
+  await changeAuth(call, "RoleRevokePermission", { role, key, range_end: rangeEnd }, confirmation);
 });
 
 const zeroByte = Uint8Array.of(0);
@@ -125,9 +98,4 @@ function rangeOf(
   if (prefix) throw badArguments("unexpected endkey argument with --prefix flag");
   if (isFromKey) throw badArguments("unexpected endkey argument with --from-key flag");
   return { key: bytes, rangeEnd: bytesOf(end) };
-}
-
-function oneOf([name, ...more]: readonly string[], needs: string): string {
-  if (name === undefined || more.length > 0) throw badArguments(needs);
-  return name;
 }

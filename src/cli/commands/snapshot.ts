@@ -1,4 +1,5 @@
 // The commands snapshot save and status, which write and read files with a member's state.
+
 import { createHash } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { emptyBytes, equalBytes } from "../../base/bytes.ts";
@@ -7,7 +8,7 @@ import { EtcdError } from "../../base/errors.ts";
 import { SnapshotFile, SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { command } from "../command.ts";
-import { badArguments, ExitCode, Failure } from "../failure.ts";
+import { ExitCode, Failure, onlyArgument } from "../failure.ts";
 import { sizeText } from "../goText.ts";
 import { Message } from "../message.ts";
 import { fieldLine } from "../output/fieldLines.ts";
@@ -17,10 +18,7 @@ import { ProgressLine } from "../output/progressLine.ts";
 const sumBytes = 32;
 
 export const save = command({}, async ({ words, io, ...call }) => {
-  const [path] = words;
-  if (path === undefined || words.length > 1) {
-    throw badArguments("snapshot save expects one argument");
-  }
+  const path = onlyArgument(words, "snapshot save expects one argument");
   const cluster = await call.cluster();
   if (cluster.endpoints.length !== 1) {
     const named = cluster.endpoints.join(" ");
@@ -85,10 +83,7 @@ export const status = command({}, async ({ tool, words, io, ...call }) => {
   if (tool === "etcdctl") {
     io.writeError("Deprecated: Use `etcdutl snapshot status` instead.\n");
   }
-  const [path] = words;
-  if (path === undefined || words.length > 1) {
-    throw badArguments("snapshot status requires exactly one argument");
-  }
+  const path = onlyArgument(words, "snapshot status requires exactly one argument");
   const { hash, revision, rows, bytes } = await statusOf(path);
   await call.print({
     simple: () => [[hash.toString(16), revision, rows, sizeText(bytes)].join(", ")],

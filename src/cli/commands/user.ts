@@ -1,11 +1,10 @@
 // The commands user add, delete, get, list, passwd, grant-role and revoke-role.
 
-import { callMethod, headerOf } from "../callMethod.ts";
-import { type Command, command } from "../command.ts";
+import { callMethod, changeAuth } from "../callMethod.ts";
+import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
-import { badArguments } from "../failure.ts";
+import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { headerLines } from "../output/fieldLines.ts";
 import { roleReport } from "../output/roleReport.ts";
 import { requireUtf8 } from "../words.ts";
 
@@ -24,7 +23,7 @@ const addFlags = {
 } as const satisfies FlagTable;
 
 export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
-  const typed = oneOf(words, "user add command requires user name as its argument");
+  const typed = onlyArgument(words, "user add command requires user name as its argument");
   const given = flags["new-user-password"];
   const noPassword = flags["no-password"];
   const at = noPassword || given !== "" ? -1 : typed.indexOf(":");
@@ -34,35 +33,14 @@ export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
   if (!noPassword && at === -1 && given === "") {
     password = await readPassword(name, flags.interactive, io);
   }
-  const { message, encoded } = await callMethod(
-    await call.cluster(),
-    "/etcdserverpb.Auth/UserAdd",
-    {
-      name,
-      password,
-      options: { no_password: noPassword },
-    },
-  );
-  await call.print({
-    encoded,
-    simple: () => [`User ${name} created`],
-    fields: () => headerLines(headerOf(message)),
-  });
+  const options = { no_password: noPassword };
+  await changeAuth(call, "UserAdd", { name, password, options }, `User ${name} created`);
 });
 
 export const passwd = command(passwordFlags, async ({ flags, words, io, ...call }) => {
-  const name = oneOf(words, "user passwd command requires user name as its argument");
+  const name = onlyArgument(words, "user passwd command requires user name as its argument");
   const password = await readPassword(name, flags.interactive, io);
-  const { message, encoded } = await callMethod(
-    await call.cluster(),
-    "/etcdserverpb.Auth/UserChangePassword",
-    { name, password },
-  );
-  await call.print({
-    encoded,
-    simple: () => ["Password updated"],
-    fields: () => headerLines(headerOf(message)),
-  });
+  await changeAuth(call, "UserChangePassword", { name, password }, "Password updated");
 });
 
 async function readPassword(name: string, isInteractive: boolean, io: CommandIo): Promise<string> {
@@ -83,19 +61,8 @@ async function readPassword(name: string, isInteractive: boolean, io: CommandIo)
 }
 
 export const remove = command({}, async ({ words, ...call }) => {
-  const name = oneOf(words, "user delete command requires user name as its argument");
-  const { message, encoded } = await callMethod(
-    await call.cluster(),
-    "/etcdserverpb.Auth/UserDelete",
-    {
-      name,
-    },
-  );
-  await call.print({
-    encoded,
-    simple: () => [`User ${name} deleted`],
-    fields: () => headerLines(headerOf(message)),
-  });
+  const name = onlyArgument(words, "user delete command requires user name as its argument");
+  await changeAuth(call, "UserDelete", { name }, `User ${name} deleted`);
 });
 
 const getFlags = {
@@ -103,7 +70,7 @@ const getFlags = {
 } as const satisfies FlagTable;
 
 export const get = command(getFlags, async ({ flags, words, io, ...call }) => {
-  const name = oneOf(words, "user get command requires user name as its argument");
+  const name = onlyArgument(words, "user get command requires user name as its argument");
   const cluster = await call.cluster();
   const { message, encoded } = await callMethod(cluster, "/etcdserverpb.Auth/UserGet", { name });
   const roles = message.texts("roles");
@@ -133,43 +100,18 @@ export const list = command({}, async ({ words, ...call }) => {
   await call.print({ encoded, simple: () => users });
 });
 
-export const grantRole = roleCommand({
-  method: "UserGrantRole",
-  needs: "user grant command requires user name and role name as its argument",
-  fieldsOf: (user, role) => ({ user, role }),
-  textOf: (user, role) => `Role ${role} is granted to user ${user}`,
+export const grantRole = command({}, async ({ words: [user, role, ...more], ...call }) => {
+  if (role === undefined || more.length > 0) {
+    throw badArguments("user grant command requires user name and role name as its argument");
+  }
+  const confirmation = `Role ${role} is granted to user ${user}`;
+  await changeAuth(call, "UserGrantRole", { user, role }, confirmation);
 });
 
-export const revokeRole = roleCommand({
-  method: "UserRevokeRole",
-  needs: "user revoke-role requires user name and role name as its argument",
-  fieldsOf: (name, role) => ({ name, role }),
-  textOf: (user, role) => `Role ${role} is revoked from user ${user}`,
+export const revokeRole = command({}, async ({ words: [name, role, ...more], ...call }) => {
+  if (role === undefined || more.length > 0) {
+    throw badArguments("user revoke-role requires user name and role name as its argument");
+  }
+  const confirmation = `Role ${role} is revoked from user ${name}`;
+  await changeAuth(call, "UserRevokeRole", { name, role }, confirmation);
 });
-
-interface RoleChange {
-  readonly method: string;
-  readonly needs: string;
-  fieldsOf(user: string, role: string): Readonly<Record<string, string>>;
-  textOf(user: string, role: string): string;
-}
-
-function roleCommand({ method, needs, fieldsOf, textOf }: RoleChange): Command {
-  return command({}, async ({ words, ...call }) => {
-    const [user, role, ...more] = words;
-    if (user === undefined || role === undefined || more.length > 0) throw badArguments(needs);
-    const cluster = await call.cluster();
-    const path = `/etcdserverpb.Auth/${method}`;
-    const { message, encoded } = await callMethod(cluster, path, fieldsOf(user, role));
-    await call.print({
-      encoded,
-      simple: () => [textOf(user, role)],
-      fields: () => headerLines(headerOf(message)),
-    });
-  });
-}
-
-function oneOf([name, ...more]: readonly string[], needs: string): string {
-  if (name === undefined || more.length > 0) throw badArguments(needs);
-  return name;
-}
