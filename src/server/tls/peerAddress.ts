@@ -1,7 +1,8 @@
 // As in etcd, the names and addresses in a peer's certificate limit from where it may call, so that
 // a stolen certificate is of no use elsewhere.
 import type { X509Certificate } from "node:crypto";
-import { lookup, reverse } from "node:dns/promises";
+import { reverse } from "node:dns/promises";
+import { peerNames } from "../transport/nameResolver.ts";
 
 /** Name look-ups. Both reject, or return an empty list, if there is no answer. */
 export interface NameService {
@@ -10,8 +11,8 @@ export interface NameService {
 }
 
 const systemNames: NameService = {
-  addressesOf: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
-  hostsAt: reverse,
+  addressesOf: async (host) => (await peerNames.resolve(host)).map(({ address }) => address),
+  hostsAt: (address) => reverse(address),
 };
 
 /**
@@ -35,22 +36,18 @@ export async function callerAddressFault(
   return `${address} does not match any of DNSNames ${hosts.join(", ")}`;
 }
 
-async function isOneOf(
-  address: string,
-  hosts: readonly string[],
-  names: NameService,
-): Promise<boolean> {
+/** Resolves at the first match, so that the hanging name of a lost peer delays no other peer. */
+function isOneOf(address: string, hosts: readonly string[], names: NameService): Promise<boolean> {
   const plain = hosts.filter((host) => !host.startsWith("*."));
-  const found = await Promise.all(plain.map((host) => answerOf(names.addressesOf(host))));
-  if (found.flat().includes(address)) return true;
-  const called = await answerOf(names.hostsAt(address));
-  return called.some((name) =>
-    hosts.some((host) => (host.startsWith("*.") ? name.endsWith(host.slice(1)) : name === host)),
-  );
+  const isListed = (name: string): boolean =>
+    hosts.some((host) => (host.startsWith("*.") ? name.endsWith(host.slice(1)) : name === host));
+  const lookups = [
+    ...plain.map(async (host) => (await names.addressesOf(host)).includes(address)),
+    names.hostsAt(address).then((found) => found.some(isListed)),
+  ];
+  const matches = lookups.map(async (lookup) => (await lookup) || Promise.reject());
+  return Promise.any(matches).catch(() => false);
 }
-
-const answerOf = (asked: Promise<readonly string[]>): Promise<readonly string[]> =>
-  asked.catch(() => []);
 
 function alternatives(
   { subjectAltName = "" }: Pick<X509Certificate, "subjectAltName">,

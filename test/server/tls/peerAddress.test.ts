@@ -50,3 +50,15 @@ test("a caller's address is one that its certificate names", async () => {
   const nameless = { subjectAltName: undefined, checkIP: () => undefined };
   assert.equal(await callerAddressFault(nameless, "10.0.0.9", names), undefined);
 });
+
+test("a hanging lookup does not delay a match by another name", async () => {
+  const { cert } = makeCertificate(["lost.example", "m1.example", "other.example"], Date.now());
+  const hanging: NameService = {
+    ...names,
+    addressesOf: (host) =>
+      host === "lost.example" ? new Promise(() => {}) : names.addressesOf(host),
+  };
+  for (const from of ["10.0.0.1", "10.0.0.2"]) {
+    assert.equal(await callerAddressFault(new X509Certificate(cert), from, hanging), undefined);
+  }
+});
