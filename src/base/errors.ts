@@ -316,7 +316,10 @@ export const errTooManyAlarms = statusError(resourceExhausted, "etcdserver: too 
  * UNAVAILABLE; the text is ours: the store had to grow, which released the state that was being
  * sent.
  */
-export const errBackupCut = statusError(unavailable, "etcdserver: snapshot cut off, ask again");
+export const errBackupCut = statusError(
+  unavailable,
+  "etcdserver: snapshot was interrupted, retry the request",
+);
 
 // Health service.
 export const errUnknownService = statusError(notFound, "unknown service");

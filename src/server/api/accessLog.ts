@@ -6,7 +6,13 @@ import { findMethod, type MessageDescriptor } from "../../protocol/proto/descrip
 import { Reader } from "../../protocol/proto/reader.ts";
 import { type Fact, type Facts, factsOf, keyBytesMax } from "./accessFields.ts";
 import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "./call.ts";
-import { type Asked, LoggedCall, LoggedStream, plainTelling, watchTelling } from "./loggedCalls.ts";
+import {
+  LoggedCall,
+  type LoggedRequest,
+  LoggedStream,
+  plainStreamLogger,
+  watchLogger,
+} from "./loggedCalls.ts";
 
 export interface AccessLog {
   readonly hasReads: boolean;
@@ -63,32 +69,32 @@ export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: Name
   for (const [path, method] of methods.unary) {
     const isRead = reads.has(path) || pageReads.test(path);
     const isTold = !untold.test(path) && (log.hasReads || !isRead);
-    if (isTold) unary.set(path, toldUnary(new Teller(path, log, nameOf), method));
+    if (isTold) unary.set(path, toldUnary(new MethodLogger(path, log, nameOf), method));
   }
   for (const [path, method] of methods.stream) {
     if (log.hasReads && !untold.test(path)) {
-      stream.set(path, toldStream(new Teller(path, log, nameOf), path, method));
+      stream.set(path, toldStream(new MethodLogger(path, log, nameOf), path, method));
     }
   }
   return { unary, stream };
 }
 
 const toldUnary =
-  (teller: Teller, method: UnaryMethod): UnaryMethod =>
+  (logger: MethodLogger, method: UnaryMethod): UnaryMethod =>
   (call, message) =>
-    method(new LoggedCall(call, teller.begin(call, message)), message);
+    method(new LoggedCall(call, logger.begin(call, message)), message);
 
-function toldStream(teller: Teller, path: string, method: StreamMethod): StreamMethod {
-  const tellingOf = path.endsWith("/Watch") ? watchTelling : plainTelling;
+function toldStream(logger: MethodLogger, path: string, method: StreamMethod): StreamMethod {
+  const tellingOf = path.endsWith("/Watch") ? watchLogger : plainStreamLogger;
   return (call) =>
     new LoggedStream(
       call,
-      tellingOf((message) => teller.begin(call, message)),
+      tellingOf((message) => logger.begin(call, message)),
     ).start(method);
 }
 
 /** Writes the log lines of one method. */
-class Teller {
+class MethodLogger {
   readonly #method: string;
   readonly #request: MessageDescriptor | undefined;
   readonly #log: AccessLog;
@@ -102,11 +108,11 @@ class Teller {
     this.#nameOf = nameOf;
   }
 
-  begin(call: CallMetadata, message: Uint8Array): Asked {
+  begin(call: CallMetadata, message: Uint8Array): LoggedRequest {
     const facts = this.#factsOf(message);
     // For a watch, log the fields of the inner request.
     const request = isFacts(facts.create_request) ? facts.create_request : facts;
-    return new Question(this, { call, request, user: this.#nameOf(call) });
+    return new PendingRequest(this, { call, request, user: this.#nameOf(call) });
   }
 
   #factsOf(message: Uint8Array): Facts {
@@ -116,7 +122,7 @@ class Teller {
     return isTold ? { json: utf8Text(message.subarray(0, keyBytesMax)) } : {};
   }
 
-  tell({ call, request, user }: Asking, answer: Answer): void {
+  tell({ call, request, user }: RequestInfo, answer: ResultFields): void {
     if (!this.#log.hasReads && isTxn.test(this.#method) && !hasChange(request)) return;
     // Look again: this member may not have known the token at the start of the call.
     const name = user || this.#nameOf(call);
@@ -132,7 +138,7 @@ class Teller {
   }
 
   /** Reads the start of an answer: its header and the first number after it. */
-  read(message: Uint8Array | undefined): Omit<Answer, "outcome"> {
+  read(message: Uint8Array | undefined): Omit<ResultFields, "outcome"> {
     if (message === undefined) return {};
     const reader = new Reader(message);
     let revision = 0;
@@ -145,7 +151,7 @@ class Teller {
     return { ...(revision > 0 && { revision }), ...this.#secondOf(number) };
   }
 
-  #secondOf(number: string): Omit<Answer, "outcome"> {
+  #secondOf(number: string): Omit<ResultFields, "outcome"> {
     switch (this.#method) {
       case "KV/DeleteRange":
         return { deleted: Number(number) };
@@ -174,13 +180,16 @@ function readRevision(reader: Reader): number {
   return revision;
 }
 
-interface Asking {
+interface RequestInfo {
   readonly call: CallMetadata;
   readonly request: Facts;
   readonly user: string;
 }
 
-type Answer = Pick<Line, "revision" | "deleted" | "succeeded" | "lease" | "outcome" | "error">;
+type ResultFields = Pick<
+  Line,
+  "revision" | "deleted" | "succeeded" | "lease" | "outcome" | "error"
+>;
 
 const isTxn = /Txn$/;
 const changes: ReadonlySet<string> = new Set(["request_put", "request_delete_range", "cut"]);
@@ -194,27 +203,27 @@ function hasChange(fact: Fact | undefined): boolean {
 const isFacts = (fact: Fact | undefined): fact is Facts =>
   typeof fact === "object" && !Array.isArray(fact);
 
-class Question implements Asked {
-  readonly #teller: Teller;
+class PendingRequest implements LoggedRequest {
+  readonly #logger: MethodLogger;
   /** undefined after the answer. */
-  #asking: Asking | undefined;
+  #info: RequestInfo | undefined;
 
-  constructor(teller: Teller, asking: Asking) {
-    this.#teller = teller;
-    this.#asking = asking;
+  constructor(logger: MethodLogger, info: RequestInfo) {
+    this.#logger = logger;
+    this.#info = info;
   }
 
   answered(message?: Uint8Array): void {
-    if (this.#asking !== undefined) this.#tell({ ...this.#teller.read(message), outcome: "OK" });
+    if (this.#info !== undefined) this.#tell({ ...this.#logger.read(message), outcome: "OK" });
   }
 
   failed({ code, message }: Pick<EtcdError, "code" | "message">): void {
     this.#tell({ outcome: statusNames[code] ?? `${code}`, error: message });
   }
 
-  #tell(answer: Answer): void {
-    const asking = this.#asking;
-    this.#asking = undefined;
-    if (asking !== undefined) this.#teller.tell(asking, answer);
+  #tell(answer: ResultFields): void {
+    const info = this.#info;
+    this.#info = undefined;
+    if (info !== undefined) this.#logger.tell(info, answer);
   }
 }

@@ -17,7 +17,7 @@ export interface CallMetadata {
   readonly address?: string;
 }
 
-/** Size above which an answer is sent in parts if the door would otherwise split it. */
+/** Size above which an answer is sent in parts if the listener would otherwise split it. */
 export const wholeBytesMax = 131_072;
 
 export interface UnaryCall extends CallMetadata {
@@ -50,7 +50,7 @@ export interface UnaryCall extends CallMetadata {
    * sends them as fast as the client reads, and releases each after it is sent.
    */
   respondInParts(parts: readonly Uint8Array[]): void;
-  /** Whether the door only copies parts out. A part may then be shared, and may end within a field. */
+  /** Whether the listener only copies parts out. A part may then be shared, and may end within a field. */
   readonly takesSharedParts?: boolean;
   fail(error: EtcdError): void;
 }
@@ -71,7 +71,7 @@ export interface StreamCall extends CallMetadata {
    * @returns false if more bytes are unsent than the stream allows. Then stop until `onDrain`.
    */
   write(message: Uint8Array): boolean;
-  /** The same without a copy, if the door can: the parts of the message must never change. */
+  /** The same without a copy, if the listener can: the parts of the message must never change. */
   writeInParts?(parts: readonly Uint8Array[]): boolean;
   /** Bytes that are queued and not passed to the socket yet. */
   readonly backlogBytes: number;

@@ -4,7 +4,7 @@ import { errAuthUnsigned } from "../../base/errors.ts";
 import type { JwtMethod } from "../../base/jwtMethods.ts";
 import type { Caller } from "../../state/auth/access.ts";
 import { loadJwt } from "../libraries.ts";
-import type { Shown, TokenCompletion, Tokens } from "./tokens.ts";
+import type { TokenCompletion, TokenLookup, Tokens } from "./tokens.ts";
 
 export interface JwtOptions {
   readonly method: JwtMethod;
@@ -58,7 +58,7 @@ export class JwtTokens implements Tokens {
     else onToken(this.#sign({ exp, revision, username }));
   }
 
-  callerOf(text: string): Shown {
+  callerOf(text: string): TokenLookup {
     const token = this.#verified.get(text) ?? this.#read(text);
     const nowMs = this.#nowMs();
     return token && token.notBeforeMs <= nowMs && nowMs < token.expiresMs

@@ -124,7 +124,7 @@ export class LeaseService {
     if (outcome.kind === "leaseRevoke") {
       return encodeHeaderOnly(this.#writer, this.#headers.at(outcome.revision));
     }
-    if (outcome.kind !== "leaseGrant") return unreachable("the outcome of another command");
+    if (outcome.kind !== "leaseGrant") return unreachable("outcome does not match the command");
     return encodeLeaseTtlResponse(this.#writer, this.#headers.at(outcome.revision), outcome);
   }
 }

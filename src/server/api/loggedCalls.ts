@@ -12,12 +12,12 @@ import {
 } from "./call.ts";
 
 /** A logged request. Only the first result counts. */
-export interface Asked {
+export interface LoggedRequest {
   answered(message?: Uint8Array): void;
   failed(error: Pick<EtcdError, "code" | "message">): void;
 }
 
-class Told<Call extends CallMetadata> implements CallMetadata {
+class CallWrapper<Call extends CallMetadata> implements CallMetadata {
   protected readonly call: Call;
 
   constructor(call: Call) {
@@ -41,10 +41,10 @@ class Told<Call extends CallMetadata> implements CallMetadata {
   }
 }
 
-export class LoggedCall extends Told<UnaryCall> implements UnaryCall {
-  readonly #asked: Asked;
+export class LoggedCall extends CallWrapper<UnaryCall> implements UnaryCall {
+  readonly #asked: LoggedRequest;
 
-  constructor(call: UnaryCall, asked: Asked) {
+  constructor(call: UnaryCall, asked: LoggedRequest) {
     super(call);
     this.#asked = asked;
   }
@@ -86,21 +86,21 @@ export class LoggedCall extends Told<UnaryCall> implements UnaryCall {
 const askedMax = 1_000;
 
 /** undefined if the message does not answer a request. */
-export type Verdict = "OK" | Pick<EtcdError, "code" | "message"> | undefined;
+export type ResponseStatus = "OK" | Pick<EtcdError, "code" | "message"> | undefined;
 
-export interface StreamTelling {
+export interface StreamLogger {
   /** @returns undefined if the request is not logged. */
-  ask(message: Uint8Array): Asked | undefined;
-  verdictOf(answer: Uint8Array): Verdict;
+  ask(message: Uint8Array): LoggedRequest | undefined;
+  statusOf(answer: Uint8Array): ResponseStatus;
 }
 
-export class LoggedStream extends Told<StreamCall> implements StreamCall {
-  readonly #telling: StreamTelling;
-  readonly #asked: Asked[] = [];
+export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall {
+  readonly #streamLogger: StreamLogger;
+  readonly #asked: LoggedRequest[] = [];
 
-  constructor(call: StreamCall, telling: StreamTelling) {
+  constructor(call: StreamCall, streamLogger: StreamLogger) {
     super(call);
-    this.#telling = telling;
+    this.#streamLogger = streamLogger;
   }
 
   start(method: StreamMethod): StreamHandler {
@@ -108,7 +108,7 @@ export class LoggedStream extends Told<StreamCall> implements StreamCall {
     return {
       onMessage: (message) => {
         if (this.#asked.length >= askedMax) this.#asked.shift()?.answered();
-        const asked = this.#telling.ask(message);
+        const asked = this.#streamLogger.ask(message);
         if (asked !== undefined) this.#asked.push(asked);
         handler.onMessage(message);
       },
@@ -150,7 +150,7 @@ export class LoggedStream extends Told<StreamCall> implements StreamCall {
   }
 
   #onAnswer(message: Uint8Array): void {
-    const verdict = this.#telling.verdictOf(message);
+    const verdict = this.#streamLogger.statusOf(message);
     if (verdict === undefined) return;
     const asked = this.#asked.shift();
     if (verdict === "OK") asked?.answered(message);
@@ -163,20 +163,20 @@ export class LoggedStream extends Told<StreamCall> implements StreamCall {
 }
 
 /** For streams whose first message answers the first request. */
-export const plainTelling = (ask: (message: Uint8Array) => Asked): StreamTelling => ({
+export const plainStreamLogger = (ask: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
   ask,
-  verdictOf: () => "OK",
+  statusOf: () => "OK",
 });
 
 /** For watches: each request to create one has its own answer, and events may come in between. */
-export const watchTelling = (ask: (message: Uint8Array) => Asked): StreamTelling => ({
+export const watchLogger = (ask: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
   ask: (message) => (message[0] === createTag ? ask(message) : undefined),
-  verdictOf: watchVerdict,
+  statusOf: watchVerdict,
 });
 
 const createTag = 0x0a;
 
-function watchVerdict(answer: Uint8Array): Verdict {
+function watchVerdict(answer: Uint8Array): ResponseStatus {
   const reader = new Reader(answer);
   let [isCreated, isCanceled, reason] = [false, false, ""];
   for (let tag = reader.tag(); tag !== 0 && tag !== eventsTag; tag = reader.tag()) {

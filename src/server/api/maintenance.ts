@@ -87,7 +87,7 @@ export class MaintenanceService {
     this.#member.propose(CommandKind.alarm, message, {
       onOutcome: (outcome) => {
         if (outcome.kind === "refused") return call.fail(outcome.error);
-        assert(outcome.kind === "alarm", "the outcome of another command");
+        assert(outcome.kind === "alarm", "outcome does not match the command");
         const header = this.#headers.at(outcome.revision);
         call.respond(encodeAlarmResponse(this.#writer, header, outcome.alarms));
       },
@@ -185,6 +185,9 @@ function alarmText({ memberId, kind }: AlarmAnswer): string {
 
 function errorsOf({ leader, isRefilling }: MemberStatus): readonly string[] {
   const errors = leader === noMember ? [errNoLeader.message] : [];
-  if (isRefilling) errors.push("the log was damaged and is being refilled: no vote, no service");
+  if (isRefilling)
+    errors.push(
+      "the log was damaged and is being repaired; the member cannot vote or serve requests",
+    );
   return errors;
 }

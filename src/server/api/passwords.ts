@@ -2,7 +2,7 @@
 import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
 
 /** The client that waits for the result. Work for a client that has gone is skipped. */
-export interface Asker {
+export interface Requester {
   readonly cancelled: boolean;
 }
 
@@ -17,8 +17,8 @@ export interface Passwords {
    * @param done may be called within the call. Receives an error if too many hashes are waiting or
    * the client has gone.
    */
-  hash(password: string, by: Asker, done: (hash: string | EtcdError) => void): void;
-  check(asked: PasswordCheck, by: Asker, done: (isRight: boolean | EtcdError) => void): void;
+  hash(password: string, by: Requester, done: (hash: string | EtcdError) => void): void;
+  check(asked: PasswordCheck, by: Requester, done: (isRight: boolean | EtcdError) => void): void;
 }
 
 /** For a server without a thread for hashing. */

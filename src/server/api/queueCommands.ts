@@ -65,13 +65,17 @@ export class QueueCommands {
   }
 
   /** Puts the key if it does not exist. Otherwise the result contains its row. */
-  stepIn({ key, value, lease }: Saying, completion: CommandCompletion<"txn">): void {
+  stepIn({ key, value, lease }: PutFields, completion: CommandCompletion<"txn">): void {
     const life = { key, createRevision: 0 };
     const get = { kind: "range", request: { ...plainRange, key } } as const;
     this.#txn(life, [putOf({ key, value, lease })], [get], completion);
   }
 
-  say(life: KeyGeneration, said: Omit<Saying, "key">, completion: CommandCompletion<"txn">): void {
+  say(
+    life: KeyGeneration,
+    said: Omit<PutFields, "key">,
+    completion: CommandCompletion<"txn">,
+  ): void {
     this.#txn(life, [putOf({ ...said, key: life.key })], [], completion);
   }
 
@@ -113,7 +117,7 @@ export class QueueCommands {
   }
 }
 
-type Saying = Pick<PutRequest, "key" | "value" | "lease">;
+type PutFields = Pick<PutRequest, "key" | "value" | "lease">;
 type OutcomeOf<Kind extends Outcome["kind"]> = Extract<Outcome, { readonly kind: Kind }>;
 
 function only<Kind extends Outcome["kind"]>(
@@ -124,7 +128,7 @@ function only<Kind extends Outcome["kind"]>(
     onOutcome: (outcome) => {
       if (outcome.kind === "refused") completion.onRefused(outcome.error);
       else if (isOf(kind, outcome)) completion.onDone(outcome);
-      else unreachable("the outcome of another command");
+      else unreachable("outcome does not match the command");
     },
     onRefused: (error) => completion.onRefused(error),
   };
@@ -145,7 +149,7 @@ export function letOut(error: EtcdError): EtcdError {
   return error === errStopped || error.code === StatusCode.unknown ? error : errInside(error);
 }
 
-const putOf = ({ key, value, lease }: Saying): RequestOp => ({
+const putOf = ({ key, value, lease }: PutFields): RequestOp => ({
   kind: "put",
   request: { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false },
 });

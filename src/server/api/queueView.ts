@@ -6,11 +6,11 @@ import { toLatin1 } from "../../base/bytes.ts";
 /**
  * One key of the queue. A later key has a higher create revision, so new keys are added at the end.
  */
-interface Spot {
+interface QueueNode {
   readonly key: string;
   readonly createRevision: number;
-  before: Spot | undefined;
-  behind: Spot | undefined;
+  before: QueueNode | undefined;
+  behind: QueueNode | undefined;
 }
 
 /**
@@ -22,11 +22,11 @@ interface Spot {
 export type QueueStanding = "first" | "waits" | "later" | "gone";
 
 export class QueueView<Waiter> {
-  readonly #spots = new Map<string, Spot>();
+  readonly #spots = new Map<string, QueueNode>();
   /** Waiting calls, by key. */
   readonly #waiters = new Map<string, Set<Waiter>>();
   readonly #onMoved: (waiter: Waiter) => void;
-  #last: Spot | undefined;
+  #last: QueueNode | undefined;
   #heard: number;
 
   /**
@@ -97,7 +97,7 @@ export class QueueView<Waiter> {
     if (waiters?.delete(waiter) && waiters.size === 0) this.#waiters.delete(text);
   }
 
-  #unlink(spot: Spot): void {
+  #unlink(spot: QueueNode): void {
     const { key, before, behind } = spot;
     this.#spots.delete(key);
     if (before !== undefined) before.behind = behind;

@@ -9,7 +9,7 @@ import { toLatin1 } from "../../base/bytes.ts";
 import type { MemberService } from "../../member/service.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import { encodeTokenChange, type TokenRecord } from "../../state/auth/changes.ts";
-import type { Shown, TokenCompletion, Tokens } from "./tokens.ts";
+import type { TokenCompletion, TokenLookup, Tokens } from "./tokens.ts";
 
 export const tokenTtlSecDefault = 300;
 /**
@@ -52,14 +52,14 @@ export class SimpleTokens implements Tokens {
     this.#member.propose(CommandKind.auth, body, {
       onOutcome: (outcome) => {
         if (outcome.kind === "refused") return completion.onRefused(outcome.error);
-        assert(outcome.kind === "auth", "the outcome of another command");
+        assert(outcome.kind === "auth", "outcome does not match the command");
         completion.onToken(`${text}.${outcome.index}`);
       },
       onRefused: (error) => completion.onRefused(error),
     });
   }
 
-  callerOf(text: string): Shown {
+  callerOf(text: string): TokenLookup {
     const known = this.#hashes.get(text);
     const [, secret, index] = known === undefined ? (tokenText.exec(text) ?? []) : [];
     if (known === undefined && secret === undefined) return undefined;

@@ -13,11 +13,11 @@ export interface TokenCompletion {
 }
 
 /** The caller that a token identifies; "later" if this member may not know the token yet. */
-export type Shown = Caller | "later" | undefined;
+export type TokenLookup = Caller | "later" | undefined;
 
 export interface Tokens {
   /** @param authRevision the revision of users and roles at which the password was checked. */
   issue(user: string, authRevision: number, completion: TokenCompletion): void;
   /** @returns undefined if the token is invalid. */
-  callerOf(token: string): Shown;
+  callerOf(token: string): TokenLookup;
 }

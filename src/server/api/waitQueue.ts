@@ -449,7 +449,7 @@ class Waiter {
 function foundRow({ results }: TxnOutcome): Uint8Array {
   const [first] = results;
   const row = first?.kind === "range" ? first.rows[0] : undefined;
-  return row ?? unreachable("a key that has a create revision is there");
+  return row ?? unreachable("a key with a create revision must exist");
 }
 
 const passing: ReadonlySet<EtcdError> = new Set([

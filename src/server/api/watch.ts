@@ -64,15 +64,15 @@ const plainHead: WatchHead = {
 
 export class WatchService {
   readonly #member: MemberService;
-  readonly #answers: WatchAnswers;
+  readonly #responses: WatchResponses;
 
   constructor(member: MemberService, headers: Headers, writer: Writer) {
     this.#member = member;
-    this.#answers = new WatchAnswers(headers, writer);
+    this.#responses = new WatchResponses(headers, writer);
   }
 
   readonly watch: StreamMethod = (call) => {
-    if (!this.#member.isLearner) return new WatchCall(this.#member, this.#answers, call);
+    if (!this.#member.isLearner) return new WatchCall(this.#member, this.#responses, call);
     call.fail(errLearnerRefuses);
     return deaf;
   };
@@ -81,15 +81,15 @@ export class WatchService {
 const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
 
 class WatchCall implements StreamHandler, WatchSink {
-  readonly #answers: WatchAnswers;
+  readonly #responses: WatchResponses;
   readonly #call: StreamCall;
   readonly #access: Access;
   readonly #times: ReadTimes;
   readonly #stream: WatchCalls;
   #over = false;
 
-  constructor(member: MemberService, answers: WatchAnswers, call: StreamCall) {
-    this.#answers = answers;
+  constructor(member: MemberService, responses: WatchResponses, call: StreamCall) {
+    this.#responses = responses;
     this.#call = call;
     this.#times = member.times;
     this.#access = member.access;
@@ -148,8 +148,8 @@ class WatchCall implements StreamHandler, WatchSink {
   onEvents(watchId: WatchId, message: EventMessage): boolean {
     try {
       const isPacked = message.bytes > wholeBytesMax && message.parts !== message.events;
-      if (isPacked) return writeParts(this.#call, this.#answers.eventParts(watchId, message));
-      return this.#call.write(this.#answers.events(watchId, message));
+      if (isPacked) return writeParts(this.#call, this.#responses.eventParts(watchId, message));
+      return this.#call.write(this.#responses.events(watchId, message));
     } catch (error) {
       // The answer exceeds the send limit. End the call later, since the hub is still running.
       if (!(error instanceof EtcdError)) throw error;
@@ -160,12 +160,12 @@ class WatchCall implements StreamHandler, WatchSink {
 
   onCompacted(watchId: WatchId, compactRevision: number): boolean {
     const head = { ...plainHead, watchId, canceled: true, compactRevision };
-    return this.#call.write(this.#answers.withoutRevision(head));
+    return this.#call.write(this.#responses.withoutRevision(head));
   }
 
   onProgress(watchId: WatchId | undefined, revision: number): boolean {
     const head = { ...plainHead, watchId: watchId ?? wholeStream };
-    return this.#writeTimed("progress", this.#answers.at(revision, head));
+    return this.#writeTimed("progress", this.#responses.at(revision, head));
   }
 
   onDenied(watchId: WatchId, error: EtcdError): void {
@@ -204,7 +204,7 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   #say(head: WatchHead): void {
-    if (!this.#writeTimed("control", this.#answers.now(head))) this.#stream.stall();
+    if (!this.#writeTimed("control", this.#responses.now(head))) this.#stream.stall();
   }
 
   #writeTimed(kind: "control" | "progress", message: Uint8Array): boolean {
@@ -236,8 +236,8 @@ function wantsOf(create: WatchCreateRequest): WatchWants {
   };
 }
 
-/** Encodes answers. Each is valid until the next one is encoded. */
-class WatchAnswers {
+/** Encodes responses. Each is valid until the next one is encoded. */
+class WatchResponses {
   readonly #headers: Headers;
   readonly #writer: Writer;
   /** Contains the events of `#message`. The head of each watcher is written before them. */

@@ -48,7 +48,7 @@ export const strangeHostText = (host: string): string =>
     "",
     "etcd received your request, but the Host header was unrecognized.",
     "",
-    "Either ask over TLS, or start the server with this name among those of its whitelist:",
+    "Connect over TLS, or add the host name to the whitelist of the server:",
     `  --host-whitelist ${JSON.stringify(host)}`,
     "",
     "",

@@ -1,4 +1,4 @@
-// HTTP/1.1 for the gateway, on sockets whose protocol the door has detected. Plain calls use our
+// HTTP/1.1 for the gateway, on sockets whose protocol the listener has detected. Plain calls use our
 // own reader, everything else Node's.
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";

@@ -1,4 +1,4 @@
-// HTTP/2 for the gateway: requests without gRPC's content type, on the door's own server.
+// HTTP/2 for the gateway: requests without gRPC's content type, on the listener's own server.
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";

@@ -46,7 +46,7 @@ export function writeJson(
 ): string {
   const reader = new Reader(bytes);
   const text = writeMessage(reader, type, options);
-  if (reader.fault !== undefined) unreachable(`an answer of ours: ${reader.fault.why}`);
+  if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.why}`);
   return text;
 }
 
@@ -88,7 +88,7 @@ export class JsonParts {
     }
     const reader = new Reader(rest);
     const members = readMembers(reader, this.#innermost.type, this.#options);
-    if (reader.fault !== undefined) unreachable(`an answer of ours: ${reader.fault.why}`);
+    if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.why}`);
     for (const [i, member] of members.entries()) {
       if (member !== undefined) text += this.#member(i, member);
     }
@@ -119,7 +119,7 @@ export class JsonParts {
 
   #member(index: number, member: string): string {
     const message = this.#innermost;
-    assert(index >= message.last, "fields of parts come in order");
+    assert(index >= message.last, "fields must be in order");
     const isSame = index === message.last;
     const before = message.last < 0 ? "" : `${isSame ? "" : this.#closing()},`;
     message.last = index;
@@ -202,7 +202,7 @@ function writeValue(reader: Reader, field: FieldDescriptor, options: JsonWriteOp
   switch (field.kind) {
     case FieldKind.message: {
       const outer = reader.enter();
-      const type = field.message ?? unreachable("a message field has its message");
+      const type = field.message ?? unreachable("message field without a type");
       const text = writeMessage(reader, type, options);
       reader.leave(outer);
       return text;

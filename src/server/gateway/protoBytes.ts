@@ -53,7 +53,7 @@ export class ProtoBytes {
   /** Inserts the length of everything since `open`. */
   close(start: number): void {
     const length = this.#length - start;
-    if (length >= two32) throw new RangeError("a message is shorter than 4 GiB");
+    if (length >= two32) throw new RangeError("a message must be smaller than 4 GiB");
     let extra = 0;
     for (let rest = length; rest >= 0x80; rest = Math.floor(rest / 0x80)) extra++;
     this.#reserve(extra + 10);

@@ -198,7 +198,7 @@ export class QuickConnection {
     const wanted = gateway.handle(head, reply);
     if (wanted.kind === "whole")
       wanted.onBody(this.#rest.subarray(bodyAt, bodyAt + head.bodyBytes));
-    else if (wanted.kind === "parts") unreachable("a stream on the quick way");
+    else if (wanted.kind === "parts") unreachable("the fast path does not serve streams");
     return bodyAt + head.bodyBytes - at;
   }
 

@@ -89,7 +89,7 @@ export class DeadlineWheel {
   #slot(level: number, tick: number): Deadline {
     const digit = level === 0 ? tick : Math.floor(tick / ticksPerSlot(level));
     const slot = this.#levels[level]?.[digit % slotsPerLevel];
-    if (slot === undefined) throw new RangeError("a digit names a slot");
+    if (slot === undefined) throw new RangeError("deadline slot out of range");
     return slot;
   }
 

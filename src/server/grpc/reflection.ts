@@ -14,7 +14,7 @@ const method = (version: string): string =>
 const reflectionPaths: readonly string[] = [method("v1"), method("v1alpha")];
 
 /** The question in a ServerReflectionRequest. */
-type Question =
+type Query =
   | { readonly kind: "fileByName"; readonly text: string }
   | { readonly kind: "fileContaining"; readonly text: string }
   | { readonly kind: "services" }
@@ -23,7 +23,7 @@ type Question =
 
 interface Request {
   readonly host: string;
-  readonly question: Question;
+  readonly question: Query;
   /** The request's bytes, which the answer repeats. */
   readonly original: Uint8Array;
 }
@@ -93,7 +93,11 @@ class ReflectionService {
         // None of these messages can be extended.
         return this.#error(request, StatusCode.notFound, `unknown type ${question.text}`);
       case "none":
-        return this.#error(request, StatusCode.invalidArgument, "no question that is known");
+        return this.#error(
+          request,
+          StatusCode.invalidArgument,
+          "invalid MessageRequest: no known request field is set",
+        );
     }
   }
 
@@ -130,7 +134,7 @@ function finish(writer: Writer, { host, original }: Request): Uint8Array {
 function decodeRequest(message: Uint8Array): Request | Malformed {
   const reader = new Reader(message);
   let host = "";
-  let question: Question = { kind: "none" };
+  let question: Query = { kind: "none" };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     switch (tag) {
       case 0x0a:

@@ -10,7 +10,7 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import { systemClock } from "../../base/system.ts";
-import type { Asker, PasswordCheck, Passwords } from "../api/passwords.ts";
+import type { PasswordCheck, Passwords, Requester } from "../api/passwords.ts";
 
 export interface HashTask {
   readonly password: string;
@@ -47,7 +47,7 @@ export class PasswordPool implements Passwords {
   /** Verified passwords, and the time until which they are cached. */
   readonly #known = new Map<string, number>();
   /** Callers that wait for the same check. */
-  readonly #waiting = new Map<string, { readonly by: Asker; readonly done: Verdict }[]>();
+  readonly #waiting = new Map<string, { readonly by: Requester; readonly done: Verdict }[]>();
   readonly #queue: Waiting[] = [];
   #isBusy = false;
   #pool: Piscina | undefined;
@@ -57,7 +57,7 @@ export class PasswordPool implements Passwords {
     this.#onMistake = onMistake;
   }
 
-  hash(password: string, by: Asker, done: (hash: string | EtcdError) => void): void {
+  hash(password: string, by: Requester, done: (hash: string | EtcdError) => void): void {
     if (Buffer.byteLength(password) > passwordBytesMax) done(errPasswordTooLong);
     else {
       const isWanted = (): boolean => !by.cancelled;
@@ -65,7 +65,7 @@ export class PasswordPool implements Passwords {
     }
   }
 
-  check({ password, hash }: PasswordCheck, by: Asker, done: Verdict): void {
+  check({ password, hash }: PasswordCheck, by: Requester, done: Verdict): void {
     const task = { password, hash: hash ?? nobodysHash(this.#cost) };
     const name = createHmac("sha256", this.#key)
       .update(`${task.hash}\0${password}`)
@@ -75,14 +75,14 @@ export class PasswordPool implements Passwords {
     if (nowMs < (this.#known.get(name) ?? 0)) done(true);
     else if (waiting !== undefined) waiting.push({ by, done });
     else {
-      const askers = [{ by, done }];
-      this.#waiting.set(name, askers);
+      const requesters = [{ by, done }];
+      this.#waiting.set(name, requesters);
       this.#add<boolean>("check", task, {
-        isWanted: () => askers.some(({ by }) => !by.cancelled),
+        isWanted: () => requesters.some(({ by }) => !by.cancelled),
         done: (isRight) => {
           this.#waiting.delete(name);
           if (isRight === true) this.#remember(name, nowMs + knownMsMax);
-          for (const asker of askers) asker.done(isRight);
+          for (const requester of requesters) requester.done(isRight);
         },
       });
     }

@@ -23,7 +23,7 @@ export interface HttpFrontendOptions {
   /** Counts the calls. */
   readonly stats?: GrpcStats;
   /**
-   * Asks the owner to flush the door once, at the end of the turn; by default setImmediate does.
+   * Asks the owner to flush the listener once, at the end of the turn; by default setImmediate does.
    */
   readonly requestFlush?: () => void;
   /** Use node:http for all of HTTP/1.1; tests compare our own reader with it. */

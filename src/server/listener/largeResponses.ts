@@ -5,13 +5,13 @@ import { emptyBytes, totalBytes } from "../../base/bytes.ts";
 /** The record that completes something: an answer, a message of a stream, or the stream itself. */
 type LastKind = "answer" | "message" | "end";
 
-interface LongAnswer {
+interface LargeResponse {
   /** Unsent parts, in reverse order. */
   readonly parts: Uint8Array[];
   readonly kind: LastKind;
 }
 
-export interface AnswerPart {
+export interface ResponsePart {
   readonly id: number;
   readonly bytes: Uint8Array;
   readonly kind: LastKind | "part";
@@ -19,7 +19,7 @@ export interface AnswerPart {
 
 export class LargeResponses {
   /** By call; the next one to send is first. */
-  readonly #waiting = new Map<number, LongAnswer[]>();
+  readonly #waiting = new Map<number, LargeResponse[]>();
   #bytes = 0;
 
   /** Bytes that were not sent yet. */
@@ -48,7 +48,7 @@ export class LargeResponses {
     this.#waiting.delete(id);
   }
 
-  next(): AnswerPart | undefined {
+  next(): ResponsePart | undefined {
     const [[id, answers] = [0, []]] = this.#waiting;
     const [answer] = answers;
     if (answer === undefined) return undefined;

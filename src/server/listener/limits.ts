@@ -1,5 +1,5 @@
-// Derives the limits of a member's doors from the limits of requests. With etcd's defaults, the
-// doors keep their own defaults.
+// Derives the limits of a member's listeners from the limits of requests. With etcd's defaults, the
+// listeners keep their own defaults.
 import { messageBytesMax, type RequestLimits } from "../../base/requestLimits.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
 import { defaultGatewayLimits, type GatewayLimits } from "../gateway/exchange.ts";

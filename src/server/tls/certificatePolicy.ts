@@ -6,7 +6,7 @@ import { commonNameOf, remoteCertificate, remoteChain } from "./remoteCertificat
 import type { TlsFiles } from "./tlsFiles.ts";
 
 /** Rules for the certificates of callers. */
-export interface CallerRules {
+export interface CertificatePolicy {
   /**
    * File of trusted issuers; with it, callers must show a certificate. Missing: the system's
    * issuers.
@@ -26,16 +26,16 @@ const clientUsages: readonly string[] = ["1.3.6.1.5.5.7.3.2", "2.5.29.37.0"];
 const invalidPurpose = "INVALID_PURPOSE";
 
 /** Whether callers must show a certificate: any rule about certificates implies it. */
-export function asksCallers(rules: CallerRules): boolean {
+export function asksCallers(rules: CertificatePolicy): boolean {
   const { clientCertAuth, trustedCaFile, allowedCn, allowedHostname } = rules;
   return clientCertAuth === true || Boolean(trustedCaFile || allowedCn || allowedHostname);
 }
 
 /** @returns why the caller must be rejected; undefined if it may connect. */
-export function callerFault(
+export function certificateError(
   socket: TLSSocket,
   files: Pick<TlsFiles, "issuers" | "revocationFault">,
-  { allowedCn, allowedHostname, crlFile }: CallerRules,
+  { allowedCn, allowedHostname, crlFile }: CertificatePolicy,
 ): string | undefined {
   const certificate = remoteCertificate(socket);
   if (certificate === undefined) return "client didn't provide a certificate";

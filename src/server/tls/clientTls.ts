@@ -2,9 +2,9 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { commonNameOf } from "./remoteCertificate.ts";
-import { type CallerGateOptions, TlsAcceptor } from "./tlsAcceptor.ts";
+import { TlsAcceptor, type TlsAcceptorOptions } from "./tlsAcceptor.ts";
 
-export interface ClientTlsServerOptions extends CallerGateOptions {
+export interface ClientTlsServerOptions extends TlsAcceptorOptions {
   /** Time for the handshake, even if the client sends nothing. */
   readonly handshakeMsMax: number;
   /** @param callerName common name in the certificate, if it identifies a user. */

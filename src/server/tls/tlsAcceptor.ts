@@ -5,13 +5,13 @@ import type { Server, TLSSocket, TlsOptions } from "node:tls";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
-import { asksCallers, type CallerRules, callerFault } from "./certificatePolicy.ts";
+import { asksCallers, type CertificatePolicy, certificateError } from "./certificatePolicy.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
 import { commonNameOf } from "./remoteCertificate.ts";
 import { TlsFiles } from "./tlsFiles.ts";
 
 /** Paths of files, which are read again when they change, and the rules for callers. */
-export interface ServerTlsSettings extends CallerRules, TlsLimits {
+export interface ServerTlsSettings extends CertificatePolicy, TlsLimits {
   readonly certFile?: string;
   readonly keyFile?: string;
 }
@@ -28,7 +28,7 @@ export interface AutoTls extends TlsLimits {
   readonly own?: CertificatePair;
 }
 
-export interface CallerGateOptions {
+export interface TlsAcceptorOptions {
   readonly settings: ServerTlsSettings | AutoTls;
   readonly log: Log;
   readonly clock: Clock;
@@ -36,12 +36,12 @@ export interface CallerGateOptions {
 
 export class TlsAcceptor {
   /** Undefined if callers need no certificate. */
-  readonly #rules: CallerRules | undefined;
+  readonly #rules: CertificatePolicy | undefined;
   readonly #files: TlsFiles;
   readonly #rejections: RateLimitedLog;
 
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
-  constructor({ settings, log, clock }: CallerGateOptions) {
+  constructor({ settings, log, clock }: TlsAcceptorOptions) {
     this.#rules = "auto" in settings || !asksCallers(settings) ? undefined : settings;
     this.#files = new TlsFiles({ ...settings, verifiesRemote: this.asksCallers }, log);
     this.#rejections = new RateLimitedLog(log, clock);
@@ -74,7 +74,7 @@ export class TlsAcceptor {
     });
     server.on("tlsClientError", (error, socket) => this.#reject(socket, error.message));
     server.prependListener("secureConnection", (socket: TLSSocket) => {
-      const fault = this.#rules && callerFault(socket, this.#files, this.#rules);
+      const fault = this.#rules && certificateError(socket, this.#files, this.#rules);
       if (fault !== undefined) this.#reject(socket, fault);
     });
   }

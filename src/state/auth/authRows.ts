@@ -48,7 +48,7 @@ export function readAuthRow(key: Uint8Array, value: Uint8Array): AuthRow {
   const bytes = asBuffer(value);
   switch (String.fromCharCode(key[0] ?? 0)) {
     case "s":
-      assert(bytes[0] === formatVersion, `unknown format of users ${bytes[0]}`);
+      assert(bytes[0] === formatVersion, `unknown auth record format ${bytes[0]}`);
       return { kind: "switch", isEnabled: bytes[1] === 1, revision: bytes.readDoubleBE(2) };
     case "u":
       return { kind: "user", user: whole(decodeUser(Buffer.from(value))) };
@@ -60,12 +60,12 @@ export function readAuthRow(key: Uint8Array, value: Uint8Array): AuthRow {
       return { kind: "token", token };
     }
     default:
-      assert(false, "a row of users is of a known kind");
+      assert(false, "unknown auth record type");
   }
 }
 
 function whole<T extends object>(message: T | Malformed): T {
-  assert(!(message instanceof Malformed), "a row of users is what was written");
+  assert(!(message instanceof Malformed), "malformed auth record");
   return message as T;
 }
 

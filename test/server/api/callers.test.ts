@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MethodTable } from "../../../src/server/api/call.ts";
 import { Callers } from "../../../src/server/api/callers.ts";
-import type { Shown } from "../../../src/server/api/tokens.ts";
+import type { TokenLookup } from "../../../src/server/api/tokens.ts";
 import type { AuthChange } from "../../../src/state/auth/changes.ts";
 import { FakeCall, FakeMember } from "./fakeMember.ts";
 
@@ -19,7 +19,7 @@ const switchingOn: readonly AuthChange[] = [
   { kind: "enable" },
 ];
 
-const scene = (callerOf: () => Shown) => {
+const scene = (callerOf: () => TokenLookup) => {
   const member = new FakeMember();
   const tokens = { issue: () => assert.fail("nobody logs in"), callerOf };
   const callers = new Callers(member, tokens, () => tableOf("of a user"));
@@ -44,7 +44,7 @@ for (const [name, early] of [
   ["that is signed", { user: "ann", authRevision: 3 }],
 ] as const) {
   test(`a token ${name} is looked at behind a quorum round`, () => {
-    let shown: Shown = early;
+    let shown: TokenLookup = early;
     const { member, ask, enable } = scene(() => shown);
     const call = ask("ann's");
     assert.deepEqual([call.answers.length, member.reads.length], [0, 1]);
