@@ -2,12 +2,14 @@
 // a member that does not need one neither reads nor parses it.
 import { createRequire } from "node:module";
 
-type X509Library = typeof import("@peculiar/asn1-schema") & typeof import("@peculiar/asn1-x509");
+type X509Library = typeof import("@peculiar/asn1-schema") &
+  typeof import("@peculiar/asn1-x509") &
+  typeof import("asn1");
 
 export const loadJwt = (): typeof import("fast-jwt") => load("./jwt.cjs", ["fast-jwt"]);
 
 export const loadX509 = (): X509Library =>
-  load("./x509.cjs", ["@peculiar/asn1-schema", "@peculiar/asn1-x509"]);
+  load("./x509.cjs", ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "asn1"]);
 
 /** @param script what .config/bundle.mjs builds from the packages. */
 function load<Exports>(script: string, packages: readonly string[]): Exports {

@@ -2,12 +2,13 @@
 // neither the age nor the signature of a list is checked.
 import type { X509Certificate } from "node:crypto";
 import type { Name } from "@peculiar/asn1-x509";
+import type { BerReader } from "asn1";
 import { loadX509 } from "../libraries.ts";
 import { CertificateFileError, pemBlocks, pemBytes, readBytes } from "./certificateFiles.ts";
 
 interface RevocationList {
   readonly issuer: string;
-  readonly serials: ReadonlySet<bigint>;
+  readonly serials: ReadonlySet<string>;
 }
 
 export class RevocationLists {
@@ -56,8 +57,9 @@ export class RevocationLists {
   }
 }
 
-const serialOf = ({ serialNumber: hex }: X509Certificate): bigint =>
-  hex.startsWith("-") ? -BigInt(`0x${hex.slice(1)}`) : BigInt(`0x${hex}`);
+/** In signed lower-case hexadecimal without leading zeros, as in the lists. */
+const serialOf = ({ serialNumber }: X509Certificate): string =>
+  serialNumber.toLowerCase().replace(/^(-?)0+(?=.)/, "$1");
 
 /** @returns undefined for a certificate that OpenSSL accepts although it is malformed. */
 function issuerOf({ raw }: X509Certificate): string | undefined {
@@ -69,15 +71,38 @@ function issuerOf({ raw }: X509Certificate): string | undefined {
   }
 }
 
+/**
+ * Uses a streaming reader. The schema parser needs over a second for 10,000 entries, and a reload
+ * runs on the member's thread.
+ */
 function listOf(der: Buffer): RevocationList {
-  const { AsnConvert, CertificateList } = loadX509();
-  // The default limits would reject a list with more than about 3,000 entries.
-  const berOptions = { maxNodes: der.length, maxContentLength: der.length };
-  const { tbsCertList } = AsnConvert.parse(der, CertificateList, { berOptions });
-  const serials = (tbsCertList.revokedCertificates ?? []).map(({ userCertificate: bytes }) =>
-    BigInt.asIntN(8 * bytes.byteLength, BigInt(`0x${Buffer.from(bytes).toString("hex")}`)),
-  );
-  return { issuer: nameKey(tbsCertList.issuer), serials: new Set(serials) };
+  const { AsnConvert, Ber, BerReader, Name } = loadX509();
+  const sequence = Ber.Constructor | Ber.Sequence;
+  const read = (reader: BerReader, tag: number): Buffer => {
+    const content = reader.readString(tag, true);
+    if (content === null) throw new RangeError("truncated DER value");
+    return content;
+  };
+  const enter = (reader: BerReader): BerReader => new BerReader(read(reader, sequence));
+  const list = enter(enter(new BerReader(der)));
+  const skip = (tag: number): boolean => list.peek() === tag && read(list, tag).length > 0;
+  const skipTime = (): boolean => skip(Ber.UTCTime) || skip(Ber.GeneralizedTime);
+
+  // TBSCertList: [version], signature, issuer, thisUpdate, [nextUpdate], [revokedCertificates].
+  skip(Ber.Integer);
+  read(list, sequence);
+  const { buffer, offset } = list;
+  read(list, sequence);
+  const issuer = nameKey(AsnConvert.parse(buffer.subarray(0, list.offset - offset), Name));
+  if (!skipTime()) throw new RangeError("thisUpdate is missing");
+  skipTime();
+  const serials = new Set<string>();
+  const entries = list.peek() === sequence ? enter(list) : undefined;
+  while (entries !== undefined && entries.remain > 0) {
+    const bytes = read(enter(entries), Ber.Integer);
+    serials.add(BigInt.asIntN(8 * bytes.length, BigInt(`0x${bytes.toString("hex")}`)).toString(16));
+  }
+  return { issuer, serials };
 }
 
 /** Equal for equal names, whichever ASN.1 string types encode them. */

@@ -140,3 +140,21 @@ test("what the system trusts is found where its variables say", { skip }, () => 
   const twice = { SSL_CERT_FILE: folder.ca.cert, NODE_EXTRA_CA_CERTS: other.ca.cert };
   assert.deepEqual(subjects({ ...twice, SSL_CERT_DIR: folder.path }), both);
 });
+
+test("a revocation list with 20,000 entries is read, and a truncated one is not", { skip }, () => {
+  using folder = new CertificateFolder();
+  const serials = Array.from({ length: 20_000 }, (_, at) => (0x1000 + at).toString(16));
+  const rows = serials.map(
+    (hex) => `R\t300101000000Z\t250101000000Z\t${hex}\tunknown\t/CN=${hex}\n`,
+  );
+  folder.write("index", rows.join(""));
+  folder.openssl("ca -config ca.cnf -gencrl -cert ca.crt -keyfile ca.key -out pem");
+  folder.openssl("crl -in pem -outform DER -out der");
+  const lists = RevocationLists.read(folder.file("der"));
+  const isRevoked = (at: number): boolean =>
+    lists.revokedOf(readCertificates(folder.issue("leaf", { serial: 0x1000 + at }).cert)) !==
+    undefined;
+  assert.deepEqual([19_999, 20_000].map(isRevoked), [true, false]);
+  const truncated = folder.write("truncated", readFileSync(folder.file("der")).subarray(0, -200));
+  assert.throws(() => RevocationLists.read(truncated), /not a certificate revocation list/);
+});
