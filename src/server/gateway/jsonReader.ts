@@ -9,7 +9,6 @@ import {
 import { leadingNumber, wholeNumber } from "./jsonDecimal.ts";
 import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 import { JsonTokens, jsonRefusal, type Scalar } from "./jsonTokens.ts";
-import { type JsonMessage, PlainReader } from "./plainReader.ts";
 import { ProtoBytes } from "./protoBytes.ts";
 
 /** Most levels of nested messages; etcd's 10,000 would exceed our stack. */
@@ -18,8 +17,12 @@ export const messageDepthMax = 1000;
 export interface JsonReadOptions {
   /** Bytes fields are plain text; those whose name ends in `_base64` are base64. */
   readonly utf8: boolean;
-  /** Skip the fast path for requests in the plain form. */
-  readonly isGeneral?: boolean;
+}
+
+/** A converted message: its bytes, valid until the next call, and the end of its text. */
+interface JsonMessage {
+  readonly bytes: Buffer;
+  readonly end: number;
 }
 
 const openBrace = 0x7b;
@@ -32,14 +35,12 @@ const base64Suffix = "_base64";
 
 export class JsonReader {
   readonly #options: JsonReadOptions;
-  readonly #plain: PlainReader | undefined;
   readonly #out = new ProtoBytes();
   #tokens = new JsonTokens(Buffer.alloc(0), 0);
   #depth = 0;
 
   constructor(options: JsonReadOptions) {
     this.#options = options;
-    this.#plain = options.utf8 || options.isGeneral === true ? undefined : new PlainReader();
   }
 
   /**
@@ -48,8 +49,6 @@ export class JsonReader {
    * @throws {EtcdError} INVALID_ARGUMENT, with etcd's text.
    */
   read(text: Buffer, type: MessageDescriptor, from = 0): JsonMessage | undefined {
-    const plain = this.#plain?.read(text, type, from);
-    if (plain !== undefined) return plain;
     this.#out.clear();
     this.#depth = 0;
     this.#tokens = new JsonTokens(text, from);
