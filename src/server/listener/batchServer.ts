@@ -1,4 +1,4 @@
-// The door for clients that send their calls in batches: threads of this process, and programs
+// The server for clients that send their calls in batches: threads of this process, and programs
 // behind a WebSocket.
 
 import type { MemberId, Term } from "../../base/brand.ts";
@@ -14,7 +14,7 @@ export interface BatchServerOptions {
   /** Receives an error that is not a refusal, thrown by a method. */
   onMistake(error: unknown): void;
   readonly clock?: Clock;
-  /** The member behind the door, for clients that do not know which member they have reached. */
+  /** The member behind the server, for clients that do not know which member they have reached. */
   readonly self?: bigint;
   readonly limits?: Partial<SessionLimits>;
 }

@@ -1,4 +1,4 @@
-// The WebSocket door of a member, for batches of calls from embedded clients (decision 0010).
+// The WebSocket server of a member, for batches of calls from embedded clients (decision 0010).
 //
 // accept(request: IncomingMessage, socket: Duplex, head: Buffer): void
 //

@@ -86,7 +86,7 @@ export class Listener {
   readonly #refusals: RateLimitedLog;
   readonly #servers: Server[] = [];
   /** Accepted connections whose protocol is not known yet, with the bytes read so far. */
-  readonly #fresh = new Map<Socket, Fresh>();
+  readonly #pending = new Map<Socket, PendingConnection>();
   /** All sockets that are not closed. */
   readonly #sockets = new Set<Socket>();
   readonly #tlsSockets = new Set<Socket>();
@@ -140,7 +140,7 @@ export class Listener {
           socket.allowHalfOpen = true;
           this.#tlsSockets.add(socket);
           socket.once("close", () => this.#tlsSockets.delete(socket));
-          this.#welcome(socket, { serves, secure: undefined, callerName });
+          this.#register(socket, { serves, secure: undefined, callerName });
         },
       });
     // Delayed packets (Nagle's algorithm) would slow down a server that writes once per turn.
@@ -181,7 +181,7 @@ export class Listener {
       timers,
       requestFlush: this.#options.requestFlush ?? (() => setImmediate(() => this.flush())),
     });
-    for (const [socket, { way }] of [...this.#fresh]) this.#begin(socket, way);
+    for (const [socket, { setup }] of [...this.#pending]) this.#begin(socket, setup);
   }
 
   /** Serves HTTP/2 on a stream that came through no address; only after `serve`. */
@@ -221,7 +221,7 @@ export class Listener {
     };
   }
 
-  #onConnection(socket: Socket, way: Way): void {
+  #onConnection(socket: Socket, setup: ConnectionSetup): void {
     if (this.#sockets.size >= this.#connectionsMax) {
       const connections = this.#connectionsMax;
       this.#refusals.warn("full", "refused a client: too many connections", {
@@ -235,40 +235,40 @@ export class Listener {
     // For errors before the protocol is known; later owners add their own listeners.
     socket.on("error", () => socket.destroy());
     socket.setKeepAlive(true, keepAliveAfterMs);
-    this.#welcome(socket, way);
+    this.#register(socket, setup);
   }
 
   // Handles a readable socket, either plain or after its handshake.
-  #welcome(socket: Socket, way: Way): void {
-    this.#fresh.set(socket, { first: Buffer.alloc(0), way });
+  #register(socket: Socket, setup: ConnectionSetup): void {
+    this.#pending.set(socket, { first: Buffer.alloc(0), setup });
     socket.on("error", () => socket.destroy());
-    socket.once("close", () => this.#fresh.delete(socket));
-    if (this.#http2 !== undefined) this.#begin(socket, way);
+    socket.once("close", () => this.#pending.delete(socket));
+    if (this.#http2 !== undefined) this.#begin(socket, setup);
   }
 
-  #begin(socket: Socket, way: Way): void {
-    if (way.secure === undefined) this.#sniff(socket, way);
+  #begin(socket: Socket, setup: ConnectionSetup): void {
+    if (setup.secure === undefined) this.#sniff(socket, setup);
     else {
-      this.#fresh.delete(socket);
+      this.#pending.delete(socket);
       // Close at once if the client leaves during the handshake.
       socket.allowHalfOpen = false;
-      way.secure.accept(socket);
+      setup.secure.accept(socket);
     }
   }
 
-  #sniff(socket: Socket, way: Way): void {
+  #sniff(socket: Socket, setup: ConnectionSetup): void {
     const cancelDeadline = this.#timers.after(this.#http2Limits.handshakeMsMax, () =>
       socket.destroy(),
     );
     const onData = (chunk: Buffer): void => {
-      const first = Buffer.concat([this.#fresh.get(socket)?.first ?? Buffer.alloc(0), chunk]);
+      const first = Buffer.concat([this.#pending.get(socket)?.first ?? Buffer.alloc(0), chunk]);
       const kind = kindOf(first);
-      this.#fresh.set(socket, { first, way });
+      this.#pending.set(socket, { first, setup });
       if (kind === "unknown") return;
       cancelDeadline();
       socket.off("data", onData).off("end", onEnd);
-      this.#fresh.delete(socket);
-      this.#handOver(socket, isServed(kind, way) ? kind : "garbage", { first, way });
+      this.#pending.delete(socket);
+      this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", { first, setup });
     };
     const onEnd = (): void => void socket.destroy();
     socket.on("data", onData);
@@ -277,14 +277,18 @@ export class Listener {
     socket.resume();
   }
 
-  #handOver(socket: Socket, kind: "http2" | "http1" | "garbage", { first, way }: Fresh): void {
+  #handOver(
+    socket: Socket,
+    kind: "http2" | "http1" | "garbage",
+    { first, setup }: PendingConnection,
+  ): void {
     if (kind === "http2") {
-      this.#http2?.accept(socket, first, way.callerName);
+      this.#http2?.accept(socket, first, setup.callerName);
     } else if (kind === "garbage") {
       socket.destroy();
     } else if (this.#http1 !== undefined) {
       socket.pause();
-      this.#http1.accept(socket, first, { pagesOnly: way.serves === "metrics" });
+      this.#http1.accept(socket, first, { pagesOnly: setup.serves === "metrics" });
     } else {
       socket.end(http1Refusal, () => socket.destroy());
     }
@@ -292,7 +296,7 @@ export class Listener {
 }
 
 /** How to handle the connections of one address. */
-interface Way {
+interface ConnectionSetup {
   readonly serves: Serves;
   /** Performs the TLS handshake; undefined for plain text. */
   readonly secure: ClientTlsServer | undefined;
@@ -300,12 +304,12 @@ interface Way {
   readonly callerName?: string | undefined;
 }
 
-interface Fresh {
+interface PendingConnection {
   readonly first: Buffer;
-  readonly way: Way;
+  readonly setup: ConnectionSetup;
 }
 
-function isServed(kind: "http2" | "http1" | "garbage", { serves }: Way): boolean {
+function isServed(kind: "http2" | "http1" | "garbage", { serves }: ConnectionSetup): boolean {
   if (serves === "metrics") return kind === "http1";
   return kind !== "http1" || serves !== "grpc";
 }

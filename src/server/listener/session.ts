@@ -72,7 +72,7 @@ export const defaultSessionLimits: SessionLimits = {
 /** A turn sends parts until they reach this size. */
 const turnBytesMin = 32_768;
 
-/** Shared by all clients of a door. */
+/** Shared by all clients of a server. */
 export interface SessionHost {
   requestFlush(): void;
   /** Receives an error that is not a refusal, thrown by a method. */

@@ -121,7 +121,7 @@ test("bad peer: without, or with a wrong certificate it is kept out", { skip }, 
     {
       why: "another issuer's",
       called,
-      calledSays: /not good: \w*SIGNATURE/,
+      calledSays: /failed to verify client certificate: \w*SIGNATURE/,
       caller: { ...files(foreign.issue("one")), trustedCaFile },
     },
     {
