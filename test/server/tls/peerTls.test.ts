@@ -232,7 +232,7 @@ test("certificates are read again when their files change, on both sides", { ski
   put(later);
   called.removePeer(one);
   called.setPeer(one, "https://127.0.0.1:1");
-  await turnsUntil(() => said.called.some((line) => /again/.test(line)), "it is noticed");
+  await turnsUntil(() => said.called.some((line) => /reloaded/.test(line)), "it is noticed");
   await turnsUntil(() => called.connected(one) && caller.connected(two), "with the second");
   assert.equal(await shownBy(url), "live1");
 });
