@@ -3,7 +3,7 @@
 import { isIPv4 } from "node:net";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
 import type { AccessRules } from "../gateway/access.ts";
-import type { DoorRules, Listener } from "../listener/listener.ts";
+import type { Listener, ListenerRules } from "../listener/listener.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
 import type { Address } from "./address.ts";
 import { type Bound, bindEvery } from "./bindEvery.ts";
@@ -21,7 +21,7 @@ export async function bindClientListeners(
   const { more = [] } = door;
   const addresses = more.flatMap(({ at }) => ("path" in at ? [] : [at.host]));
   const tls = tlsOf([listen.host, ...addresses], door);
-  const rulesOf = (secure: boolean, serves: ListenerMode["serves"]): DoorRules => {
+  const rulesOf = (secure: boolean, serves: ListenerMode["serves"]): ListenerRules => {
     if (!secure) return { serves };
     if (tls === undefined) throw new RangeError("TLS without a certificate");
     return { serves, tls };
@@ -77,7 +77,7 @@ export function accessOf({
   return { cors, hostWhitelist };
 }
 
-function tlsOf(hosts: readonly string[], { tls }: ClientListeners): DoorRules["tls"] {
+function tlsOf(hosts: readonly string[], { tls }: ClientListeners): ListenerRules["tls"] {
   if (tls === undefined || !("auto" in tls) || tls.own !== undefined) return tls;
   const names = new Set([...hosts, "localhost", "127.0.0.1", "::1"]);
   return { ...tls, own: makeCertificate([...names], Date.now(), tls.validYears) };

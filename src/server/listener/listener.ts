@@ -56,7 +56,7 @@ export interface UnixAddress {
 }
 
 /** What one address serves. */
-export interface DoorRules {
+export interface ListenerRules {
   /** With it, only TLS is accepted; missing: only plain text. */
   readonly tls?: ServerTlsSettings | AutoTls;
   /**
@@ -108,7 +108,7 @@ export class Listener {
    * @returns the bound address.
    * @throws the system's error, such as EADDRINUSE, or an error for unusable certificates.
    */
-  async listen(address: ListenAddress, rules: DoorRules = {}): Promise<BoundAddress> {
+  async listen(address: ListenAddress, rules: ListenerRules = {}): Promise<BoundAddress> {
     const server = await this.#listen(address, rules);
     const bound = server.address() as AddressInfo;
     const close = async (): Promise<void> => {
@@ -123,11 +123,11 @@ export class Listener {
    * The same for a unix socket. The caller must first remove a socket file that is no longer in
    * use.
    */
-  async listenUnix(address: UnixAddress, rules: DoorRules = {}): Promise<void> {
+  async listenUnix(address: UnixAddress, rules: ListenerRules = {}): Promise<void> {
     await this.#listen(address, rules);
   }
 
-  async #listen(address: ListenAddress | UnixAddress, rules: DoorRules): Promise<Server> {
+  async #listen(address: ListenAddress | UnixAddress, rules: ListenerRules): Promise<Server> {
     const { serves = "all" } = rules;
     const secure =
       rules.tls &&

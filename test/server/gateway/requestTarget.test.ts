@@ -7,14 +7,14 @@ import type { AccessRules } from "../../../src/server/gateway/access.ts";
 import { textPage } from "../../../src/server/gateway/pages.ts";
 import { cleanPath, readTarget } from "../../../src/server/gateway/requestTarget.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
-import { type DoorRules, Listener } from "../../../src/server/listener/listener.ts";
+import { Listener, type ListenerRules } from "../../../src/server/listener/listener.ts";
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Raw } from "../../support/rawConnection.ts";
 
 async function openDoor(
   t: TestContext,
-  { rules = {}, access }: { readonly rules?: DoorRules; readonly access?: AccessRules } = {},
+  { rules = {}, access }: { readonly rules?: ListenerRules; readonly access?: AccessRules } = {},
 ): Promise<number> {
   const answer = encodeMessage("PutResponse", { header: { revision: 5 } });
   const methods: MethodTable = {

@@ -17,9 +17,9 @@ import type { LogFields } from "../../../src/base/ports.ts";
 import type { MethodTable, UnaryCall } from "../../../src/server/api/call.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import {
-  type DoorRules,
   Listener,
   type ListenerOptions,
+  type ListenerRules,
 } from "../../../src/server/listener/listener.ts";
 import { opensslCiphers } from "../../../src/server/tls/cipherSuites.ts";
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
@@ -42,7 +42,7 @@ function openListener(t: TestContext, options: ListenerOptions = {}): Listener {
   return listener;
 }
 
-async function portOf(listener: Listener, rules: DoorRules): Promise<number> {
+async function portOf(listener: Listener, rules: ListenerRules): Promise<number> {
   return (await listener.listen({ host: "127.0.0.1", port: 0 }, rules)).port;
 }
 
