@@ -1,182 +1,246 @@
-// The commands of the benchmark: verbs of load, parts of the path, the whole table, and comparing files.
+// The commands of `quorlet bench`.
 import { writeFileSync } from "node:fs";
-import { Command } from "commander";
+import { Argument, Command, Option } from "commander";
+import { parseDuration } from "../src/base/duration.ts";
 import { tuneThreads } from "../src/base/system.ts";
-import { addBeside } from "./beside/beside.ts";
+import { runInProcess } from "../src/cli/process.ts";
+import { type CapacityOptions, runCapacity } from "./capacity.ts";
 import { addCatchUp } from "./catchUp/command.ts";
 import { compareFiles, readResults } from "./compare.ts";
-import { machineFacts } from "./measure/machine.ts";
+import { addFailover } from "./failover/command.ts";
+import { addInterference } from "./interference/command.ts";
+import { handleInterrupts, interrupted, reportError } from "./interrupt.ts";
 import {
   type ApplyOptions,
   applyFlags,
   type BenchOptions,
+  clusterFlags,
+  comparisonFlags,
   count,
-  type LoadVerb,
+  type LoadKind,
   loadFlags,
-  loadVerbs,
+  outputFlags,
+  requestCommands,
+  requestFlags,
+  thresholdFlags,
 } from "./options.ts";
-import { comparisons, losses, sidesOf } from "./pairs.ts";
 import { applyInThread } from "./path/applyPool.ts";
 import { runPipeline } from "./path/pipeline.ts";
 import { htmlReport } from "./report/html.ts";
+import { reportResults } from "./report/output.ts";
 import { ratioPicture } from "./report/picture.ts";
-import { comparisonLines, machineLine, textLines } from "./report/table.ts";
-import type { BenchResult } from "./result.ts";
-import { Contest } from "./rounds.ts";
+import type { OnResult } from "./result.ts";
 import { addScale } from "./scale/scale.ts";
-import { runSuite, type SuiteOptions } from "./suite.ts";
+import { Session } from "./session.ts";
+import { runHeadline, runSuite, type SuiteOptions } from "./suite.ts";
+import {
+  existingClusterFlags,
+  redactedCommand,
+  resolveConnection,
+} from "./targets/connectionFlags.ts";
+import { builtInWorkloads } from "./workloads/builtIn.ts";
+import { loadWorkload } from "./workloads/file.ts";
 
-type Output = Pick<BenchOptions, "json" | "report" | "lossMax">;
+const introduction = `Benchmark Quorlet or any server with the etcd v3 API. For example:
 
-/** @param args behind the command's name. */
-export async function runBenchCommand(args: readonly string[], name = "bench"): Promise<void> {
-  // As `quorlet dev` does for its members: threads started from here on.
+  quorlet bench headline --peer etcd
+  quorlet bench run --workload kubernetes --duration 30s
+  quorlet bench capacity --p99 10ms --endpoints HOST:2379`;
+
+/** @param args the arguments after `bench`. */
+export async function runBenchCommand(args: readonly string[]): Promise<void> {
+  // Applies to threads started later, as in `quorlet dev`.
   tuneThreads();
+  using _ = handleInterrupts();
   try {
-    await benchCommand(name).parseAsync(args, { from: "user" });
+    await benchCommand(redactedCommand(args)).parseAsync(args, { from: "user" });
   } catch (error) {
-    console.error(error instanceof Error ? error.message : error);
-    process.exitCode = 1;
+    if (interrupted.aborted) return;
+    reportError(error);
+    // A failed setup may have left connections or servers open.
+    process.stdout.write("", () => process.exit(1));
   }
 }
 
-function benchCommand(name: string): Command {
-  const program = new Command(name)
-    .description("Load on a key-value cluster, and what it costs.")
-    .helpCommand(false);
-  for (const verb of loadVerbs) addLoad(program, verb);
-  addSuite(program);
-  addPath(program);
-  addScale(program);
-  addBeside(program);
+function benchCommand(commandLine: string): Command {
+  const program = new Command("quorlet bench")
+    .description(introduction)
+    .helpCommand(false)
+    .configureHelp({ subcommandTerm: (command) => command.name() })
+    .hook("preAction", (_, command) => resolveConnection(command));
+  const add = <Options extends ApplyOptions | BenchOptions>(
+    name: string,
+    description: string,
+    flags: readonly Option[],
+    run: (options: Options, onResult: OnResult) => Promise<void>,
+  ): void => {
+    const command = program.command(name).description(description);
+    for (const flag of flags) command.addOption(flag);
+    command.action((options: Options) =>
+      reportResults({ name, commandLine }, options, (onResult) => run(options, onResult)),
+    );
+  };
+  const runLoad = (kind: LoadKind) => async (options: BenchOptions, onResult: OnResult) => {
+    await using session = new Session(withDefaults(options));
+    await session.alternate(kind, withDefaults(options), onResult);
+  };
+  const workload = new Option(
+    "--workload <name|file>",
+    "a name from `bench workloads`, or a YAML file",
+  )
+    .argParser(loadWorkload)
+    .default(loadWorkload("ycsb-a"), "ycsb-a");
+  const only = new Option("--only <text>", "run only the rows whose name contains this text");
+
+  program.commandsGroup("Main commands:");
+  add(
+    "headline",
+    "reproduce the README's results in about five minutes",
+    [
+      only,
+      ...timedFlags(
+        { duration: "5s", rounds: 2, transport: "ws", label: "quorlet" },
+        "clients conns rate embedded memory",
+      ),
+    ],
+    (options: SuiteOptions, onResult) => runHeadline(withDefaults(options), onResult),
+  );
+  add(
+    "run",
+    "run a workload and report latency per operation",
+    [workload, ...timedFlags({ duration: "30s", "warmup-time": "3s" })],
+    runLoad("run"),
+  );
+  add(
+    "capacity",
+    "find the highest throughput that meets a latency target",
+    [
+      workload,
+      count("--steps <n>", "maximum number of rates to try", 10),
+      ...timedFlags(
+        { duration: "5s", "warmup-time": "5s", p99: "10ms" },
+        "rate rounds loss-max profile",
+      ),
+    ],
+    (options: CapacityOptions, onResult) => runCapacity(withDefaults(options), onResult),
+  );
+  addFailover(program, commandLine);
+  addWorkloads(program);
+
+  program.commandsGroup("Single request types:");
+  for (const [kind, text] of Object.entries(requestCommands) as [LoadKind, string][])
+    add(kind, text, allFlags(kind), runLoad(kind));
+
+  program.commandsGroup("Result files:");
+  addResultCommands(program);
+
+  program.commandsGroup("Specialized measurements:");
+  add(
+    "suite",
+    "run the headline rows and many more",
+    [
+      only,
+      count("--scale <n>", "multiply the length of each run", 1),
+      count("--start-keys <n>", "keys for the restart rows; 0 omits them", 10_000_000, 0),
+      ...allFlags("put"),
+    ],
+    runSuite,
+  );
+  addInterference(program);
   addCatchUp(program);
+  addScale(program);
+  add(
+    "apply",
+    "measure the state machine without network or log",
+    applyFlags(),
+    async (options: ApplyOptions, onResult) => {
+      for (let round = 0; round < options.rounds; round++)
+        onResult(await applyInThread(options, round));
+    },
+  );
+  const unsupported = ["duration", "warmup-time", "tls", "auth", "rtt"];
+  add(
+    "pipeline",
+    "measure replication and storage without client connections",
+    allFlags("put").filter((flag) => !unsupported.includes(flag.name())),
+    async ({ connection: _, ...options }: BenchOptions, onResult) =>
+      onResult(await runPipeline(options, 0)),
+  );
   program
-    .command("compare <first> <second>")
-    .description("rows that two files of JSON lines share, run by run")
-    .action((first: string, second: string) => print(compareFiles(first, second)));
-  program
-    .command("draw <files...>")
-    .description("a page with drawings from files of JSON lines")
-    .option("--report <file.html>", "where")
-    .option("--picture <file.svg>", "the comparison alone, as a picture")
-    .action((files: readonly string[], options: { report?: string; picture?: string }) => {
-      const results = files.flatMap(readResults);
-      const { report, picture } = options;
-      if (report === undefined && picture === undefined)
-        throw new Error("draw where? --report FILE.html or --picture FILE.svg");
-      if (report !== undefined) write(report, results);
-      if (picture !== undefined) writeFileSync(picture, ratioPicture(results));
-    });
+    .command("check")
+    .description("same as `quorlet check`")
+    .helpOption(false)
+    .allowUnknownOption()
+    .argument("[args...]")
+    .action((args: string[]) => runInProcess({ tool: "quorlet", args: ["check", ...args] }));
   return program;
 }
 
-function addLoad(program: Command, verb: LoadVerb): void {
-  const command = program.command(verb).description(descriptions[verb]);
-  for (const flag of loadFlags(verb)) command.addOption(flag);
-  command.action(
-    async (options: BenchOptions) =>
-      await measure(options, async (onResult) => {
-        await using contest = new Contest(options, onResult);
-        await contest.play(verb, options);
-      }),
-  );
+function allFlags(kind: LoadKind): readonly Option[] {
+  return [
+    ...loadFlags(kind),
+    ...(kind === "run" ? [] : requestFlags()),
+    ...thresholdFlags(),
+    ...existingClusterFlags(),
+    ...clusterFlags(),
+    ...comparisonFlags(),
+    ...outputFlags(),
+  ];
 }
 
-const descriptions: Readonly<Record<LoadVerb, string>> = {
-  put: "one key each",
-  range: "one key each, or --prefix for many; linearizable or --serializable",
-  "txn-put": "puts in transactions",
-  "txn-mixed": "reads and puts, each in a transaction",
-  mixed: "reads and puts",
-  stm: "read, then write what nobody changed meanwhile",
-  watch: "events at watchers, with puts in a closed loop",
-  "watch-latency": "events at watchers, with puts at a fixed rate",
-  "lease-keepalive": "renewals of leases, a stream for each client",
-};
-
-function addSuite(program: Command): void {
-  const command = program.command("suite").description("the whole table, row by row");
-  for (const flag of loadFlags("put")) command.addOption(flag);
-  command
-    .addOption(count("--scale <n>", "times the operations of each row", 1))
-    .addOption(
-      count(
-        "--start-keys <n>",
-        "keys of the member that starts again; 0: no such row",
-        10_000_000,
-        0,
-      ),
-    )
-    .option("--only <text>", "rows whose name contains it");
-  command.action(
-    async (options: SuiteOptions) =>
-      await measure(options, (onResult) => runSuite(options, onResult)),
-  );
+/** The flags of a command whose runs last a fixed time. */
+function timedFlags(
+  defaults: Readonly<Record<string, string | number>>,
+  without = "",
+): readonly Option[] {
+  const omitted = `total warmup client go-client ${without}`.split(" ");
+  return allFlags("run")
+    .filter((flag) => !omitted.includes(flag.name()))
+    .map((flag) => {
+      const value = defaults[flag.name()];
+      return value === undefined
+        ? flag
+        : flag.default(parseDuration(`${value}`) ?? value, `${value}`);
+    });
 }
 
-function addPath(program: Command): void {
-  const apply = program
-    .command("apply")
-    .description("encoded commands into the state machine of one member; no network, no log");
-  for (const flag of applyFlags()) apply.addOption(flag);
-  apply.action(
-    async (options: ApplyOptions) =>
-      await rounds(options, (round) => applyInThread(options, round)),
-  );
-  const pipeline = program
-    .command("pipeline")
-    .description("propose, durable on a majority, applied, answered; without a door");
-  for (const flag of loadFlags("pipeline")) pipeline.addOption(flag);
-  pipeline.action(
-    async (options: BenchOptions) =>
-      await rounds({ ...options, rounds: 1 }, (round) => runPipeline(options, round)),
-  );
+/** Adds the default values of the flags that a command omits. */
+function withDefaults<Options extends BenchOptions>(options: Options): Options {
+  const defaults = allFlags("put").map((flag) => [flag.attributeName(), flag.defaultValue]);
+  return { ...Object.fromEntries(defaults), ...options };
 }
 
-async function rounds(
-  options: Output & { readonly rounds: number },
-  run: (round: number) => Promise<BenchResult>,
-): Promise<void> {
-  await measure(options, async (onResult) => {
-    for (let round = 0; round < options.rounds; round++) onResult(await run(round));
-  });
+function addWorkloads(program: Command): void {
+  const names = [...builtInWorkloads.keys()];
+  const line = (name: string) => `${name.padEnd(13)}${loadWorkload(name).description}\n`;
+  program
+    .command("workloads")
+    .description("list the built-in workloads, or print one as YAML")
+    .addArgument(new Argument("[name]", "workload to print").choices(names))
+    .action(
+      (name = "") =>
+        void process.stdout.write(builtInWorkloads.get(name) ?? names.map(line).join("")),
+    );
 }
 
-/** Prints each result as it comes, and the comparison at the end. */
-async function measure(
-  options: Output,
-  run: (onResult: (result: BenchResult) => void) => Promise<void>,
-): Promise<void> {
-  begin(options);
-  const results: BenchResult[] = [];
-  await run((result) => {
-    results.push(result);
-    show(options, result);
-  });
-  end(options, results);
-}
-
-function begin({ json }: Output): void {
-  if (!json) console.log(machineLine(machineFacts()));
-}
-
-function show({ json }: Output, result: BenchResult): void {
-  print(json ? [JSON.stringify(result)] : textLines(result));
-  if (Object.keys(result.errors).length > 0) process.exitCode = 1;
-}
-
-function end({ json, report, lossMax = 0 }: Output, results: readonly BenchResult[]): void {
-  const [first = [], second = []] = sidesOf(results);
-  if (!json && second.length > 0) print(["", ...comparisonLines(comparisons(first, second))]);
-  if (report !== undefined) write(report, results);
-  const lost = lossMax > 0 ? losses(comparisons(first, second), lossMax) : [];
-  if (lost.length > 0) throw new Error(lost.join("\n"));
-}
-
-function write(file: string, results: readonly BenchResult[]): void {
-  writeFileSync(file, htmlReport(results, `quorlet bench ${process.argv.slice(2).join(" ")}`));
-}
-
-function print(lines: readonly string[]): void {
-  for (const line of lines) console.log(line);
+function addResultCommands(program: Command): void {
+  program
+    .command("compare <first> <second>")
+    .description("compare two files written with --json or --out")
+    .action((first: string, second: string) => console.log(compareFiles(first, second).join("\n")));
+  program
+    .command("draw <files...>")
+    .description("create an HTML report or a chart from result files")
+    .option("--report <file.html>", "write an HTML report")
+    .option("--picture <file.svg>", "write the comparison chart")
+    .action(
+      (files: readonly string[], { report, picture }: { report?: string; picture?: string }) => {
+        if (report === undefined && picture === undefined)
+          throw new Error("draw requires --report FILE.html or --picture FILE.svg");
+        const results = files.flatMap(readResults);
+        if (report !== undefined)
+          writeFileSync(report, htmlReport(results, results[0]?.command ?? ""));
+        if (picture !== undefined) writeFileSync(picture, ratioPicture(results));
+      },
+    );
 }

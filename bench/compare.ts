@@ -1,28 +1,36 @@
-// Two files of JSON lines, as --json prints them, beside one another.
+// Reads and compares result files.
 import { readFileSync } from "node:fs";
-import { comparisons } from "./pairs.ts";
-import { comparisonLines } from "./report/table.ts";
+import { comparisons, sidesOf } from "./pairs.ts";
+import { comparisonTables } from "./report/summaryTables.ts";
+import { textTable } from "./report/table.ts";
 import type { BenchResult } from "./result.ts";
 
 /** The n-th run of a row in one file meets the n-th in the other, whatever the sides are called. */
 export function compareFiles(first: string, second: string): readonly string[] {
-  return comparisonLines(comparisons(readResults(first), readResults(second)));
+  // A file that holds a comparison contributes its first side.
+  const [a = [], b = []] = [first, second].map(
+    (file) => sidesOf(readResults(file).filter(({ section }) => !section))[0],
+  );
+  const rows = comparisons(a, b);
+  return rows.length === 0
+    ? ["the files have no row in common"]
+    : comparisonTables(rows).flatMap(textTable);
 }
 
-/** @throws with file and line for what is no result. */
+/** @throws with file and line if a line is not a result. */
 export function readResults(file: string): readonly BenchResult[] {
   const lines = readFileSync(file, "utf8").split("\n");
   return lines.flatMap((line, i) => {
     if (line.trim() === "") return [];
     const result = parsed(line);
-    if (!isResult(result)) throw new Error(`${file}:${i + 1} is no result of --json`);
+    if (!isResult(result)) throw new Error(`${file}:${i + 1} is not a result written by --json`);
     return [result];
   });
 }
 
 function parsed(line: string): unknown {
   try {
-    return JSON.parse(line);
+    return JSON.parse(line.trim());
   } catch {
     return undefined;
   }

@@ -1,4 +1,4 @@
-// npm run bench -- VERB [flags]; `quorlet bench` is the same for users of the package.
+// Entry point of `npm run bench`, which is the same as `quorlet bench`.
 import { runBenchCommand } from "./cli.ts";
 
 await runBenchCommand(process.argv.slice(2));

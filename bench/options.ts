@@ -1,215 +1,271 @@
-// What a benchmark is asked to do: flags as etcd's own benchmark has them, all numbers checked.
+// The benchmark's options. Flags that etcd's benchmark tool also has keep its names.
 import { InvalidArgumentError, Option } from "commander";
+import { parseDuration } from "../src/base/duration.ts";
+import type { Credentials } from "../src/client/connection/channel.ts";
+import type { Access } from "./load/grpcConnection.ts";
+import type { Workload } from "./workloads/workload.ts";
 
-/** Load on a cluster, from outside. */
-export const loadVerbs = [
-  ...(["put", "range", "txn-put", "txn-mixed", "mixed", "stm"] as const),
-  ...(["watch", "watch-latency", "lease-keepalive"] as const),
-] as const;
-export type LoadVerb = (typeof loadVerbs)[number];
-/** Parts of the path of a put, in this process, without a network. */
-export const pathVerbs = ["apply", "pipeline"] as const;
-export type PathVerb = (typeof pathVerbs)[number];
-export type Verb = LoadVerb | PathVerb | "start";
+/** The commands that send one kind of request, with their descriptions. */
+export const requestCommands = {
+  put: "write single keys",
+  range: "read single keys, or ranges with --prefix",
+  "txn-put": "write keys in transactions",
+  "txn-mixed": "read and write keys in transactions",
+  mixed: "read and write single keys",
+  stm: "run optimistic read-modify-write transactions",
+  watch: "measure watch throughput",
+  "watch-latency": "measure watch latency at a fixed write rate",
+  "lease-keepalive": "renew leases",
+} as const;
+export type LoadKind = keyof typeof requestCommands | "run";
 
-/** The numbers that shape an operation. */
+/** Defines the operations. The flags' help describes each field. */
 export interface ScenarioOptions {
+  /** Replaces all other fields. */
+  readonly workload?: Workload;
   readonly keySize: number;
   readonly valSize: number;
   readonly keySpace: number;
-  /** put: how keys begin, if not with bytes of no meaning. */
-  readonly keyPrefix?: string;
-  /** Keys in order instead of at random. */
   readonly sequential: boolean;
   readonly serializable: boolean;
-  /** range: `limit` keys from a random one on. */
   readonly prefix: boolean;
   readonly limit: number;
-  /** mixed, txn-mixed: reads for each write. */
   readonly reads: number;
-  /** txn-put: puts in each; stm: keys read and written in each. */
   readonly txnOps: number;
-  /** txn-put: behind a compare that holds. */
   readonly compare: boolean;
   readonly watchers: number;
-  /** Watch streams on each connection. */
   readonly streams: number;
 }
 
-export interface BenchOptions extends ScenarioOptions {
-  /** Closed-loop callers, spread over the connections; with a rate the calls under way at most. */
-  readonly clients: number;
-  readonly conns: number;
-  /** Measured operations. */
-  readonly total: number;
-  /** Operations before them. */
-  readonly warmup: number;
-  /** Operations per second, all generators together; 0: as fast as the callers get answers. */
-  readonly rate: number;
-  readonly seed: number;
-  /** Threads that make the load. */
-  readonly generators: number;
-  /** Empty: a cluster of our own. */
-  readonly endpoints: readonly string[];
-  /** Processes of a foreign cluster, whose CPU time is counted. */
-  readonly pids: readonly number[];
+/** For a cluster that the benchmark starts. */
+export interface ClusterOptions {
   readonly members: number;
-  readonly memory: boolean;
-  readonly durable: boolean;
+  readonly memory?: boolean;
   readonly dataDir?: string;
-  readonly embedded: boolean;
-  /** How the members of an own cluster talk: threads of one process, or processes over WebSocket. */
-  readonly transport: "port" | "ws";
-  /** Whose calls: our own generator's over gRPC, or over WebSockets by the typed client, which asks the leader; the stock Go client's. */
-  readonly client: "node" | "ws" | "go";
-  readonly goClient?: string;
-  /** The other side of a comparison; see targets/openTarget.ts. */
-  readonly peer?: string;
-  readonly against: readonly string[];
-  readonly againstPids: readonly number[];
-  readonly againstLabel: string;
-  readonly rounds: number;
-  readonly lossMax?: number;
-  readonly profile?: boolean;
-  readonly json: boolean;
-  readonly report?: string;
-  readonly label?: string;
+  /** Threads of one process (the default), or separate processes connected by WebSockets. */
+  readonly transport?: "port" | "ws";
+  readonly tls?: boolean;
+  readonly auth?: boolean;
+  /** Milliseconds. */
+  readonly rtt?: number;
 }
 
-export interface ApplyOptions extends Pick<BenchOptions, "seed" | "json" | "report" | "rounds"> {
+export interface ConnectionSettings {
+  readonly access: Access;
+  readonly credentials?: Credentials | undefined;
+}
+
+export interface TargetOptions extends ClusterOptions {
+  readonly embedded?: boolean;
+  readonly client?: "node" | "ws" | "go";
+  readonly label?: string;
+  /** Of an existing cluster. */
+  readonly endpoints?: readonly string[];
+  readonly connection: ConnectionSettings;
+  readonly pids?: readonly number[];
+  readonly keyPrefix?: string;
+  readonly compact?: boolean;
+  readonly peer?: string;
+  readonly against?: readonly string[];
+  readonly againstPids?: readonly number[];
+  readonly againstLabel?: string;
+}
+
+export interface OutputOptions {
+  readonly json?: boolean;
+  readonly report?: string;
+  readonly out?: string;
+}
+
+export interface Thresholds {
+  /** Milliseconds. */
+  readonly p99?: number;
+  readonly minRate?: number;
+  readonly lossMax?: number;
+}
+
+export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOptions, Thresholds {
+  readonly clients: number;
+  readonly conns: number;
+  /** Operations, unless the corresponding duration in milliseconds is set. */
   readonly total: number;
+  readonly warmup: number;
+  readonly duration?: number | undefined;
+  readonly warmupTime?: number | undefined;
+  /** Operations per second; 0: closed loop. */
+  readonly rate: number;
+  readonly seed: number;
+  readonly generators: number;
+  readonly goClient?: string;
+  readonly rounds: number;
+  readonly profile?: boolean;
+}
+
+export interface ApplyOptions
+  extends OutputOptions,
+    Pick<
+      BenchOptions,
+      "seed" | "rounds" | "total" | "keySize" | "valSize" | "keySpace" | "dataDir"
+    > {
   readonly batch: number;
-  readonly keySize: number;
-  readonly valSize: number;
-  readonly keySpace: number;
   readonly newKeys: boolean;
   readonly store: "none" | "memory" | "lmdb";
   readonly wanted: boolean;
-  readonly dataDir?: string;
 }
 
-/** The flags of every verb that loads a cluster; most have a meaning for all. */
-export function loadFlags(verb: Verb): readonly Option[] {
-  return [
-    count("--clients <n>", "callers, each waiting for its answer", 100),
-    count("--conns <n>", "connections", 10),
-    count("--total <n>", "measured operations", verb === "watch-latency" ? 2_000 : 20_000),
-    count("--warmup <n>", "operations before them", verb.startsWith("watch") ? 0 : 2_000, 0),
-    rate(verb === "watch-latency" ? 100 : 0),
-    ...shapeFlags(),
-    count("--seed <n>", "of the key order", 1, 0),
-    count("--generators <n>", "threads that make the load", 1),
-    ...targetFlags(),
-    ...compareFlags(),
-    new Option("--json", "JSON lines instead of tables").default(false),
-    new Option("--report <file.html>", "writes one page with drawings"),
-    new Option("--label <text>", "name in the report; default: what is loaded"),
-  ];
-}
+export const clientsMax = 100_000;
+const durationMsMax = 86_400_000;
 
-function shapeFlags(): readonly Option[] {
-  return [
-    count("--key-size <bytes>", "key length, from 8", 8, 8),
-    count("--val-size <bytes>", "value length", 256, 0),
-    count("--key-space <n>", "different keys", 10_000),
-    new Option("--sequential", "keys in order instead of at random").default(false),
-    new Option("--serializable", "local reads").default(false),
-    new Option("--prefix", "range: --limit keys from a random one on").default(false),
-    count("--limit <n>", "with --prefix: keys in an answer", 100),
-    count("--reads <n>", "mixed, txn-mixed: reads for each write", 4, 0),
-    count("--txn-ops <n>", "txn-put: puts in each; stm: keys in each", 1),
-    new Option("--compare", "txn-put: behind a compare that holds").default(false),
-    count("--watchers <n>", "watch: watchers, all of one key", 100),
-    count("--streams <n>", "watch: streams on each connection", 1),
-  ];
-}
-
-function targetFlags(): readonly Option[] {
-  return [
-    list("--endpoints <list>", "host:port of a running cluster, comma separated"),
-    pidList("--pids <list>", "its processes, whose CPU time is counted"),
-    count("--members <n>", "members of the own cluster", 3),
-    new Option("--memory", "no disk in the own cluster").default(false).conflicts("durable"),
-    new Option("--durable", "on disk (the default)").default(false),
-    new Option("--data-dir <path>", "folder for the own cluster; default: a temporary one"),
-    new Option("--embedded", "through message ports instead of sockets").default(false),
-    new Option("--transport <kind>", "own members: threads (port) or processes (ws)")
-      .choices(["port", "ws"])
-      .default("port"),
-    new Option(
-      "--client <kind>",
-      "our own generator over gRPC or WebSockets, or the stock Go client",
-    )
+export function loadFlags(kind: LoadKind): readonly Option[] {
+  return inGroup("Load:", [
+    count("--clients <n>", "concurrent operations", 100, 1, clientsMax),
+    count("--conns <n>", "connections", 10, 1, clientsMax),
+    count("--total <n>", "operations to measure", kind === "watch-latency" ? 2_000 : 20_000),
+    duration("--duration <time>", "length of each run").conflicts("total"),
+    count("--warmup <n>", "warm-up operations", kind.startsWith("watch") ? 0 : 2_000, 0),
+    duration("--warmup-time <time>", "length of the warm-up", 0).conflicts("warmup"),
+    count(
+      "--rate <n>",
+      "operations per second; 0 for no limit",
+      kind === "watch-latency" ? 100 : 0,
+      0,
+    ),
+    count("--seed <n>", "random seed", 1, 0),
+    count("--generators <n>", "load generator threads", 1, 1, 256),
+    new Option("--client <kind>", "built-in gRPC, WebSocket, or etcd's Go client")
       .choices(["node", "ws", "go"])
       .default("node"),
-    new Option("--go-client <path>", "load generator of --client go").env("QUORLET_GO_CLIENT"),
-  ];
+    new Option("--go-client <path>", "binary for --client go").env("QUORLET_GO_CLIENT"),
+    new Option("--profile", "profile the servers with Linux perf").conflicts(["peer", "against"]),
+  ]);
 }
 
-function compareFlags(): readonly Option[] {
-  return [
+export function requestFlags(): readonly Option[] {
+  return inGroup("Requests:", [
+    count("--key-size <bytes>", "key size, excluding the run's prefix", 8, 8, 1 << 20),
+    count("--val-size <bytes>", "value size", 256, 0, 1 << 28),
+    count("--key-space <n>", "number of distinct keys", 10_000),
+    toggle("--sequential", "use keys in order instead of at random"),
+    toggle("--serializable", "use serializable (local) reads"),
+    toggle("--prefix", "read --limit consecutive keys"),
+    count("--limit <n>", "keys per read with --prefix", 100),
+    count("--reads <n>", "mixed, txn-mixed: reads per write", 4, 0),
+    count("--txn-ops <n>", "txn-put, stm: keys per transaction", 1),
+    toggle("--compare", "txn-put: add a comparison that always succeeds"),
+    count("--watchers <n>", "watch: watchers of the key", 100),
+    count("--streams <n>", "watch: streams per connection", 1),
+  ]);
+}
+
+export function clusterFlags(): readonly Option[] {
+  const processes = { transport: "ws" };
+  return inGroup("New cluster (the default):", [
+    count("--members <n>", "number of members", 3),
+    new Option("--transport <kind>", "run members as threads (port) or processes (ws)")
+      .choices(["port", "ws"])
+      .default("port"),
+    new Option("--tls", "use TLS for clients and peers").implies(processes),
+    new Option("--auth", "enable authentication and run as a non-root user"),
+    duration("--rtt <time>", "round-trip time between members, such as 80ms", 0).implies(processes),
+    new Option("--data-dir <path>", "data directory (default: a temporary one)"),
+    toggle("--memory", "keep data in memory only").conflicts("durable"),
+    toggle("--durable", "keep data on disk").hideHelp(),
+    toggle("--embedded", "run the cluster in this process, without sockets"),
+  ]);
+}
+
+export function comparisonFlags(): readonly Option[] {
+  return inGroup("Comparison:", [
     new Option(
       "--peer <kind>",
-      "starts a cluster of the same size, loaded in turn: etcd[=path], zookeeper[=folder of jars], commit[=revision] or users",
+      "also start and measure etcd[=PATH], zookeeper[=DIR], commit[=REVISION], build=DIR, or users (Quorlet with authentication)",
     ),
-    list("--against <list>", "host:port of another cluster, loaded in turn"),
-    pidList("--against-pids <list>", "its processes"),
-    new Option("--against-label <text>", "its name in the report").default("the other"),
-    count("--rounds <n>", "turns of each", 3),
-    new Option("--profile", "say where the servers' CPU time goes; needs Linux's perf"),
-    count(
-      "--loss-max <percent>",
-      "fail if a call costs more CPU than the peer's by this much; 0: never",
-      0,
-      0,
+    new Option("--against <list>", "also measure the cluster at these endpoints").argParser(
+      (text) => text.split(","),
     ),
-  ];
+    pidList("--against-pids <list>", "process IDs of that cluster"),
+    new Option("--against-label <text>", "name of that cluster").default("the other"),
+    count("--rounds <n>", "alternating runs per cluster", 3),
+  ]);
 }
 
-/** `apply`: encoded commands into state machine and store. */
+export function thresholdFlags(): readonly Option[] {
+  return inGroup("Thresholds (exit code 1 if one is not met):", [
+    duration("--p99 <time>", "maximum 99th percentile latency, such as 10ms"),
+    count("--min-rate <n>", "minimum operations per second", undefined),
+    count("--loss-max <percent>", "maximum CPU per operation above the peer's", undefined, 0),
+  ]);
+}
+
+export function outputFlags(): readonly Option[] {
+  return inGroup("Output:", [
+    new Option("--json", "print JSON lines instead of tables"),
+    new Option("--report <file.html>", "write an HTML report"),
+    new Option("--out <dir>", "write the results, tables, chart and report there"),
+    new Option("--label <text>", "name of the cluster in the results"),
+  ]);
+}
+
 export function applyFlags(): readonly Option[] {
   return [
-    count("--total <n>", "measured puts", 1_000_000),
-    count("--batch <n>", "puts in an entry", 100),
-    count("--key-size <bytes>", "key length, from 8", 8, 8),
-    count("--val-size <bytes>", "value length", 32, 0),
-    count("--key-space <n>", "keys that exist before", 10_000),
-    new Option("--new-keys", "every put makes a new key, at random").default(false),
-    new Option("--store <kind>", "what is behind: lmdb, memory, or none: batches are thrown away")
+    count("--total <n>", "puts to measure", 1_000_000),
+    count("--batch <n>", "puts per log entry", 100),
+    count("--key-size <bytes>", "key size", 8, 8),
+    count("--val-size <bytes>", "value size", 32, 0),
+    count("--key-space <n>", "number of existing keys", 10_000),
+    toggle("--new-keys", "create a random new key with every put"),
+    new Option("--store <kind>", "storage backend; none discards the writes")
       .choices(["none", "memory", "lmdb"])
       .default("memory"),
-    new Option("--wanted", "make the outcomes, as the member does that took the calls").default(
-      false,
-    ),
-    new Option("--data-dir <path>", "folder of the store; default: a temporary one"),
-    count("--seed <n>", "of the key order", 1, 0),
-    count("--rounds <n>", "times", 1),
-    new Option("--json", "JSON lines instead of tables").default(false),
-    new Option("--report <file.html>", "writes one page with drawings"),
+    toggle("--wanted", "also build the responses"),
+    new Option("--data-dir <path>", "data directory (default: a temporary one)"),
+    count("--seed <n>", "random seed", 1, 0),
+    count("--rounds <n>", "number of runs", 1),
+    ...only(outputFlags(), "json report out"),
   ];
 }
 
-export function count(flags: string, text: string, preset: number, min = 1): Option {
-  return new Option(flags, text).default(preset).argParser((value) => integer(value, min));
+export const inGroup = (heading: string, flags: readonly Option[]): readonly Option[] =>
+  flags.map((flag) => flag.helpGroup(heading));
+
+/** @param names separated by spaces. */
+export const only = (flags: readonly Option[], names: string): readonly Option[] =>
+  flags.filter((flag) => names.split(" ").includes(flag.name()));
+
+export function count(
+  flags: string,
+  text: string,
+  preset: number | undefined,
+  min = 1,
+  max = Infinity,
+): Option {
+  return new Option(flags, text).default(preset).argParser((value) => integer(value, min, max));
 }
 
-function rate(preset: number): Option {
-  return count("--rate <n>", "operations per second; 0: closed loop", preset, 0);
+/** Its value is in milliseconds. */
+export function duration(flags: string, text: string, minMs = 0.001): Option {
+  return new Option(flags, text).argParser((value) => {
+    const ms = parseDuration(value);
+    if (ms !== undefined && ms >= minMs && ms <= durationMsMax) return ms;
+    throw new InvalidArgumentError(
+      "It must be a positive duration of at most 24h, such as 10ms or 30s.",
+    );
+  });
 }
 
-export function list(flags: string, text: string): Option {
-  return new Option(flags, text).default([], "none").argParser((value) => value.split(","));
+export function pidList(flags: string, text: string): Option {
+  return new Option(flags, text).argParser((value) =>
+    value.split(",").map((pid) => integer(pid, 1, Infinity)),
+  );
 }
 
-function pidList(flags: string, text: string): Option {
-  const pids = (value: string) => value.split(",").map((pid) => integer(pid, 1));
-  return new Option(flags, text).default([], "none").argParser(pids);
-}
+const toggle = (flags: string, text: string): Option =>
+  new Option(flags, text).default(false, "off");
 
-function integer(text: string, min: number): number {
-  const value = Number(text.replaceAll("_", ""));
-  if (!Number.isSafeInteger(value) || value < min) {
-    throw new InvalidArgumentError(`wanted a whole number from ${min}`);
-  }
-  return value;
+function integer(text: string, min: number, max: number): number {
+  const value = text.trim() === "" ? Number.NaN : Number(text.replaceAll("_", ""));
+  if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
+  throw new InvalidArgumentError(
+    `It must be an integer ${max < Infinity ? `from ${min} to ${max}` : `of at least ${min}`}.`,
+  );
 }

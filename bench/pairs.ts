@@ -14,12 +14,9 @@ export interface RowComparison {
   readonly second: RowMedians;
   /** First in proportion to second; undefined where one side lacks the figure. */
   readonly perSec: Spread | undefined;
-  readonly p50: Spread | undefined;
   readonly p99: Spread | undefined;
-  readonly p999: Spread | undefined;
   readonly cpu: Spread | undefined;
   readonly rss: Spread | undefined;
-  readonly warnings: number;
 }
 
 export interface RowMedians {
@@ -37,7 +34,6 @@ const figures = {
   perSec: (result: BenchResult) => result.perSec,
   p50: (result: BenchResult) => result.latencyMs.p50,
   p99: (result: BenchResult) => result.latencyMs.p99,
-  p999: (result: BenchResult) => result.latencyMs.p999,
   cpuUs: (result: BenchResult) => result.server?.cpuUs,
   rssMiB: (result: BenchResult) => result.server?.rssMiB,
 };
@@ -57,7 +53,7 @@ export function comparisons(
 
 /** A line for each row in which the first side needs more than `percentMax` more CPU for a call. */
 export function losses(rows: readonly RowComparison[], percentMax: number): readonly string[] {
-  if (rows.length === 0) return ["--loss-max has nothing to compare with: name a --peer"];
+  if (rows.length === 0) return ["--loss-max has nothing to compare with: add --peer"];
   return rows.flatMap(({ row, cpu, second }) => {
     if (cpu === undefined) return [`${row}: the CPU time of one side is unknown`];
     const percent = 100 * (cpu.median - 1);
@@ -94,16 +90,13 @@ function comparison(
     first: mediansOf(first),
     second: mediansOf(second),
     perSec: ratio(figures.perSec),
-    p50: ratio(figures.p50),
     p99: ratio(figures.p99),
-    p999: ratio(figures.p999),
     cpu: ratio(figures.cpuUs),
     rss: ratio(figures.rssMiB),
-    warnings: [...first, ...second].filter(({ warnings }) => warnings.length > 0).length,
   };
 }
 
-export function mediansOf(results: readonly BenchResult[]): RowMedians {
+function mediansOf(results: readonly BenchResult[]): RowMedians {
   const median = (figure: Figure): number | undefined => {
     const known = results.map(figure).filter((value) => value !== undefined);
     return known.length < results.length ? undefined : spreadOf(known)?.median;

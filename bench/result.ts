@@ -1,15 +1,21 @@
-// What one measured run found; one JSON line each.
+// The result of one run, which --json prints as one line.
 import type { LatencyMs } from "./load/histogram.ts";
-import type { MachineFacts } from "./measure/machine.ts";
+import { type MachineFacts, machineFacts } from "./measure/machine.ts";
 import type { Shares } from "./measure/profile.ts";
-import type { Verb } from "./options.ts";
+import type { ServerUsage } from "./measure/usage.ts";
+import type { BenchOptions, LoadKind } from "./options.ts";
 
 export interface BenchResult {
-  /** Whom it is about: "quorlet", "etcd 3.5.30", a label. */
+  /** The cluster: "quorlet", "etcd 3.5.30", a label. */
   readonly name: string;
-  /** What was asked of it; the same for both sides of a comparison. */
+  /** The load; the same for both sides of a comparison. */
   readonly row: string;
-  readonly verb: Verb;
+  readonly verb: LoadKind | "apply" | "pipeline" | "start" | "idle";
+  /** Absent for throughput rows. */
+  readonly section?: "cost" | "capacity";
+  readonly step?: CapacityStep;
+  readonly command?: string;
+  readonly operations?: readonly OperationResult[];
   /** From 0. */
   readonly round: number;
   readonly clients: number;
@@ -38,6 +44,20 @@ export interface BenchResult {
   readonly machine: MachineFacts;
 }
 
+export type OnResult = (result: BenchResult) => void;
+
+export interface OperationResult {
+  readonly name: string;
+  readonly done: number;
+  readonly latencyMs: LatencyMs;
+}
+
+export interface CapacityStep {
+  readonly rate: number;
+  readonly targetMs: number;
+  readonly outcome: "met" | "too slow" | "errors" | "generator limit";
+}
+
 export interface ServerFigures {
   /** CPU time for one operation, system time included. */
   readonly cpuUs: number;
@@ -59,35 +79,100 @@ export interface LoadFigures {
   readonly busy: number;
   readonly gcMs?: number;
   readonly loopDelayP99Ms?: number;
+  /** Open loop: the delay in sending a request for which a client was idle. */
   readonly lateMsMax?: number;
+  readonly lateP99Ms?: number;
 }
 
-/** What makes a figure of this run doubtful. */
+export const generatorBusyMax = 0.85;
+export const rateShareMin = 0.95;
+
+/** The highest rate of a capacity search that met the target; 0 if none did. */
+export const capacityOf = (steps: readonly BenchResult[]): number =>
+  Math.max(0, ...steps.map(({ step }) => (step?.outcome === "met" ? step.rate : 0)));
+
+export function rowName(verb: LoadKind, options: BenchOptions): string {
+  const { clients, serializable, prefix, limit, compare, watchers, rate, valSize } = options;
+  const isRead = verb === "range" || verb === "mixed" || verb === "txn-mixed";
+  return [
+    options.workload?.name ?? verb,
+    ...(isRead && serializable ? ["serializable"] : []),
+    ...(isRead && prefix ? [`of ${limit}`] : []),
+    ...(verb === "txn-put" && compare ? ["compared"] : []),
+    ...(verb.startsWith("watch") ? [`${watchers} watchers`] : []),
+    ...(valSize === 256 ? [] : [`${valSize} B`]),
+    ...(rate > 0 ? [`${rate}/s`] : []),
+    `× ${clients}`,
+  ].join(" ");
+}
+
+/** The result of a period without requests. CPU time is divided by `done`. */
+export function usageResult(
+  identity: Pick<BenchResult, "name" | "row" | "verb" | "options">,
+  { ms, userMs, systemMs, rssMiB }: ServerUsage & { readonly ms: number },
+  done = 1,
+): BenchResult {
+  const server = {
+    cpuUs: (1000 * (userMs + systemMs)) / done,
+    systemUs: (1000 * systemMs) / done,
+    rssMiB,
+  };
+  return {
+    ...identity,
+    round: 0,
+    clients: 1,
+    conns: 0,
+    done,
+    errors: {},
+    elapsedSec: ms / 1000,
+    perSec: (1000 * done) / ms,
+    latencyMs: { p50: ms, p90: ms, p99: ms, p999: ms, max: ms, mean: ms, stddev: 0 },
+    buckets: [],
+    timeline: { everyMs: 0, counts: [] },
+    server: rssMiB > 0 ? server : undefined,
+    load: { cpuUs: 0, busy: 0 },
+    foreignCores: undefined,
+    stealCores: undefined,
+    warnings: [],
+    machine: machineFacts(),
+  };
+}
+
+/** The reasons to distrust a run. */
 export function warningsOf(
   result: Omit<BenchResult, "warnings">,
   asked: { readonly total: number; readonly rate: number },
 ): readonly string[] {
   const { elapsedSec, machine, foreignCores = 0, stealCores = 0, load, server, done } = result;
   const { rate } = asked;
-  const { lateMsMax = 0 } = load;
+  const { lateP99Ms = 0 } = load;
   const failed = Object.values(result.errors).reduce((sum, n) => sum + n, 0);
   const serverMs = server === undefined ? Infinity : (server.cpuUs * done) / 1000;
   const rows: readonly (readonly [boolean, string])[] = [
     [failed > 0, `${failed} operations failed`],
-    [elapsedSec < 1, `the run took ${elapsedSec.toFixed(2)} s: ask for more with --total`],
-    [done < 20 * result.clients, "less than 20 operations for each client"],
+    [
+      elapsedSec < 1,
+      `the run took ${elapsedSec.toFixed(2)} s: use a longer --duration or a larger --total`,
+    ],
+    [rate === 0 && done < 20 * result.clients, "fewer than 20 operations per client"],
     [foreignCores > 0.1 * machine.cores, `${foreignCores.toFixed(2)} cores were busy elsewhere`],
     [stealCores > 0.05 * machine.cores, `${stealCores.toFixed(2)} cores were taken by the host`],
     [
-      load.busy > 0.85,
-      `a generator was ${percent(load.busy)} busy: it was the bound, not the server`,
+      load.busy > generatorBusyMax,
+      `a generator was ${percent(load.busy)} busy: it limited the result; increase --generators`,
     ],
-    [rate > 0 && result.perSec < 0.95 * rate, `the rate of ${rate} per second was not reached`],
     [
-      lateMsMax > 5 && lateMsMax > result.latencyMs.p99,
-      `calls left up to ${lateMsMax.toFixed(0)} ms late`,
+      rate > 0 && result.perSec < rateShareMin * rate,
+      `the rate of ${rate} per second was not reached`,
     ],
-    [serverMs < 200, `only ${serverMs.toFixed(0)} ms of server CPU, counted in steps of 10`],
+    [
+      lateP99Ms > 5 && lateP99Ms > result.latencyMs.p99 / 2,
+      `the generator sent 1% of the requests at least ${lateP99Ms.toFixed(0)} ms late`,
+    ],
+    [
+      serverMs < 200,
+      `only ${serverMs.toFixed(0)} ms of server CPU, which is measured in steps of 10 ms`,
+    ],
   ];
   return rows.filter(([applies]) => applies).map(([, text]) => text);
 }

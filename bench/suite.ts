@@ -1,34 +1,121 @@
-// The whole table: the first calls after a start, warm rows, and a start over many keys.
-import type { BenchOptions } from "./options.ts";
-import type { BenchResult } from "./result.ts";
-import { Contest } from "./rounds.ts";
-import { freshRows, rowName, suiteRows } from "./rows.ts";
+// The rows of `bench headline` and of the longer `bench suite`.
+import { setTimeout as delay } from "node:timers/promises";
+import { measureCost } from "./cost.ts";
+import type { BenchOptions, LoadKind } from "./options.ts";
+import { type OnResult, rowName } from "./result.ts";
 import { startResults } from "./scale/restart.ts";
+import { alternating, Session } from "./session.ts";
+import { usesExisting } from "./targets/openTarget.ts";
+import { loadWorkload } from "./workloads/file.ts";
 
 export interface SuiteOptions extends BenchOptions {
-  readonly scale: number;
+  readonly scale?: number;
   readonly only?: string;
-  readonly startKeys: number;
+  readonly startKeys?: number;
 }
 
-export async function runSuite(
+type Row = Partial<BenchOptions> & { readonly verb: LoadKind; readonly total: number };
+
+const defaultDurationMs = 5_000;
+
+/** @param total length of a run with the Go client, which has no duration. */
+function row(
+  verb: LoadKind,
+  clients: number,
+  total: number,
+  more: Partial<BenchOptions> = {},
+): Row {
+  return { verb, clients, conns: Math.max(1, clients / 10), total, warmup: total, ...more };
+}
+
+const workloadRow = (name: string): Row => row("run", 100, 0, { workload: loadWorkload(name) });
+
+const headlineRows = (): readonly Row[] => [
+  // First, so that its compactions do not have to remove the history of other rows.
+  workloadRow("kubernetes"),
+  workloadRow("ycsb-a"),
+  row("put", 100, 60_000),
+  row("put", 1, 5_000),
+  row("range", 100, 120_000),
+  row("watch", 20, 10_000, { conns: 10 }),
+];
+
+const additionalRows = (): readonly Row[] => [
+  ...["ycsb-e", "discovery", "locks"].map(workloadRow),
+  row("put", 1_000, 120_000),
+  row("range", 1_000, 160_000),
+  row("range", 1, 12_000),
+  row("range", 100, 240_000, { serializable: true }),
+  row("range", 1_000, 240_000, { serializable: true }),
+  row("txn-put", 100, 60_000),
+  row("txn-put", 100, 60_000, { compare: true }),
+  row("lease-keepalive", 100, 160_000),
+  row("watch", 1, 3_000, { conns: 10 }),
+  row("put", 100, 15_000, { rate: 3_000 }),
+  // Last, because it overwrites the keys of other rows.
+  row("range", 10, 4_000, { conns: 10, valSize: 1 << 20, keySpace: 20 }),
+];
+
+export async function runHeadline(
   options: SuiteOptions,
-  onResult: (result: BenchResult) => void,
+  onResult: OnResult,
+  rows = headlineRows(),
 ): Promise<void> {
-  const { only = "", peer, startKeys } = options;
-  if (peer?.startsWith("zookeeper")) throw new Error("--peer zookeeper goes with put and range");
-  // Clusters that others have started, or whose folder is kept, cannot begin anew.
-  const canStart = options.endpoints.length + options.against.length === 0 && !options.dataDir;
+  const { only = "", scale = 1, peer, client, memory, embedded } = options;
+  if (peer?.startsWith("zookeeper"))
+    throw new Error("--peer zookeeper supports only put and range");
+  const duration = (options.duration ?? defaultDurationMs) * scale;
   {
-    await using contest = new Contest(options, onResult);
-    for (const fresh of freshRows)
-      if (canStart && fresh.when.includes(only)) await contest.playFresh(fresh);
-    for (const { verb, options: own } of suiteRows) {
-      const row = { ...options, ...own, total: (own.total ?? options.total) * options.scale };
-      if (rowName(verb, row).includes(only)) await contest.play(verb, row);
+    await using session = new Session(options);
+    // The first row also warms up the code that all rows share.
+    let warmupTime = options.warmupTime ?? 1.6 * duration;
+    for (const { verb, ...own } of rows) {
+      const length = client === "go" ? { total: own.total * scale } : { duration, warmupTime };
+      const settings = { ...options, ...own, ...length };
+      if (!rowName(verb, settings).includes(only) || (client === "go" && verb === "run")) continue;
+      await session.alternate(verb, settings, onResult);
+      warmupTime = options.warmupTime ?? 0.4 * duration;
     }
   }
-  const canRestart = canStart && !options.memory && (peer?.startsWith("etcd") ?? true);
+  const canStart = !usesExisting(options) && !memory && !embedded && peer !== "users";
+  if (canStart && "cost".includes(only)) await measureCost({ ...options, duration }, onResult);
+}
+
+export async function runSuite(options: SuiteOptions, onResult: OnResult): Promise<void> {
+  const { only = "", peer, startKeys = 0 } = options;
+  await runHeadline(options, onResult, [...headlineRows(), ...additionalRows()]);
+  if (usesExisting(options) || options.dataDir) return;
+  await measureColdStarts(options, onResult);
+  const canRestart = !options.memory && (peer?.startsWith("etcd") ?? true);
   if (canRestart && startKeys > 0 && "start".includes(only))
     for await (const result of startResults({ keys: startKeys, peer })) onResult(result);
+}
+
+/** Measures the first requests that a new cluster receives. */
+async function measureColdStarts(options: SuiteOptions, onResult: OnResult): Promise<void> {
+  await using session = new Session(options);
+  // The puts create every key that the reads use.
+  const cold = {
+    ...options,
+    total: 5_000,
+    keySpace: 1_000,
+    sequential: true,
+    warmup: 0,
+    duration: undefined,
+    warmupTime: undefined,
+  };
+  for (const [when, idleMs] of [
+    ["first calls", 0],
+    ["first calls after 10 s", 10_000],
+  ] as const) {
+    if (!when.includes(options.only ?? "")) continue;
+    for (const [round, open] of alternating(session.openers, options.rounds)) {
+      await using target = await open();
+      await delay(idleMs);
+      for (const verb of ["put", "range"] as const) {
+        const result = await session.run({ verb, options: cold, target, round, isFilled: true });
+        onResult({ ...result, row: `${result.row}, ${when}` });
+      }
+    }
+  }
 }

@@ -1,16 +1,20 @@
 // Piscina task: a load generator with its own connections and histogram. It holds sockets, so its
 // pool runs with atomics "disabled". It closes them before the task returns.
 
-import { type HeavyCall, type HeavyDone, makeHeavyCall } from "../bench/beside/heavyCall.ts";
+import {
+  type HeavyCall,
+  type HeavyResult,
+  makeHeavyCall,
+} from "../bench/interference/heavyCall.ts";
 import type { Caller } from "../bench/load/caller.ts";
 import { EmbeddedCaller } from "../bench/load/embedded.ts";
 import { runLoad } from "../bench/load/generator.ts";
-import { GrpcConnection } from "../bench/load/grpcConnection.ts";
+import { type Access, addressOf, GrpcConnection } from "../bench/load/grpcConnection.ts";
 import type { LoadResult, LoadTask } from "../bench/load/loadTask.ts";
 import { runApply } from "../bench/path/apply.ts";
 import type { ApplyTask } from "../bench/path/applyPool.ts";
 import type { BenchResult } from "../bench/result.ts";
-import { type RangesDone, type RangesTask, takeRanges as take } from "../bench/scale/ranges.ts";
+import { type RangesResult, type RangesTask, takeRanges as take } from "../bench/scale/ranges.ts";
 import { webSocketUrl } from "../src/client/connection/memberUrl.ts";
 import { dialNode } from "../src/client/connection/nodeSocket.ts";
 import { SocketChannel } from "../src/client/connection/socketChannel.ts";
@@ -23,8 +27,10 @@ export async function generateLoad(task: LoadTask): Promise<LoadResult> {
   );
   const connections = await Promise.all(
     task.client === "ws"
-      ? endpoints.map(() => openSockets(task.endpoints))
-      : endpoints.map((endpoint) => GrpcConnection.open(endpoint, task.token)),
+      ? endpoints.map(() => openSockets(task.endpoints, task.access))
+      : endpoints.map((endpoint) =>
+          GrpcConnection.open(endpoint, { ...task.access, timeoutMs: task.timeoutMs }),
+        ),
   );
   try {
     return await runLoad(task, connections);
@@ -34,10 +40,14 @@ export async function generateLoad(task: LoadTask): Promise<LoadResult> {
 }
 
 // Each one is a separate client that knows all members and calls the leader, as `connect` does.
-function openSockets(endpoints: readonly string[]): Promise<Caller> {
-  const urls = endpoints.map((endpoint) => `ws://${endpoint}`);
+function openSockets(endpoints: readonly string[], access: Access): Promise<Caller> {
+  const urls = endpoints.map((endpoint) => {
+    const { url, socketPath } = addressOf(endpoint, access);
+    if (socketPath) throw new Error(`WebSockets require a TCP endpoint; received "${endpoint}"`);
+    return url.origin.replace("http", "ws");
+  });
   return Promise.resolve(
-    new EmbeddedCaller(new SocketChannel(urls.map(webSocketUrl), dialNode(undefined))),
+    new EmbeddedCaller(new SocketChannel(urls.map(webSocketUrl), dialNode(access.tls))),
   );
 }
 
@@ -47,13 +57,13 @@ export function applyCommands({ options, round }: ApplyTask): Promise<BenchResul
 }
 
 /** Reads ranges with many keys while another thread measures puts. */
-export function takeRanges(task: RangesTask): Promise<RangesDone> {
+export function takeRanges(task: RangesTask): Promise<RangesResult> {
   return take(task);
 }
 
 /** Makes an expensive call while another thread measures puts. */
-export function heavyCall(task: HeavyCall): Promise<HeavyDone> {
-  return makeHeavyCall(task, ({ door, endpoint, token }) =>
-    door === "ws" ? openSockets([endpoint]) : GrpcConnection.open(endpoint, token),
+export function heavyCall(task: HeavyCall): Promise<HeavyResult> {
+  return makeHeavyCall(task, ({ protocol, endpoint, access }) =>
+    protocol === "ws" ? openSockets([endpoint], access) : GrpcConnection.open(endpoint, access),
   );
 }

@@ -1,5 +1,4 @@
-// catch-up: a member that missed a gigabyte comes back while puts go on. How fast it catches up, what the
-// puts notice of it, how long members are silent meanwhile, what memory it takes.
+// Measures a follower that catches up under load, and its effect on the other members.
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { noLease } from "../../src/base/brand.ts";
@@ -10,17 +9,17 @@ import type { Program } from "../harness/programs.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { usageOf } from "../measure/usage.ts";
 import { callAll, Puts, pause } from "../scale/callers.ts";
-import { largeQuota } from "../targets/target.ts";
+import { quotaFlags } from "../targets/started.ts";
 import { Observer } from "./observer.ts";
 
 /** The log keeps all that is missing, or next to nothing of it. */
-export type Way = "log" | "snapshot";
+export type Method = "log" | "snapshot";
 
 export interface CatchUpOptions {
   /** What is missing. */
   readonly mib: number;
   readonly valSize: number;
-  /** Callers that put 256 bytes beside. */
+  /** Concurrent puts of 256 bytes. */
   readonly clients: number;
   /** For which puts are counted before. */
   readonly ms: number;
@@ -32,7 +31,7 @@ export interface CatchUpOptions {
 export interface CatchUp {
   readonly ms: number;
   readonly mibPerSec: number;
-  /** Of that, from its first answer; undefined for one that answers only when it has caught up. */
+  /** Of that, from its first response; undefined for one that responds only when it has caught up. */
   readonly answering: { readonly ms: number; readonly mibPerSec: number } | undefined;
   readonly diskMibPerSec: number;
   readonly putsBefore: number;
@@ -40,19 +39,19 @@ export interface CatchUp {
   readonly failedPuts: number;
   /** Terms beyond the first that any member was seen in. */
   readonly elections: number;
-  /** Longest time without an answer: who leads, who follows, who catches up. */
+  /** Longest time without a response: leader, follower, restarted follower. */
   readonly silentMs: readonly [leader: number, follower: number, behind: number];
   /** CPU time meanwhile, user and system, in the same order. */
   readonly cpuMs: readonly [leader: number, follower: number, behind: number];
-  /** Most memory that is no mapped file, in the same order. */
+  /** Most memory excluding mapped files, in the same order. */
   readonly anonMiB: readonly [leader: number, follower: number, behind: number];
 }
 
-const wayFlags: Readonly<Record<Way, readonly string[]>> = {
+const methodFlags: Readonly<Record<Method, readonly string[]>> = {
   log: ["--snapshot-count", "10000000", "--experimental-snapshot-catchup-entries", "10000000"],
   snapshot: ["--snapshot-count", "100", "--experimental-snapshot-catchup-entries", "20"],
 };
-/** Each with one put under way: a connection's window may hold no more. */
+/** Each with one put under method: a connection's window may hold no more. */
 const fillConnections = 32;
 const retryMs = 20;
 const smallKeys = 10_000;
@@ -62,12 +61,12 @@ const mebibyte = 1 << 20;
 
 export async function catchUp(
   program: Program,
-  way: Way,
+  method: Method,
   options: CatchUpOptions,
 ): Promise<CatchUp> {
   await using members = await ProcessCluster.start({
     program,
-    flags: [largeQuota, ...wayFlags[way]],
+    flags: [...quotaFlags(program), ...methodFlags[method]],
   });
   const observers = members.all.map(
     (at) => new Observer(members.member(at).endpoint, () => members.pid(at)),
@@ -111,7 +110,7 @@ async function measure(
       members.spawn(behind);
       await until("the member that was stopped", () => late.position !== undefined);
       firstMs = isThere() ? 0 : performance.now();
-      await until("it to catch up", isThere);
+      await until("the member to catch up", isThere);
     });
     const endMs = performance.now();
     const [a = 0, b = 0, c = 0] = cpuMs().map((after, i) => after - (cpuMsBefore[i] ?? 0));
@@ -152,7 +151,7 @@ function smallPuts(): () => Uint8Array {
 /** A key for each, so that no state is smaller than what was put. */
 function largePuts(mib: number, valSize: number): Parameters<typeof fill>[1] {
   const writer = new Writer();
-  // No two pages alike: nobody may gain by leaving out what repeats itself.
+  // Pages differ, so that compression cannot help.
   const value = Buffer.alloc(valSize);
   for (let at = 0; at + 4 <= valSize; at += 4) value.writeUInt32LE((at * 2_654_435_761) >>> 0, at);
   return {
@@ -206,7 +205,7 @@ async function rateOf(puts: Puts, act: () => Promise<void>): Promise<number> {
 async function until(what: string, isSo: () => boolean): Promise<void> {
   const endMs = performance.now() + waitMsMax;
   while (!isSo()) {
-    if (performance.now() > endMs) throw new Error(`waited in vain for ${what}`);
+    if (performance.now() > endMs) throw new Error(`timed out waiting for ${what}`);
     await pause(pollMs);
   }
 }

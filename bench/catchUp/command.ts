@@ -1,13 +1,13 @@
-// The verb `catch-up`.
+// The command `bench catch-up`.
 import { type Command, Option } from "commander";
 import { programsOf } from "../harness/programs.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { count } from "../options.ts";
 import { machineLine } from "../report/table.ts";
-import { type CatchUp, type CatchUpOptions, catchUp, type Way } from "./catchUp.ts";
+import { type CatchUp, type CatchUpOptions, catchUp, type Method } from "./catchUp.ts";
 
 interface Options extends CatchUpOptions {
-  readonly by: Way | "both";
+  readonly by: Method | "both";
   readonly peer?: string;
   readonly rounds: number;
 }
@@ -15,32 +15,30 @@ interface Options extends CatchUpOptions {
 export function addCatchUp(program: Command): void {
   program
     .command("catch-up")
-    .description("a member that missed a gigabyte comes back while puts go on")
+    .description("measure how fast a restarted follower catches up")
     .addOption(
-      new Option("--by <way>", "what it is given: the log, or a snapshot")
+      new Option("--by <method>", "how the follower receives the data")
         .choices(["log", "snapshot", "both"])
         .default("snapshot"),
     )
-    .addOption(count("--mib <n>", "what it missed", 1_024))
-    .addOption(
-      count("--val-size <bytes>", "of the values that it missed, below a stream's window", 61_440),
-    )
-    .addOption(count("--clients <n>", "callers that put 256 bytes beside", 100))
-    .addOption(count("--ms <n>", "for which puts are counted before", 5_000))
-    .addOption(count("--warmup <n>", "puts before anything counts", 20_000, 0))
-    .addOption(count("--rounds <n>", "times", 1))
-    .addOption(new Option("--peer <etcd[=path]>", "an etcd does the same in turn"))
+    .addOption(count("--mib <n>", "MiB written while the follower is down", 1_024))
+    .addOption(count("--val-size <bytes>", "size of those values", 61_440))
+    .addOption(count("--clients <n>", "concurrent puts during the catch-up", 100))
+    .addOption(count("--ms <n>", "milliseconds for which baseline puts are measured", 5_000))
+    .addOption(count("--warmup <n>", "warm-up puts", 20_000, 0))
+    .addOption(count("--rounds <n>", "number of runs", 1))
+    .addOption(new Option("--peer <etcd[=path]>", "also measure etcd"))
     .action(async (options: Options) => await run(options));
 }
 
 async function run(options: Options): Promise<void> {
   console.log(machineLine(machineFacts()));
-  const ways: readonly Way[] = options.by === "both" ? ["log", "snapshot"] : [options.by];
+  const methods: readonly Method[] = options.by === "both" ? ["log", "snapshot"] : [options.by];
   for (let round = 0; round < options.rounds; round++) {
-    for (const way of ways) {
+    for (const method of methods) {
       for (const program of programsOf(options.peer)) {
-        const found = await catchUp(program, way, options);
-        for (const line of linesOf(found)) console.log(`${program.name}, by ${way}: ${line}`);
+        const found = await catchUp(program, method, options);
+        for (const line of linesOf(found)) console.log(`${program.name}, by ${method}: ${line}`);
       }
     }
   }
@@ -53,12 +51,12 @@ function linesOf(found: CatchUp): readonly string[] {
     `${mibPerSec.toFixed(1)} MiB/s for ${(ms / 1000).toFixed(1)} s`;
   const { answering } = found;
   return [
-    `${rate(found)} from the start of its process` +
-      `${answering ? `, ${rate(answering)} from its first answer` : ""}; ` +
-      `the disk alone ${found.diskMibPerSec.toFixed(0)} MiB/s`,
-    `puts per second ${found.putsBefore.toFixed(0)} before, ${found.putsDuring.toFixed(0)} meanwhile (${share} %), ${found.failedPuts} failed`,
-    `elections ${found.elections}; longest silence of leader / follower / the one behind ${whole(found.silentMs)} ms`,
-    `CPU of the same three ${whole(found.cpuMs)} ms, puts included`,
-    `memory at most ${whole(found.anonMiB)} MiB`,
+    `${rate(found)} from process start` +
+      `${answering ? `, ${rate(answering)} from its first response` : ""}; ` +
+      `raw disk ${found.diskMibPerSec.toFixed(0)} MiB/s`,
+    `puts per second ${found.putsBefore.toFixed(0)} before, ${found.putsDuring.toFixed(0)} during (${share} %), ${found.failedPuts} failed`,
+    `elections ${found.elections}; slowest status request at leader / follower / restarted follower ${whole(found.silentMs)} ms`,
+    `CPU ${whole(found.cpuMs)} ms, puts included`,
+    `peak memory ${whole(found.anonMiB)} MiB`,
   ];
 }

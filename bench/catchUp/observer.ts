@@ -1,4 +1,4 @@
-// Looks at one member while others are loaded: how far it is, how long it is silent, what memory it takes.
+// Polls one member's progress, response time and memory.
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { type Position, positionOf } from "../measure/position.ts";
 import { anonMiB } from "../measure/usage.ts";
@@ -6,7 +6,7 @@ import { pause } from "../scale/callers.ts";
 
 const everyMs = 20;
 
-/** Asks again and again, one question at a time, and tries anew where nobody answers. */
+/** Sends one status request at a time, and reconnects after a failure. */
 export class Observer {
   readonly #endpoint: string;
   readonly #pidOf: () => number;
@@ -26,17 +26,17 @@ export class Observer {
     this.#ended = this.#run();
   }
 
-  /** As it was told last; undefined: nothing yet. */
+  /** From the latest response, if any. */
   get position(): Position | undefined {
     return this.#position;
   }
 
-  /** Longest time from a question to its answer, since it answered first. */
+  /** The slowest request after the first response. */
   get silentMsMax(): number {
     return this.#silentMsMax;
   }
 
-  /** Of its process, memory that is no mapped file; the most that was seen. */
+  /** Of its process, memory excluding mapped files; the most that was seen. */
   get anonMiBMax(): number {
     return this.#anonMiBMax;
   }

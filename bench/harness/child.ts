@@ -42,6 +42,7 @@ export class Child {
     this.#process.on("error", (error) => this.#onExit(`could not start: ${error.message}`));
     // "close" comes after the last line, "exit" may come before it.
     this.#process.on("close", (code, signal) => this.#onExit(`ended with ${signal ?? code}`));
+    process.setMaxListeners(process.getMaxListeners() + 1);
     // Runs before temporary directories are removed.
     process.prependListener("exit", this.#killOnExit);
   }

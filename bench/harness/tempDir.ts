@@ -1,12 +1,13 @@
 // Temporary directories that are removed when the process exits.
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 const created: string[] = [];
 
-export function tempDir(): string {
-  const path = mkdtempSync(join(tmpdir(), "quorlet-"));
+export function tempDir(parent = tmpdir()): string {
+  mkdirSync(parent, { recursive: true });
+  const path = mkdtempSync(join(parent, "quorlet-"));
   if (created.push(path) === 1) process.on("exit", () => created.forEach(removeDir));
   return path;
 }

@@ -1,4 +1,4 @@
-// Something that carries calls: a connection, or ports to the members.
+// A transport for requests: a connection, or message ports to the members.
 
 /** `reply` is valid only within the call; undefined: refused, reset or cut off, as `why` says. */
 export type OnReply = (reply: Uint8Array | undefined, why: string) => void;
@@ -19,7 +19,7 @@ export interface MessageStream {
 export interface Caller {
   /** True once nothing can be called any more. */
   readonly isGone: boolean;
-  /** Queues a call; it leaves at the next flush, or by itself within a reply's callback. */
+  /** Queues a call; it leaves at the next flush, or automatically within a reply's callback. */
   call(path: string, message: Uint8Array, onReply: OnReply): void;
   /** @throws where only unary calls are carried. */
   stream(path: string, events: StreamEvents): MessageStream;

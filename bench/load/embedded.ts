@@ -24,7 +24,7 @@ export class EmbeddedCaller implements Caller {
     });
   }
 
-  /** The channel gathers the calls of a turn by itself. */
+  /** The channel batches requests automatically. */
   flush(): void {}
 
   close(): void {

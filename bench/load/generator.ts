@@ -1,22 +1,46 @@
-// One load generator. Closed loop: callers that wait for their answer before they call again. Open loop:
-// calls are due at a fixed rate, and one that no caller was free for waits from then on.
+// One load generator. In a closed loop, each client starts an operation when its last one completes.
+// In an open loop, operations are due at a fixed rate, and latency counts from the due time.
 import { readFileSync } from "node:fs";
 import { monitorEventLoopDelay, PerformanceObserver } from "node:perf_hooks";
 import { Prng } from "../../src/base/prng.ts";
-import type { Caller } from "./caller.ts";
-import { newLatencies, recordMs } from "./histogram.ts";
+import { sampleUsage } from "../measure/usage.ts";
+import { WorkloadScenario } from "../workloads/scenario.ts";
+import type { Caller, OnReply } from "./caller.ts";
+import { type Latencies, newLatencies, recordMs } from "./histogram.ts";
 import type { LoadResult, LoadTask, LoadUsage } from "./loadTask.ts";
-import { scenarioOf } from "./scenarios/byVerb.ts";
 import { KeyPicker } from "./scenarios/keys.ts";
-import type { Recorder, Scenario } from "./scenarios/scenario.ts";
+import { kvScenario } from "./scenarios/kv.ts";
+import { leaseScenario } from "./scenarios/leaseKeepAlive.ts";
+import type { Recorder, Scenario, ScenarioParts } from "./scenarios/scenario.ts";
+import { stmScenario } from "./scenarios/stm.ts";
+import { watchScenario } from "./scenarios/watch.ts";
+import { isClosed } from "./scope.ts";
 
 export const timelineMs = 100;
-/** Reasons kept apart; what comes later counts as "other". */
+/** Further reasons are counted as "other". */
 const errorKindsMax = 20;
+/** An open loop may exceed its duration by this much to send overdue operations. */
+const overrunMsMax = 2_000;
 
-/** Runs the task over callers that are open; client i uses caller i, from the start again. */
+/** Runs the task. Clients are assigned to the callers round-robin. */
 export function runLoad(task: LoadTask, callers: readonly Caller[]): Promise<LoadResult> {
   return new Generator(task, callers).run();
+}
+
+function scenarioOf(parts: ScenarioParts): Scenario {
+  const { verb, scenario } = parts.task;
+  if (scenario.workload !== undefined) return new WorkloadScenario(scenario.workload, parts);
+  if (verb === "stm") return stmScenario(parts);
+  if (verb === "lease-keepalive") return leaseScenario(parts);
+  return verb.startsWith("watch") ? watchScenario(parts) : kvScenario(parts);
+}
+
+interface Client {
+  readonly number: number;
+  readonly caller: Caller;
+  /** When its current operation was due. */
+  dueMs: number;
+  readonly onReply: OnReply;
 }
 
 class Generator implements Recorder {
@@ -24,56 +48,66 @@ class Generator implements Recorder {
   readonly #callers: readonly Caller[];
   readonly #scenario: Scenario;
   readonly #latencies = newLatencies();
+  readonly #sendDelays = newLatencies();
+  readonly #operations = new Map<string, Latencies>();
   readonly #timeline: number[] = [];
   readonly #errors = new Map<string, number>();
-  readonly #progress: Int32Array;
   readonly #clients: readonly Client[];
   readonly #idle: Client[] = [];
+  readonly #total: number;
   #startedMs = 0;
+  #deadlineMs = 0;
   #startedCount = 0;
-  /** Clients that still call; one ends when all calls are made, or its caller is gone. */
+  /** A client stops at the end of the run, or when its connection is lost. */
   #activeCount: number;
-  #lateMsMax = 0;
-  #timer: NodeJS.Timeout | undefined;
   #onEnd: (() => void) | undefined;
 
   constructor(task: LoadTask, callers: readonly Caller[]) {
+    const { seed, scenario, ratePerSec, durationMs } = task;
     this.#task = task;
     this.#callers = callers;
-    this.#progress = new Int32Array(task.progress);
-    const random = task.seed === undefined ? {} : { random: new Prng(task.seed) };
-    const { keySpace } = task.scenario;
-    const keys = new KeyPicker({ keySpace, first: task.firstKey, ...random });
+    const random = seed === undefined ? {} : { random: new Prng(seed) };
+    const keys = new KeyPicker({ keySpace: scenario.keySpace, first: task.firstKey, ...random });
     this.#scenario = scenarioOf({ task, keys, recorder: this });
     this.#activeCount = task.clients;
+    // The first operation is due at the start, and the last at the end.
+    const scheduled = ratePerSec > 0 ? Math.floor((ratePerSec * durationMs) / 1000) + 1 : Infinity;
+    this.#total = Math.min(task.total, scheduled);
     const [first] = callers;
-    if (first === undefined) throw new Error("no connection");
+    if (first === undefined) throw new Error("the generator needs a connection");
     this.#clients = Array.from({ length: task.clients }, (_, i) =>
       this.#client(i, callers[i % callers.length] ?? first),
     );
   }
 
   async run(): Promise<LoadResult> {
+    const { ratePerSec, durationMs, pids } = this.#task;
     await this.#scenario.prepare?.(this.#clients.map(({ caller }) => caller));
-    const watch = new UsageWatch();
+    const before = sampleUsage(pids);
+    const usage = new UsageMonitor();
     const startedAtMs = Date.now();
     this.#startedMs = performance.now();
+    this.#deadlineMs = this.#startedMs + durationMs + (ratePerSec > 0 ? overrunMsMax : 0);
+    const timer = ratePerSec > 0 ? setInterval(() => this.#startDue(), 1) : undefined;
     await new Promise<void>((resolve) => {
       this.#onEnd = resolve;
-      this.#idle.push(...this.#clients);
-      if (this.#task.ratePerSec > 0) this.#timer = setInterval(() => this.#startDue(), 1);
-      else for (const client of this.#idle.splice(0)) this.#start(client);
+      for (const client of this.#clients) this.#next(client, this.#startedMs);
       this.#flush();
     });
-    clearInterval(this.#timer);
-    for (const [why, count] of (await this.#scenario.finish?.()) ?? []) this.#fail(why, count);
+    clearInterval(timer);
+    const unsent = this.#total - this.#startedCount;
+    if (unsent > 0 && unsent < Infinity) this.fail("not sent before the end of the run", unsent);
+    await this.#scenario.finish?.();
     return {
       latencies: this.#latencies,
+      operations: this.#operations,
       timeline: this.#timeline,
       startedAtMs,
       errors: this.#errors,
       elapsedMs: performance.now() - this.#startedMs,
-      usage: { ...watch.end(), lateMsMax: this.#lateMsMax },
+      usage: usage.end(),
+      window: { before, after: sampleUsage(pids) },
+      sendDelays: this.#sendDelays,
     };
   }
 
@@ -81,58 +115,64 @@ class Generator implements Recorder {
     recordMs(this.#latencies, latencyMs);
     const slot = Math.floor((nowMs - this.#startedMs) / timelineMs);
     this.#timeline[slot] = (this.#timeline[slot] ?? 0) + 1;
-    this.#progress[this.#task.generator] = this.#latencies.count;
+    this.#task.progress[this.#task.generator] = this.#latencies.count;
+  }
+
+  recordAs(operation: string, latencyMs: number): void {
+    const latencies = this.#operations.get(operation) ?? newLatencies();
+    if (latencies.count === 0) this.#operations.set(operation, latencies);
+    recordMs(latencies, latencyMs);
+  }
+
+  fail(reason: string, count = 1): void {
+    const kind = this.#errors.has(reason) || this.#errors.size < errorKindsMax ? reason : "other";
+    this.#errors.set(kind, (this.#errors.get(kind) ?? 0) + count);
   }
 
   #client(number: number, caller: Caller): Client {
-    const client: Client = {
-      number,
-      caller,
-      startedMs: 0,
-      onReply: (reply, why) => {
-        if (reply === undefined) this.#fail(why, 1);
-        else if (this.#scenario.recordsItself !== true) {
-          const nowMs = performance.now();
-          this.record(nowMs - client.startedMs, nowMs);
-        }
-        if (this.#task.ratePerSec > 0) this.#free(client);
-        else this.#start(client);
-      },
+    const onReply: OnReply = (reply, reason) => {
+      const nowMs = performance.now();
+      if (reply === undefined) this.fail(reason);
+      else if (!this.#scenario.recordsItself) this.record(nowMs - client.dueMs, nowMs);
+      this.#next(client, nowMs);
     };
+    const client: Client = { number, caller, dueMs: 0, onReply };
     return client;
   }
 
-  #start(client: Client, startedMs = performance.now()): void {
-    if (this.#startedCount >= this.#task.total || client.caller.isGone) {
+  /** Starts the client's next operation, or leaves it idle until one is due. */
+  #next(client: Client, nowMs: number): void {
+    const dueMs = this.#task.ratePerSec > 0 ? this.#nextDueMs() : nowMs;
+    if (this.#isOver(nowMs) || client.caller.isGone) {
+      if (!this.#isOver(nowMs)) this.fail("a client stopped because its connection was lost");
       if (--this.#activeCount === 0) this.#onEnd?.();
-      return;
+    } else if (dueMs > nowMs) this.#idle.push(client);
+    else {
+      // With idle clients, a delay is the generator's fault and not the server's.
+      if (this.#idle.length > 0) recordMs(this.#sendDelays, nowMs - dueMs);
+      this.#startedCount++;
+      client.dueMs = dueMs;
+      this.#scenario.run(client.number, client.caller, client.onReply, dueMs);
     }
-    this.#startedCount++;
-    client.startedMs = startedMs;
-    this.#scenario.run(client.number, client.caller, client.onReply);
   }
 
-  /** Time at which the next call is due. */
-  #dueMs(): number {
+  #isOver(nowMs: number): boolean {
+    return (
+      this.#startedCount >= this.#total || nowMs >= this.#deadlineMs || isClosed(this.#task.scope)
+    );
+  }
+
+  #nextDueMs(): number {
     return this.#startedMs + (this.#startedCount * 1000) / this.#task.ratePerSec;
   }
 
-  // All callers were busy when the call became due: it has waited since.
-  #free(client: Client): void {
-    const dueMs = this.#dueMs();
-    const isDone = this.#startedCount >= this.#task.total || client.caller.isGone;
-    if (isDone || dueMs <= performance.now()) this.#start(client, dueMs);
-    else this.#idle.push(client);
-  }
-
-  // A caller was free, so a timer that fires late is ours and not the server's: told apart.
   #startDue(): void {
-    for (let nowMs = performance.now(); this.#idle.length > 0; nowMs = performance.now()) {
-      const isDone = this.#startedCount >= this.#task.total;
-      if (!isDone && this.#dueMs() > nowMs) break;
-      if (!isDone) this.#lateMsMax = Math.max(this.#lateMsMax, nowMs - this.#dueMs());
-      const client = this.#idle.pop();
-      if (client !== undefined) this.#start(client, nowMs);
+    const nowMs = performance.now();
+    while (this.#isOver(nowMs) || this.#nextDueMs() <= nowMs) {
+      // First in, first out, so that a low rate also uses every connection.
+      const client = this.#idle.shift();
+      if (client === undefined) break;
+      this.#next(client, nowMs);
     }
     this.#flush();
   }
@@ -140,23 +180,10 @@ class Generator implements Recorder {
   #flush(): void {
     for (const caller of this.#callers) caller.flush();
   }
-
-  #fail(why: string, count: number): void {
-    const known = this.#errors.has(why) || this.#errors.size < errorKindsMax;
-    const kind = known ? why : "other";
-    this.#errors.set(kind, (this.#errors.get(kind) ?? 0) + count);
-  }
 }
 
-interface Client {
-  readonly number: number;
-  readonly caller: Caller;
-  startedMs: number;
-  readonly onReply: (reply: Uint8Array | undefined, why: string) => void;
-}
-
-/** What this thread spends from here on. */
-class UsageWatch {
+/** Measures this thread from construction until `end`. */
+class UsageMonitor {
   readonly #cpuMs = threadCpuMs();
   readonly #delay = monitorEventLoopDelay({ resolution: 10 });
   readonly #observer: PerformanceObserver;
@@ -170,7 +197,7 @@ class UsageWatch {
     this.#observer.observe({ entryTypes: ["gc"] });
   }
 
-  end(): Omit<LoadUsage, "lateMsMax"> {
+  end(): LoadUsage {
     this.#delay.disable();
     this.#observer.disconnect();
     // The histogram holds whole timer periods.
@@ -179,11 +206,11 @@ class UsageWatch {
   }
 }
 
-/** Linux counts the run time of each thread in nanoseconds; elsewhere it is not known. */
+/** Linux counts the run time of each thread in nanoseconds. Elsewhere, busy time approximates it. */
 function threadCpuMs(): number {
   try {
     return Number(readFileSync("/proc/thread-self/schedstat", "latin1").split(" ")[0]) / 1e6;
   } catch {
-    return 0;
+    return performance.eventLoopUtilization().active;
   }
 }

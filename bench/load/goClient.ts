@@ -1,12 +1,12 @@
-// The stock Go client as load: a generator built from etcd's own client package, run as a process. It is
-// not part of this project; --go-client or $QUORLET_GO_CLIENT says where it is.
+// Runs an external load generator: etcdload, which uses etcd's Go client, or ZooLoad.
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { interrupted } from "../interrupt.ts";
 import { machineFacts } from "../measure/machine.ts";
-import type { BenchOptions, LoadVerb } from "../options.ts";
-import { type BenchResult, warningsOf } from "../result.ts";
-import { rowName } from "../rows.ts";
+import type { BenchOptions, LoadKind } from "../options.ts";
+import { type BenchResult, rowName, warningsOf } from "../result.ts";
 import type { RunPlan } from "../run.ts";
+import { reserveLeases } from "./scope.ts";
 
 const run = promisify(execFile);
 const runMsMax = 600_000;
@@ -16,16 +16,26 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
   const { clients, conns } = options;
   const [goClient = options.goClient, ...first] = target.generator ?? [];
   if (goClient === undefined) {
-    throw new Error("--client go needs --go-client PATH or QUORLET_GO_CLIENT");
+    throw new Error(
+      "--client go requires --go-client PATH; build it from bench/load/etcdload in Quorlet's repository",
+    );
   }
+  if (options.duration !== undefined || options.warmupTime !== undefined)
+    throw new Error(
+      "the Go and ZooKeeper clients require --total and --warmup instead of durations",
+    );
+  const { scope } = target;
+  const limits = { timeout: runMsMax, signal: interrupted };
   const where = [...first, "-endpoints", target.endpoints.join(","), "-json"];
+  if (scope.prefix !== "")
+    where.push("-prefix", scope.prefix, "-first-lease", `${reserveLeases(scope, clients)}`);
   if (!plan.isFilled) {
     const fill = ["-mode", "range", "-prefill", "-clients", "1", "-total", "10"];
-    await run(goClient, [...where, ...shapeOf(options), ...fill], { timeout: runMsMax });
+    await run(goClient, [...where, ...shapeOf(options), ...fill], limits);
   }
   const pids = target.pids.length > 0 ? ["-pids", target.pids.join(",")] : [];
   const flags = [...where, ...pids, ...shapeOf(options), ...loadOf(verb, options)];
-  const { stdout } = await run(goClient, flags, { timeout: runMsMax });
+  const { stdout } = await run(goClient, flags, limits);
   const figures = figuresOf(stdout);
   const of = (name: string): number => figures[name] ?? 0;
   const done = of("ops") - (verb.startsWith("watch") ? 0 : of("errors"));
@@ -70,13 +80,13 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
         ? undefined
         : Math.max(0, of("other_cores")),
     stealCores: figures.steal_cores,
-    options,
+    options: { ...options, connection: undefined },
     machine: machineFacts(),
   };
   return { ...result, warnings: warningsOf(result, options) };
 }
 
-const modes: Readonly<Partial<Record<LoadVerb, string>>> = {
+const modes: Readonly<Partial<Record<LoadKind, string>>> = {
   put: "put",
   range: "range",
   "txn-put": "txn-put",
@@ -86,9 +96,9 @@ const modes: Readonly<Partial<Record<LoadVerb, string>>> = {
   "lease-keepalive": "lease",
 };
 
-function loadOf(verb: LoadVerb, options: BenchOptions): readonly string[] {
+function loadOf(verb: LoadKind, options: BenchOptions): readonly string[] {
   const mode = modes[verb];
-  if (mode === undefined) throw new Error(`the Go client has no ${verb}`);
+  if (mode === undefined) throw new Error(`the Go client does not support ${verb}`);
   const { compare, prefix, limit, serializable, reads, watchers, streams } = options;
   const special = verb === "txn-put" && compare ? "txn-cas" : prefix ? "prefix" : mode;
   const { clients, conns, total, rate, warmup, txnOps } = options;

@@ -1,47 +1,57 @@
-// What a generator is given, and what it tells.
-import type { LoadVerb, ScenarioOptions } from "../options.ts";
+// The input and the result of one load generator thread.
+import type { UsageWindow } from "../measure/usage.ts";
+import type { LoadKind, ScenarioOptions } from "../options.ts";
+import type { Access } from "./grpcConnection.ts";
 import type { Latencies } from "./histogram.ts";
+import type { Scope } from "./scope.ts";
 
 export interface LoadTask {
-  readonly verb: LoadVerb;
+  readonly verb: LoadKind;
   readonly scenario: ScenarioOptions;
-  /** Connection i goes to endpoint i, from the start again after the last. */
+  /** Connections are assigned to them round-robin. */
   readonly endpoints: readonly string[];
-  /** Of the user who calls, where the cluster has users. */
-  readonly token: string | undefined;
+  readonly access: Access;
+  readonly scope: Scope;
+  /** Server processes whose CPU time is measured. */
+  readonly pids: readonly number[];
   readonly conns: number;
   /** "ws": WebSockets, otherwise gRPC. */
   readonly client: "node" | "ws" | "go";
   readonly clients: number;
+  /** The run ends at whichever limit it reaches first. One may be infinite. */
   readonly total: number;
+  readonly durationMs: number;
+  /** Longest wait for a response or a watch event. */
+  readonly timeoutMs: number;
   /** Of this generator; 0: closed loop. */
   readonly ratePerSec: number;
   /** Of the key order; undefined: all keys in order, from `firstKey`. */
   readonly seed: number | undefined;
   readonly firstKey: number;
-  /** Number of this generator. */
   readonly generator: number;
-  /** Where the main thread looks how far each generator is; Int32 by generator. */
-  readonly progress: SharedArrayBuffer;
+  readonly generators: number;
+  /** Completed operations by generator, in shared memory. */
+  readonly progress: Float64Array;
 }
 
 export interface LoadResult {
   readonly latencies: Latencies;
-  /** Completed in each `timelineMs` since the start. */
+  readonly operations: ReadonlyMap<string, Latencies>;
+  /** Operations completed in each `timelineMs` since the start. */
   readonly timeline: readonly number[];
   readonly startedAtMs: number;
-  /** Failed calls by reason. */
+  /** Failed operations by reason. */
   readonly errors: ReadonlyMap<string, number>;
   readonly elapsedMs: number;
   readonly usage: LoadUsage;
+  readonly window: UsageWindow;
+  /** Open loop: how late requests were sent although a client was idle. */
+  readonly sendDelays: Latencies;
 }
 
-/** What the generator itself cost and how it kept up. */
+/** The cost of the generator's own thread. */
 export interface LoadUsage {
-  /** CPU time of this thread while the load ran. */
   readonly cpuMs: number;
   readonly gcMs: number;
   readonly loopDelayP99Ms: number;
-  /** Open loop: how late calls left although a caller was free, at worst. */
-  readonly lateMsMax: number;
 }

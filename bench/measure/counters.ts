@@ -1,12 +1,12 @@
-// What servers count themselves, where they offer it: the metrics page of etcd and of our own members.
-import { get } from "node:http";
+import type { Access } from "../load/grpcConnection.ts";
+import { httpRequest } from "../load/httpRequest.ts";
 
 /** Sums over all members; undefined where a server does not count it. */
 export interface Counters {
   readonly syncs: number | undefined;
   readonly entries: number | undefined;
   readonly gcSec: number | undefined;
-  /** The slowest member's; since somebody last looked at its page. */
+  /** The slowest member's; since the previous scrape. */
   readonly loopDelayP99Ms: number | undefined;
   readonly loopDelayMaxMs: number | undefined;
 }
@@ -15,8 +15,11 @@ const replyMsMax = 2_000;
 const pageBytesMax = 4 << 20;
 
 /** @returns undefined when not a single server has such a page. */
-export async function countersOf(endpoints: readonly string[]): Promise<Counters | undefined> {
-  const pages = await Promise.all(endpoints.map((endpoint) => metricsPage(endpoint)));
+export async function countersOf(
+  endpoints: readonly string[],
+  access: Access,
+): Promise<Counters | undefined> {
+  const pages = await Promise.all(endpoints.map((endpoint) => metricsPage(endpoint, access)));
   const known = pages.filter((page) => page !== undefined);
   if (known.length === 0) return undefined;
   const sum = (name: string) => sumOf(known.map((page) => figure(page, name)));
@@ -52,9 +55,10 @@ function sumOf(figures: readonly (number | undefined)[]): number | undefined {
   return known.length === 0 ? undefined : known.reduce((sum, value) => sum + value, 0);
 }
 
-function metricsPage(endpoint: string): Promise<string | undefined> {
+function metricsPage(endpoint: string, access: Access): Promise<string | undefined> {
   return new Promise((resolve) => {
-    const request = get(`http://${endpoint}/metrics`, { timeout: replyMsMax }, (response) => {
+    const request = httpRequest(endpoint, access, { path: "/metrics", timeout: replyMsMax }).end();
+    request.on("response", (response) => {
       let page = "";
       response.setEncoding("latin1");
       response.on("data", (text: string) => {

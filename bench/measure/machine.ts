@@ -1,4 +1,4 @@
-// Facts of the machine and the code, without which no figure is quoted.
+// The machine and the commit that a result was measured on.
 import { execFileSync } from "node:child_process";
 import { cpus, loadavg, release, totalmem } from "node:os";
 
@@ -28,9 +28,15 @@ export function machineFacts(): MachineFacts {
 }
 
 function commit(): string {
+  // An installed package would report the commit of the project around it.
+  if (import.meta.dirname.includes("node_modules")) return "";
   try {
     const git = (...args: string[]) =>
-      execFileSync("git", args, { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] }).trim();
+      execFileSync("git", args, {
+        cwd: import.meta.dirname,
+        encoding: "utf8",
+        stdio: ["ignore", "pipe", "ignore"],
+      }).trim();
     const changed = git("status", "--porcelain", "--untracked-files=no") === "" ? "" : "+";
     return git("rev-parse", "--short", "HEAD") + changed;
   } catch {

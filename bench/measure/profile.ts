@@ -30,7 +30,7 @@ export function sharesOf(report: string): Shares {
     counts.set(name, (counts.get(name) ?? 0) + Number(samples));
     all += Number(samples);
   }
-  if (all === 0) throw new Error("perf took no sample: ask for more with --total");
+  if (all === 0) throw new Error("perf took no sample: use a larger --total");
   return Object.fromEntries([...counts].map(([name, n]) => [name, Math.round((100 * n) / all)]));
 }
 

@@ -1,5 +1,4 @@
-// CPU time and memory of processes, and what the machine did beside them, from /proc. Where that does
-// not exist the figures are 0 and nothing is claimed.
+// CPU time and memory from /proc. On systems without it, all figures are 0.
 import { readFileSync } from "node:fs";
 
 export interface ServerUsage {
@@ -19,6 +18,25 @@ export interface MachineUsage {
 const msPerTick = 10;
 const pageBytes = 4096;
 const mebibyte = 1024 * 1024;
+
+export interface UsageSample {
+  readonly atMs: number;
+  readonly server: ServerUsage;
+  readonly own: ServerUsage;
+  readonly machine: MachineUsage;
+}
+
+export interface UsageWindow {
+  readonly before: UsageSample;
+  readonly after: UsageSample;
+}
+
+export function sampleUsage(pids: readonly number[]): UsageSample {
+  const atMs = performance.timeOrigin + performance.now();
+  return { atMs, server: usageOf(pids), own: ownUsage(), machine: machineUsage() };
+}
+
+export const cpuMsOf = ({ userMs, systemMs }: ServerUsage): number => userMs + systemMs;
 
 /** All threads of these processes. */
 export function usageOf(pids: readonly number[]): ServerUsage {
@@ -41,7 +59,7 @@ export function ownUsage(): ServerUsage {
   return { userMs: user / 1000, systemMs: system / 1000, rssMiB };
 }
 
-/** Memory of a process that is no mapped file; 0 for none. */
+/** Memory of a process excluding mapped files; 0 for none. */
 export function anonMiB(pid: number): number {
   if (pid === 0) return 0;
   const [, kib = "0"] = /^RssAnon:\s+(\d+)/m.exec(readText(`/proc/${pid}/status`)) ?? [];

@@ -1,4 +1,4 @@
-// Client, both port crossings and embedded door around a method that answers a constant: µs a put.
+// Client, both port crossings and embedded server around a method that returns a constant: µs a put.
 // Run: npx tsx bench/micro/embedded.ts
 import { pathToFileURL } from "node:url";
 import { MessageChannel, Worker } from "node:worker_threads";
@@ -16,9 +16,9 @@ export interface EmbeddedRow {
 
 /** @param puts for each number of callers; a tenth more warms up and is not counted. */
 export async function benchEmbedded(puts: number): Promise<readonly EmbeddedRow[]> {
-  const door = new Worker(new URL("./embeddedDoor.mjs", import.meta.url));
+  const server = new Worker(new URL("./embeddedServer.mjs", import.meta.url));
   const { port1, port2 } = new MessageChannel();
-  door.postMessage({ port: port2 }, [port2]);
+  server.postMessage({ port: port2 }, [port2]);
   const channel = new BatchChannel();
   channel.attach("1", portOfEmbedded(port1), { member: MemberId(1n) });
   const client = new Client(channel);
@@ -37,7 +37,7 @@ export async function benchEmbedded(puts: number): Promise<readonly EmbeddedRow[
     });
   }
   client.close();
-  await door.terminate();
+  await server.terminate();
   return rows;
 }
 

@@ -1,5 +1,5 @@
 // The store: what a row costs the event loop and in all, scans from the start and from the middle,
-// gets. LMDB beside memory.
+// gets. LMDB compared with memory.
 //   tsx bench/micro/engine.ts [rows] [folder]
 import fs from "node:fs";
 import os from "node:os";

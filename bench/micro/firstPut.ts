@@ -1,5 +1,5 @@
 // What a first put costs in a new process: the CPU of a program with one member in memory, and the time of the command
-// beside `node -e 0`. Medians of runs in turn, with cached bytecode and without.
+// compared with `node -e 0`. Medians of runs in turn, with cached bytecode and without.
 //   npm run build && node .build/bench/micro/firstPut.js [runs]
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -36,7 +36,7 @@ try {
     count: { countOnly: true },
   };
   for (const [name, request] of Object.entries(reads)) {
-    for (let round = 0; round < 2; round++) measure(store, name, { ...allKeys, ...request });
+    for (let round = 0; round < 2; round++) measure(store, name, { ...allKeys(), ...request });
   }
 } finally {
   await engine.close();
@@ -61,7 +61,7 @@ async function flush(store: Store): Promise<void> {
   store.flushed();
 }
 
-/** Of this thread alone: collectors in others hold nobody up. */
+/** Of this thread alone: collectors in others do not delay requests. */
 function threadCpuMs(): number {
   const [cpuNs = "0"] = readFileSync("/proc/thread-self/schedstat", "latin1").split(" ");
   return Number(cpuNs) / 1e6;

@@ -9,7 +9,7 @@ import type { Entry, HardState, LogReader, Membership } from "../../src/raft/typ
 const entryBytes = 300;
 const ids = [1n, 2n, 3n].map(MemberId);
 
-/** Keeps everything in one array; durable as soon as it is told. */
+/** Keeps everything in one array; durable immediately. */
 class InstantLog implements LogReader {
   readonly #entries: Entry[] = [];
 

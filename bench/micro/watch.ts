@@ -1,5 +1,5 @@
 // What watching costs: bytes per idle watcher, what 100,000 of them add to a put, one put to many
-// watchers, many puts to a few, and reading of history. From the store to the bytes of the answers.
+// watchers, many puts to a few, and reading of history. From the store to the bytes of the responses.
 // Run: npx tsx --expose-gc bench/micro/watch.ts [watchers]. Quote ratios, not figures.
 
 import { unreachable } from "../../src/base/assert.ts";

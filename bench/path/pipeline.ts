@@ -1,4 +1,4 @@
-// pipeline: propose, durable on a majority, applied, answered; over member threads, without a door. The
+// pipeline: propose, durable on a majority, applied, completed; over member threads, without a listener. The
 // callers live in the leader's thread.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +17,9 @@ import type {
   ToPipelineThread,
 } from "./pipelineThread.ts";
 
-export async function runPipeline(options: BenchOptions, round: number): Promise<BenchResult> {
+type PipelineOptions = Omit<BenchOptions, "connection">;
+
+export async function runPipeline(options: PipelineOptions, round: number): Promise<BenchResult> {
   const { memory, dataDir } = options;
   const folder = memory
     ? undefined
@@ -40,7 +42,7 @@ export async function runPipeline(options: BenchOptions, round: number): Promise
   }
 }
 
-async function loaded(leader: MemberOfPipeline, options: BenchOptions): Promise<PipelineResult> {
+async function loaded(leader: MemberOfPipeline, options: PipelineOptions): Promise<PipelineResult> {
   const { clients, total, keySize, valSize, keySpace, seed } = options;
   leader.post({ kind: "load", load: { clients, total, keySize, valSize, keySpace, seed } });
   const message = await leader.heard("done");
@@ -123,7 +125,7 @@ function joinAll(members: readonly MemberOfPipeline[]): void {
 }
 
 function summary(
-  options: BenchOptions,
+  options: PipelineOptions,
   round: number,
   found: PipelineResult,
   before: {

@@ -1,5 +1,5 @@
 // One member of the pipeline benchmark in its thread: raft, log, state machine and store as a member has
-// them, and callers in the place of the door.
+// them, and callers in the place of the listener.
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
@@ -206,7 +206,7 @@ class Callers {
       },
       onRefused: () => {
         this.#refused++;
-        // Later: a refusal may come within the call.
+        // Later: an error may come within the call.
         setImmediate(() => this.#call(caller));
       },
     };

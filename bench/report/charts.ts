@@ -1,155 +1,206 @@
-// Drawings as SVG text: latency distribution, completed operations over time, ratios.
-import type { RowComparison } from "../pairs.ts";
+// SVG charts: latency percentiles, throughput over time, latency against throughput, and ratios.
+import { comparisons, type Spread, sidesOf } from "../pairs.ts";
 import type { BenchResult } from "../result.ts";
-import { digits } from "./table.ts";
+import { byRate } from "./summaryTables.ts";
+import { digits, escapeHtml } from "./table.ts";
 
 type Side = readonly BenchResult[];
+type Point = readonly [x: number, y: number];
 
-interface Frame {
-  readonly left: number;
-  readonly right: number;
-  readonly top: number;
-  readonly bottom: number;
+interface Axis {
+  /** Maps a value to the range 0 to 1. */
+  readonly position: (value: number) => number;
+  readonly ticks: readonly (readonly [value: number, label: string])[];
 }
 
-const width = 540;
-const height = 240;
-const frame: Frame = { left: 52, right: width - 30, top: 34, bottom: height - 34 };
+interface Series {
+  /** Selects the colour; undefined for a reference line. */
+  readonly side?: number;
+  readonly points: readonly Point[];
+  readonly isDashed?: boolean;
+}
+
 const colours = ["#2563eb", "#d97706", "#059669", "#9333ea"];
+const timelinePointsMax = 200;
 
-/** Share of operations by latency, all runs of a side together; the axis grows by doubling. */
+/** The capacity curves, or else the comparison. Empty if there is neither. */
+export function summaryChart(results: Side): string {
+  const steps = results.filter(({ step }) => step !== undefined);
+  return steps.length > 0 ? capacityChart(sidesOf(steps)) : ratioChart(results);
+}
+
 export function latencyChart(sides: readonly Side[]): string {
-  const series = sides.map(distribution);
-  const bounds = series.flatMap(({ points }) => points.map(([ms]) => ms));
-  const lowMs = Math.max(0.001, Math.min(...bounds));
-  const highMs = Math.max(lowMs * 2, ...bounds) * 1.1;
-  const top = Math.max(...series.flatMap(({ points }) => points.map(([, share]) => share)));
-  const x = (ms: number) =>
-    scaled(Math.log(Math.max(ms, lowMs)), Math.log(lowMs), Math.log(highMs));
-  const y = (share: number) => frame.bottom - (share / top) * (frame.bottom - frame.top);
-  const lines = series.map(({ points }, i) => steps(points, { x, y, colour: colourOf(i) }));
-  const ticks = decades(lowMs, highMs).map(
-    (ms) => `<text x="${at(x(ms))}" y="${height - 16}" text-anchor="middle">${msText(ms)}</text>`,
-  );
-  const marks = sides.map((side, i) => {
-    const p99 = side.reduce((sum, { latencyMs }) => sum + latencyMs.p99, 0) / side.length;
-    const where = at(x(p99));
-    return `<line x1="${where}" x2="${where}" y1="${frame.top}" y2="${frame.bottom}" stroke="${colourOf(i)}" stroke-dasharray="3 3"/>`;
+  const labels = ["0", "p90", "p99", "p99.9", "p99.99"];
+  const nines = labels.length - 1;
+  const series = sides.map((runs, side) => {
+    const buckets = runs.flatMap((run) => run.buckets).sort(([a], [b]) => a - b);
+    const total = buckets.reduce((sum, [, count]) => sum + count, 0);
+    let remaining = total;
+    const points = buckets.map(([ms, count]): Point => {
+      const x = Math.log10(total / remaining);
+      remaining -= count;
+      return [x, ms];
+    });
+    return { side, points: points.filter(([x]) => x <= nines) };
   });
-  const names = series.map(({ name }) => name);
-  return svg("Latency, share of operations (dashed: p99)", names, [...lines, ...ticks, ...marks]);
+  const x = { position: (value: number) => value / nines, ticks: [...labels.entries()] };
+  return lineChart({ title: "Latency by percentile", sides, series, x, y: latencyAxis(series) });
 }
 
-/** Operations per second, each run from its own start. */
 export function rateChart(sides: readonly Side[]): string {
-  const runs = sides.flatMap((side, i) => side.map((result) => ({ result, colour: colourOf(i) })));
-  const series = runs.map(({ result, colour }) => ({ points: ratesOf(result), colour }));
-  const longest = Math.max(0.1, ...series.flatMap(({ points }) => points.map(([sec]) => sec)));
-  const top = Math.max(1, ...series.flatMap(({ points }) => points.map(([, rate]) => rate)));
-  const x = (sec: number) => scaled(sec, 0, longest);
-  const y = (rate: number) => frame.bottom - (rate / top) * (frame.bottom - frame.top);
-  const lines = series.map(({ points, colour }) => {
-    const path = points.map(([sec, rate]) => `${at(x(sec))},${at(y(rate))}`).join(" ");
-    return `<polyline points="${path}" fill="none" stroke="${colour}" stroke-width="1.5" opacity="0.8"/>`;
+  const series = sides.flatMap((runs, side) => runs.map((run) => ({ side, points: ratesOf(run) })));
+  return lineChart({
+    title: "Throughput over time",
+    sides,
+    series,
+    x: linearAxis(series, 0, " s"),
+    y: linearAxis(series, 1, "/s"),
   });
-  const ticks = [0, 0.5, 1].flatMap((share) => [
-    `<text x="${frame.left - 6}" y="${at(y(top * share) + 4)}" text-anchor="end">${rateText(top * share)}</text>`,
-    `<text x="${at(x(longest * share))}" y="${height - 16}" text-anchor="middle">${digits(longest * share)} s</text>`,
-  ]);
-  const names = sides.map((side) => side[0]?.name ?? "");
-  return svg("Operations per second", names, [...lines, ...ticks]);
 }
 
-/** How many times the first side does what the second does; a bar for each row. */
-export function ratioChart(rows: readonly RowComparison[]): string {
-  const known = rows.filter(({ perSec }) => perSec !== undefined);
-  const most = Math.max(1.2, ...known.map(({ perSec }) => perSec?.max ?? 0));
-  const [rowHeight, left, chartWidth] = [22, 240, 900];
-  const total = 30 + known.length * rowHeight + 10;
-  const x = (ratio: number) => left + (ratio / most) * (chartWidth - left - 70);
-  const bars = known.map(({ row, perSec }, i) => {
-    const y = 30 + i * rowHeight;
-    const { median = 0, min = 0, max = 0 } = perSec ?? {};
-    return `<text x="${left - 8}" y="${y + 14}" text-anchor="end">${text(row)}</text>
-<rect x="${left}" y="${y + 3}" width="${at(x(median) - left)}" height="14" rx="2" fill="${colours[0]}"/>
-<line x1="${at(x(min))}" x2="${at(x(max))}" y1="${y + 10}" y2="${y + 10}" stroke="var(--ink)"/>
-<text x="${at(x(max) + 6)}" y="${y + 14}">${digits(median)}×</text>`;
-  });
-  const one = at(x(1));
-  return `<svg viewBox="0 0 ${chartWidth} ${total}" role="img" xmlns="http://www.w3.org/2000/svg">
-<text class="title" x="8" y="16">Operations per second, ratio</text>
-${bars.join("\n")}
-<line class="axis" x1="${one}" x2="${one}" y1="26" y2="${total - 6}" style="stroke: var(--ink)" stroke-dasharray="4 3"/>
-</svg>`;
-}
-
-function distribution(side: Side): {
-  readonly name: string;
-  readonly points: readonly (readonly [number, number])[];
-} {
-  const counts = new Map<number, number>();
-  for (const { buckets } of side) {
-    for (const [ms, count] of buckets) counts.set(ms, (counts.get(ms) ?? 0) + count);
-  }
-  const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
-  const points = [...counts]
-    .toSorted(([a], [b]) => a - b)
-    .map(([ms, n]) => [ms, n / total] as const);
-  return { name: side[0]?.name ?? "", points };
-}
-
-function steps(
-  points: readonly (readonly [number, number])[],
-  { x, y, colour }: { x: (n: number) => number; y: (n: number) => number; colour: string },
-): string {
-  const [first, last] = [points[0], points.at(-1)];
-  if (first === undefined || last === undefined) return "";
-  const path = points.map(([ms, share]) => `L${at(x(ms))} ${at(y(share))}`).join("");
-  const base = frame.bottom;
-  return `<path d="M${at(x(first[0]))} ${base}${path}L${at(x(last[0]))} ${base}Z" fill="${colour}" fill-opacity="0.18" stroke="${colour}" stroke-width="1.5"/>`;
-}
-
-function ratesOf({ timeline }: BenchResult): readonly (readonly [number, number])[] {
-  const { everyMs, counts } = timeline;
-  // The last interval is not whole.
-  const whole = counts.length > 2 ? counts.slice(0, -1) : counts;
-  return whole.map((count, i) => [((i + 0.5) * everyMs) / 1000, (count * 1000) / everyMs] as const);
-}
-
-function svg(title: string, names: readonly string[], parts: readonly string[]): string {
-  const legend = names.map(
-    (name, i) =>
-      `<rect x="${300 + i * 120}" y="8" width="10" height="10" fill="${colourOf(i)}"/><text x="${314 + i * 120}" y="17">${text(name)}</text>`,
+function capacityChart(sides: readonly Side[]): string {
+  const series: Series[] = sides.flatMap((steps, side) =>
+    (["p99", "p50"] as const).map((percentile) => ({
+      side,
+      isDashed: percentile === "p50",
+      points: byRate(steps).map(({ perSec, latencyMs }): Point => [perSec, latencyMs[percentile]]),
+    })),
   );
-  const { left, right, bottom, top } = frame;
-  return `<svg viewBox="0 0 ${width} ${height}" role="img" xmlns="http://www.w3.org/2000/svg">
-<text class="title" x="8" y="17">${title}</text>
-<line class="axis" x1="${left}" x2="${right}" y1="${bottom}" y2="${bottom}"/><line class="axis" x1="${left}" x2="${left}" y1="${top}" y2="${bottom}"/>
-${[...legend, ...parts].join("\n")}
-</svg>`;
+  const x = linearAxis(series, 0, "/s");
+  const targetMs = sides[0]?.[0]?.step?.targetMs ?? 0;
+  series.push({ points: x.ticks.map(([rate]) => [rate, targetMs]) });
+  const title = `Latency against throughput (solid: p99, dashed: p50, horizontal line: ${targetMs} ms target)`;
+  return lineChart({
+    title,
+    sides,
+    series,
+    x,
+    y: latencyAxis(series),
+    width: 900,
+    hasMarkers: true,
+  });
 }
 
-function scaled(value: number, low: number, high: number): number {
-  return frame.left + ((value - low) / (high - low)) * (frame.right - frame.left);
+function ratioChart(results: Side): string {
+  const rowsOf = (section: BenchResult["section"]) => {
+    const [first = [], second = []] = sidesOf(results.filter((one) => one.section === section));
+    return comparisons(first, second);
+  };
+  const [speed, cost] = [rowsOf(undefined), rowsOf("cost")];
+  const sample = speed[0] ?? cost[0];
+  if (sample === undefined) return "";
+  const groups = [
+    ["Throughput (higher is better)", speed, "perSec"],
+    ["CPU with TLS and authentication (lower is better)", cost, "cpu"],
+    ["Memory with TLS and authentication (lower is better)", cost, "rss"],
+  ] as const;
+  const top = Math.max(
+    1.2,
+    ...groups.flatMap(([, rows, of]) => rows.map((row) => row[of]?.max ?? 0)),
+  );
+  const x = (ratio: number) => Math.round(240 + (ratio / top) * 590);
+  let y = 18;
+  const parts = [
+    title(
+      `${sample.first.name} relative to ${sample.second.name} (dashed line: equal, blue: better, orange: worse)`,
+      y,
+    ),
+  ];
+  const bar = (label: string, { median, min, max }: Spread, isBetter: boolean) =>
+    `${text(label, x(0) - 8, y, "end")}
+<rect x="${x(0)}" y="${y - 11}" width="${x(median) - x(0)}" height="14" rx="2" fill="${colours[isBetter ? 0 : 1]}"/>
+<path d="M${x(min)} ${y - 4}H${x(max)}" stroke="var(--ink)"/>
+<path d="M${x(1)} ${y - 15}v22" stroke="var(--ink)" stroke-dasharray="3 2.5"/>
+${text(`${digits(median)}×`, x(Math.max(1, max)) + 6, y)}`;
+  for (const [heading, rows, of] of groups) {
+    if (rows.length === 0) continue;
+    y += 30;
+    parts.push(title(heading, y));
+    for (const { row, [of]: ratio } of rows) {
+      if (ratio === undefined) continue;
+      y += 22;
+      parts.push(bar(row, ratio, of === "perSec" ? ratio.median >= 1 : ratio.median <= 1));
+    }
+  }
+  return svg(900, y + 16, parts);
 }
 
-function decades(low: number, high: number): readonly number[] {
-  const from = Math.ceil(Math.log10(low));
-  const to = Math.floor(Math.log10(high));
-  const powers = Array.from({ length: Math.max(0, to - from + 1) }, (_, i) => 10 ** (from + i));
-  // A narrow range has no power of ten in it.
-  return powers.length > 1 ? powers : [low, Math.sqrt(low * high), high / 1.1];
+function lineChart(chart: {
+  title: string;
+  sides: readonly Side[];
+  series: readonly Series[];
+  x: Axis;
+  y: Axis;
+  width?: number;
+  hasMarkers?: boolean;
+}): string {
+  const { width = 540 } = chart;
+  const [left, right, top, bottom] = [64, width - 30, 52, 0.42 * width];
+  const x = (value: number) => Math.round(left + chart.x.position(value) * (right - left));
+  const y = (value: number) => Math.round(bottom - chart.y.position(value) * (bottom - top));
+  const lines = chart.series.flatMap(({ side, points, isDashed }) => {
+    const colour = side === undefined ? "var(--ink)" : colours[side % colours.length];
+    const marked = chart.hasMarkers && side !== undefined ? points : [];
+    return [
+      `<polyline points="${points.map(([a, b]) => `${x(a)},${y(b)}`).join(" ")}" fill="none" stroke="${colour}" stroke-width="1.5" stroke-dasharray="${isDashed ? "4 3" : "none"}"/>`,
+      ...marked.map(([a, b]) => `<circle cx="${x(a)}" cy="${y(b)}" r="3" fill="${colour}"/>`),
+    ];
+  });
+  return svg(width, Math.round(bottom + 28), [
+    title(chart.title, 17),
+    ...chart.sides.map(
+      ([run], i) =>
+        `<circle cx="${left + 5 + i * 200}" cy="33" r="5" fill="${colours[i % colours.length]}"/>${text(run?.name.slice(0, 28) ?? "", left + 15 + i * 200, 37)}`,
+    ),
+    ...chart.y.ticks.map(
+      ([value, label]) =>
+        `<path class="axis" d="M${left} ${y(value)}H${right}"/>${text(label, left - 6, y(value) + 4, "end")}`,
+    ),
+    ...chart.x.ticks.map(([value, label]) =>
+      text(label, x(value), Math.round(bottom + 18), "middle"),
+    ),
+    ...lines,
+  ]);
 }
 
-const msText = (ms: number): string =>
-  ms >= 1000
-    ? `${trimmed(ms / 1000)} s`
-    : ms >= 1
-      ? `${trimmed(ms)} ms`
-      : `${trimmed(ms * 1000)} µs`;
-const trimmed = (value: number): string => `${Number(value.toPrecision(2))}`;
-const rateText = (rate: number): string =>
-  rate === 0 ? "0" : rate >= 10_000 ? `${Math.round(rate / 1000)}k` : digits(rate);
-const colourOf = (i: number): string => colours[i % colours.length] ?? "#2563eb";
-const at = (value: number): string => value.toFixed(1);
-const text = (value: string): string => value.replace(/[&<>"]/g, (c) => `&#${c.charCodeAt(0)};`);
+const valuesOf = (series: readonly Series[], at: 0 | 1): readonly number[] =>
+  series.flatMap(({ points }) => points.map((point) => point[at]));
+
+function linearAxis(series: readonly Series[], at: 0 | 1, unit: string): Axis {
+  const max = Math.max(0.1, ...valuesOf(series, at));
+  const magnitude = 10 ** Math.floor(Math.log10(max / 5));
+  const step = magnitude * ([1, 2, 5].find((factor) => 5 * factor * magnitude >= max) ?? 10);
+  const count = Math.ceil(max / step);
+  const values = Array.from({ length: count + 1 }, (_, i) => Number((i * step).toPrecision(3)));
+  const ticks = values.map(
+    (value) => [value, `${value >= 1000 ? `${value / 1000}k` : value}${unit}`] as const,
+  );
+  return { position: (value) => value / (count * step), ticks };
+}
+
+function latencyAxis(series: readonly Series[]): Axis {
+  const log = (ms: number) => Math.log10(Math.max(ms, 0.001));
+  const logs = valuesOf(series, 1).map(log);
+  const low = Math.floor(Math.min(...logs));
+  const decades = Math.max(1, Math.ceil(Math.max(...logs)) - low);
+  const values = Array.from({ length: decades + 1 }, (_, i) => Number(`1e${low + i}`));
+  const ticks = values.map((ms) => [ms, ms >= 1000 ? `${ms / 1000} s` : `${ms} ms`] as const);
+  return { position: (ms) => (log(ms) - low) / decades, ticks };
+}
+
+/** Omits the last interval, which is incomplete. */
+function ratesOf({ timeline: { everyMs, counts } }: BenchResult): readonly Point[] {
+  const merged = Math.max(1, Math.ceil(counts.length / timelinePointsMax));
+  const seconds = (merged * everyMs) / 1000;
+  return Array.from({ length: Math.floor((counts.length - 1) / merged) }, (_, i) => {
+    const count = counts.slice(i * merged, (i + 1) * merged).reduce((sum, n) => sum + n, 0);
+    return [(i + 0.5) * seconds, count / seconds];
+  });
+}
+
+const svg = (width: number, height: number, parts: readonly string[]): string =>
+  `<svg viewBox="0 0 ${width} ${height}" role="img" xmlns="http://www.w3.org/2000/svg">\n${parts.join("\n")}\n</svg>`;
+const title = (label: string, y: number): string =>
+  `<text class="title" x="8" y="${y}">${escapeHtml(label)}</text>`;
+const text = (label: string, x: number, y: number, anchor = "start"): string =>
+  `<text x="${x}" y="${y}" text-anchor="${anchor}">${escapeHtml(label)}</text>`;

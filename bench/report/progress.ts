@@ -1,31 +1,27 @@
-// One line on a terminal that tells how far a run is; nothing where nobody looks.
-import type { BenchOptions, Verb } from "../options.ts";
+// A live status line, shown only on a terminal.
+import { interrupted } from "../interrupt.ts";
 
-const everyMs = 250;
+const everyMs = 500;
+const clearLine = "\r\x1b[K";
 
-/** @returns what takes a look-up of the count and gives how to stop. */
-export function withProgress(
-  name: string,
-  verb: Verb,
-  { total }: Pick<BenchOptions, "total">,
-): (done: () => number) => () => void {
-  return (done) => {
-    if (!process.stderr.isTTY) return () => {};
-    const startedMs = performance.now();
-    let before = 0;
-    const timer = setInterval(() => {
-      const count = done();
-      const sec = (performance.now() - startedMs) / 1000;
-      const perSec = Math.round(((count - before) * 1000) / everyMs);
-      before = count;
-      const share = Math.min(100, Math.round((100 * count) / total));
-      process.stderr.write(
-        `\r\x1b[K${name} ${verb} ${share} %  ${count} of ${total}  ${perSec}/s  ${sec.toFixed(1)} s`,
-      );
-    }, everyMs);
-    return () => {
-      clearInterval(timer);
-      process.stderr.write("\r\x1b[K");
-    };
+/** @param completed returns the number of operations so far. */
+export function showProgress(activity: string, completed?: () => number): Disposable {
+  const { stderr } = process;
+  if (!stderr.isTTY) return { [Symbol.dispose]: () => {} };
+  const startedMs = performance.now();
+  let before = 0;
+  const timer = setInterval(() => {
+    const count = completed?.() ?? 0;
+    const rate = completed ? `${`${((count - before) * 1000) / everyMs}`.padStart(7)}/s` : "";
+    before = count;
+    const line = `${Math.round((performance.now() - startedMs) / 1000)} s ${rate}  ${activity}`;
+    stderr.write(clearLine + line.slice(0, (stderr.columns || 80) - 1));
+  }, everyMs);
+  const stop = (): void => {
+    clearInterval(timer);
+    interrupted.removeEventListener("abort", stop);
+    stderr.write(clearLine);
   };
+  interrupted.addEventListener("abort", stop);
+  return { [Symbol.dispose]: stop };
 }

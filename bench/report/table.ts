@@ -1,129 +1,88 @@
-// Results for people: a few lines for each run, and a table of two sides.
+// Renders a table as text, Markdown or HTML.
 import type { MachineFacts } from "../measure/machine.ts";
-import type { RowComparison, Spread } from "../pairs.ts";
-import type { BenchResult } from "../result.ts";
 
-export function machineLine(machine: MachineFacts): string {
-  const { cpu, cores, memoryGiB, kernel, node, load, commit } = machine;
-  return `${cores} × ${cpu}, ${memoryGiB} GiB, Linux ${kernel}, Node ${node}, load ${load}, commit ${commit || "unknown"}`;
+export interface Table {
+  readonly title: string;
+  readonly head: readonly string[];
+  readonly rows: readonly (readonly string[])[];
+  readonly note?: string;
 }
 
-export function textLines(result: BenchResult): readonly string[] {
-  const { name, row, conns, done, elapsedSec, perSec, latencyMs, errors } = result;
-  const { p50, p90, p99, p999, max } = latencyMs;
-  const over = conns > 0 ? ` on ${conns} connections` : "";
-  return [
-    `${name}: ${row}${over}`,
-    `  ${Math.round(perSec)} per second (${done} in ${digits(elapsedSec)} s)`,
-    `  latency in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
-    `  ${costLine(result)}`,
-    ...countedLines(result),
-    ...shareLines(result),
-    ...Object.entries(errors).map(([why, count]) => `  failed ${count} times: ${printable(why)}`),
-    ...result.warnings.map((why) => `  do not trust: ${why}`),
-  ];
-}
+const columnsMax = 100;
 
-function costLine({ server, load, foreignCores }: BenchResult): string {
-  const servers =
-    server === undefined
-      ? "servers unknown"
-      : `servers ${digits(server.cpuUs)} µs (${digits(server.systemUs)} system)`;
-  const rss = server === undefined ? "" : `; RSS ${server.rssMiB.toFixed(0)} MiB`;
-  const elsewhere =
-    foreignCores === undefined ? "" : `; ${foreignCores.toFixed(2)} cores busy elsewhere`;
-  return `CPU per operation: ${servers}, load ${digits(load.cpuUs)} µs${rss}${elsewhere}`;
-}
-
-function shareLines({ shares }: BenchResult): readonly string[] {
-  if (shares === undefined) return [];
-  const parts = Object.entries(shares).map(([name, percent]) => `${name} ${percent} %`);
-  return [`  servers' CPU: ${parts.join(", ")}`];
-}
-
-function countedLines({ server, load }: BenchResult): readonly string[] {
+export function machineLine({
+  cpu,
+  cores,
+  memoryGiB,
+  kernel,
+  node,
+  load,
+  commit,
+}: MachineFacts): string {
   const parts = [
-    ...part("operations a sync", server?.opsPerSync),
-    ...part("operations an entry", server?.opsPerEntry),
-    ...part("ms of server GC", server?.gcMs),
-    ...part("ms p99 event loop of servers", server?.loopDelayP99Ms),
-    ...part("ms of load GC", load.gcMs),
-    ...part("ms p99 event loop of load", load.loopDelayP99Ms),
+    `${cores} × ${cpu}`,
+    `${memoryGiB} GiB`,
+    `kernel ${kernel}`,
+    `Node ${node}`,
+    `load ${load}`,
   ];
-  return parts.length === 0 ? [] : [`  ${parts.join(", ")}`];
+  return wrap([...parts, ...(commit ? [`commit ${commit}`] : [])].join(", ")).join("\n");
 }
 
-function part(what: string, value: number | undefined): readonly string[] {
-  return value === undefined ? [] : [`${digits(value)} ${what}`];
+export function textTable({ title, head, rows, note = "" }: Table): readonly string[] {
+  return ["", ...wrap(title), ...columns([head, ...rows]), ...wrap(note)];
 }
 
-/** Median of the pairs' ratios, with the smallest and the largest. */
-export function comparisonLines(rows: readonly RowComparison[]): readonly string[] {
-  const [first] = rows;
-  if (first === undefined) return ["no row is on both sides"];
-  const head = [
-    "",
-    first.first.name,
-    first.second.name,
-    "per second",
-    "p50",
-    "p99",
-    "p99.9",
-    "CPU µs",
-    "",
-    "CPU",
-    "RSS",
-    "pairs",
-    "doubtful",
-  ];
-  const body = rows.map((row) => [
-    row.row,
-    whole(row.first.perSec),
-    whole(row.second.perSec),
-    spreadText(row.perSec),
-    spreadText(row.p50),
-    spreadText(row.p99),
-    spreadText(row.p999),
-    short(row.first.cpuUs),
-    short(row.second.cpuUs),
-    spreadText(row.cpu),
-    spreadText(row.rss),
-    `${row.pairs}`,
-    `${row.warnings}`,
-  ]);
-  return columns([head, ...body]);
-}
-
+/** Aligns cells, and wraps the widest columns until the table fits. */
 export function columns(rows: readonly (readonly string[])[]): readonly string[] {
-  const widths = (rows[0] ?? []).map((_, at) => Math.max(...rows.map((r) => r[at]?.length ?? 0)));
-  return rows.map((cells) =>
-    cells
-      .map((cell, at) => (at === 0 ? cell.padEnd(widths[at] ?? 0) : cell.padStart(widths[at] ?? 0)))
-      .join("  ")
-      .trimEnd(),
+  const widths = (rows[0] ?? []).map((_, at) =>
+    Math.max(1, ...rows.map((row) => row[at]?.length ?? 0)),
   );
+  while (widths.reduce((sum, width) => sum + width + 2, 0) > columnsMax) {
+    const widest = Math.max(...widths);
+    widths[widths.indexOf(widest)] = widest - 1;
+  }
+  return rows.flatMap((row) => {
+    const cells = widths.map((width, at) => ({ width, lines: wrap(row[at] ?? "", width) }));
+    const length = Math.max(...cells.map(({ lines }) => lines.length));
+    return Array.from({ length }, (_, i) =>
+      cells
+        .map(
+          ({ width, lines }, at) =>
+            `  ${(lines[i] ?? "")[at === 0 ? "padEnd" : "padStart"](width)}`,
+        )
+        .join("")
+        .trimEnd(),
+    );
+  });
 }
 
-export function spreadText(spread: Spread | undefined): string {
-  if (spread === undefined) return "unknown";
-  const { median, min, max } = spread;
-  return min === max ? `${digits(median)}×` : `${digits(median)}× (${digits(min)}-${digits(max)})`;
+/** Breaks text at spaces, and removes control characters, which a server's error may contain. */
+export function wrap(text: string, width = columnsMax): readonly string[] {
+  const line = new RegExp(`\\S.{0,${width - 1}}(?= |$)|\\S{1,${width}}`, "gu");
+  return text.replace(/\p{Cc}+/gu, " ").match(line) ?? [];
 }
 
-const whole = (value: number | undefined): string => (value === undefined ? "" : value.toFixed(0));
-const short = (value: number | undefined): string => (value === undefined ? "" : digits(value));
-
-/** Three figures that matter. */
-export function digits(value: number): string {
-  return value >= 100 ? value.toFixed(0) : value >= 10 ? value.toFixed(1) : value.toFixed(2);
+export function markdownTable({ title, head, rows, note }: Table): string {
+  const plain = (text: string) => text.replace(/[\\|<&*_`[]/g, "\\$&").replace(/\p{Cc}+/gu, " ");
+  const rule = head.map((_, at) => (at === 0 ? "---" : "---:"));
+  const lines = [head, rule, ...rows].map((row) => `| ${row.map(plain).join(" | ")} |`);
+  return `### ${plain(title)}\n\n${lines.join("\n")}\n${note ? `\n${plain(note)}\n` : ""}`;
 }
 
-/** Trailers come as they are on the wire, some of them compressed. */
-function printable(text: string): string {
-  return (
-    text
-      .replace(/[^\x20-\x7e]+/g, " ")
-      .trim()
-      .slice(0, 200) || "no reason readable"
-  );
+export function htmlTable({ title, head, rows, note = "" }: Table): string {
+  const line = (tag: string, row: readonly string[]) =>
+    `<tr>${row.map((cell) => `<${tag}>${escapeHtml(cell)}</${tag}>`).join("")}</tr>`;
+  return `<h3>${escapeHtml(title)}</h3><div class="table"><table><thead>${line("th", head)}</thead>
+<tbody>${rows.map((row) => line("td", row)).join("\n")}</tbody></table></div><p>${escapeHtml(note)}</p>`;
 }
+
+export const escapeHtml = (text: string): string =>
+  text.replace(/[&<>"]/g, (char) => `&#${char.charCodeAt(0)};`);
+
+/** About three significant digits. */
+export function digits(value: number | undefined): string {
+  return value === undefined ? "-" : value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2);
+}
+
+export const whole = (value: number | undefined): string => value?.toFixed(0) ?? "-";

@@ -1,9 +1,9 @@
-// What the measurements of scale share: calls in windows, puts that go on beside, and what memory became.
+// Helpers of the scale benchmarks: bulk requests, background puts and memory readings.
 import type { Caller } from "../load/caller.ts";
 import { serverUsage, type Target } from "../targets/target.ts";
 
 export const putPath = "/etcdserverpb.KV/Put";
-/** Calls under way on one connection. */
+/** Calls in flight on one connection. */
 const windowMax = 256;
 /** Memory counts when it has not moved for so long: what was garbage has gone, or stays. */
 const restMs = 1_500;
@@ -12,7 +12,7 @@ interface Calls {
   readonly path: string;
   readonly count: number;
   readonly messageOf: (i: number) => Uint8Array;
-  /** Under way on one connection. */
+  /** In flight on one connection. */
   readonly openMax?: number;
 }
 
@@ -134,11 +134,11 @@ export async function restingMiB(target: Target): Promise<number> {
 export const pause = (ms: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, ms));
 
-/** A promise, and what keeps it. */
-export function signal(): { readonly told: Promise<void>; readonly tell: () => void } {
-  let tell = (): void => {};
-  const told = new Promise<void>((resolve) => {
-    tell = resolve;
+/** A promise and the function that resolves it. */
+export function deferred(): { readonly promise: Promise<void>; readonly resolve: () => void } {
+  let resolve = (): void => {};
+  const promise = new Promise<void>((settle) => {
+    resolve = settle;
   });
-  return { told, tell };
+  return { promise, resolve };
 }

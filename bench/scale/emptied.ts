@@ -1,10 +1,10 @@
-// scale-emptied: what memory a cluster keeps whose keys are all deleted and compacted, once nobody asks for anything.
+// scale-emptied: the memory of an idle cluster after its keys are deleted and compacted.
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
 } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
-import { revisionAfterPut } from "../beside/preparation.ts";
+import { revisionAfterPut } from "../interference/preparation.ts";
 import type { Caller } from "../load/caller.ts";
 import { allKeys } from "../load/manyKeys.ts";
 import { anonMiB } from "../measure/usage.ts";
@@ -28,20 +28,21 @@ export async function emptied(
     return `${(serverUsage(target)?.rssMiB ?? 0).toFixed(0)} MiB (${anonymous.toFixed(0)} anonymous)`;
   };
   const before = residentText();
-  await fillKeys(callers, { puts: count, keys: count });
+  const { prefix, mayCompact } = target.scope;
+  await fillKeys(callers, { puts: count, keys: count, prefix });
   const filled = residentText();
   const writer = new Writer();
   const once = (path: string, message: Uint8Array) =>
     callAll([caller], { path, count: 1, messageOf: () => message });
-  const all = { key: allKeys.key, rangeEnd: allKeys.rangeEnd, prevKv: false };
+  const all = { ...allKeys(prefix), prevKv: false };
   await once("/etcdserverpb.KV/DeleteRange", encodeDeleteRangeRequest(writer, all));
-  const revision = await revisionAfterPut(caller);
+  const revision = await revisionAfterPut(caller, prefix);
   const compaction = encodeCompactionRequest(writer, { revision, physical: true });
-  await once("/etcdserverpb.KV/Compact", compaction);
+  if (mayCompact) await once("/etcdserverpb.KV/Compact", compaction);
   const empty = residentText();
   await pause(idleTimes * ms);
   return [
-    `resident: ${before} at first, ${filled} with ${count} keys, ${empty} when they were deleted and compacted, ` +
-      `${residentText()} after ${(idleTimes * ms) / 1_000} s without a call`,
+    `resident: ${before} at first, ${filled} with ${count} keys, ${empty} after deletion${mayCompact ? " and compaction" : " (without --compact)"}, ` +
+      `${residentText()} after ${(idleTimes * ms) / 1_000} s without requests`,
   ];
 }

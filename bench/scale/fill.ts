@@ -22,7 +22,9 @@ export async function fillKeys(
     keys,
     lease,
     shuffled,
+    prefix = "",
   }: {
+    readonly prefix?: string;
     readonly shuffled?: boolean;
     readonly puts: number;
     readonly keys: number;
@@ -37,7 +39,10 @@ export async function fillKeys(
     const length = Math.min(putsPerTxn, puts - first, keys);
     const success = Array.from(
       { length },
-      (_, n): RequestOp => ({ kind: "put", request: putOf(((first + n) * stride) % keys, lease) }),
+      (_, n): RequestOp => ({
+        kind: "put",
+        request: putOf(((first + n) * stride) % keys, prefix, lease),
+      }),
     );
     return encodeTxnRequest(writer, { compare: [], success, failure: [] });
   };

@@ -1,16 +1,15 @@
-// scale-compaction: what puts lose while much history goes.
+// scale-compaction: put throughput during a large compaction.
 
-import { decodePutResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import {
   encodeCompactionRequest,
   encodePutRequest,
 } from "../../src/protocol/proto/encodeRequests.ts";
-import { Malformed } from "../../src/protocol/proto/reader.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
+import { revisionAfterPut } from "../interference/preparation.ts";
 import type { Caller } from "../load/caller.ts";
 import { putOf } from "../load/manyKeys.ts";
 import type { Target } from "../targets/target.ts";
-import { callAll, Puts, pause, putPath, putRate, signal } from "./callers.ts";
+import { callAll, Puts, pause, putPath, putRate } from "./callers.ts";
 import type { ScaleOptions } from "./scaleOptions.ts";
 
 const keySpace = 10_000;
@@ -18,18 +17,23 @@ const keySpace = 10_000;
 /** `count` revisions of ten thousand keys, all but the newest compacted at once. */
 export async function compaction(
   callers: readonly Caller[],
-  _target: Target,
+  { scope }: Target,
   { count, clients, ms }: ScaleOptions,
 ): Promise<readonly string[]> {
   const [caller] = callers;
   if (caller === undefined) throw new Error("a connection is needed");
+  if (!scope.mayCompact)
+    throw new Error(
+      "scale-compaction removes the history of all keys; add --compact to allow that on an existing cluster",
+    );
   const writer = new Writer();
-  const messageOf = (i: number): Uint8Array => encodePutRequest(writer, putOf(i % keySpace));
+  const messageOf = (i: number): Uint8Array =>
+    encodePutRequest(writer, putOf(i % keySpace, scope.prefix));
   await callAll(callers, { path: putPath, count, messageOf });
   let last = 0;
   const load = { clients, ms, put: () => messageOf(last++) };
   const before = await putRate(caller, load);
-  const revision = await revisionOf(caller, messageOf(0));
+  const revision = await revisionAfterPut(caller, scope.prefix);
   const puts = new Puts(caller, { clients, put: load.put });
   await pause(ms / 4);
   const [doneBefore, startMs] = [puts.done, performance.now()];
@@ -45,22 +49,8 @@ export async function compaction(
   const after = await putRate(caller, load);
   const change = (100 * during) / ((before + after) / 2) - 100;
   return [
-    `${count} revisions compacted in ${seconds.toFixed(2)} s, until their rows were gone`,
-    `puts beside, ${clients} callers: ${Math.round(before)} per second before, ${Math.round(during)} meanwhile, ` +
+    `${count} revisions compacted in ${seconds.toFixed(2)} s, including removal from disk`,
+    `concurrent puts, ${clients} clients: ${Math.round(before)} per second before, ${Math.round(during)} during, ` +
       `${Math.round(after)} after: ${change.toFixed(1)} %; p99 ${p99Ms.toFixed(1)} ms`,
   ];
-}
-
-async function revisionOf(caller: Caller, put: Uint8Array): Promise<number> {
-  const answered = signal();
-  let revision = 0;
-  caller.call(putPath, put, (reply, why) => {
-    const response = reply && decodePutResponse(reply);
-    if (response === undefined || response instanceof Malformed) throw new Error(why);
-    revision = response.header?.revision ?? 0;
-    answered.tell();
-  });
-  caller.flush();
-  await answered.told;
-  return revision;
 }

@@ -1,18 +1,16 @@
-// scale-keys and scale-history: what puts and gets cost where there are many keys, or many revisions of few,
-// beside a cluster of few keys that is loaded in turn. Server CPU of an operation, as a shared machine lets
-// nothing else stand.
+// scale-keys, scale-history: CPU per request with many keys or revisions, relative to a small store.
 
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { Prng } from "../../src/base/prng.ts";
 import { encodePutRequest, encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
-import { GrpcConnection } from "../load/grpcConnection.ts";
+import type { GrpcConnection } from "../load/grpcConnection.ts";
 import { putOf, readOf } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
-import { type BenchOptions, count, loadFlags } from "../options.ts";
+import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
 import { machineLine } from "../report/table.ts";
 import { openTarget } from "../targets/openTarget.ts";
-import { serverUsage, type Target } from "../targets/target.ts";
+import { connectTo, serverUsage, type Target } from "../targets/target.ts";
 import { pause, putPath, restingMiB } from "./callers.ts";
 import { fillKeys } from "./fill.ts";
 
@@ -39,26 +37,23 @@ interface Figures {
 }
 
 export function addKeys(program: Command): void {
-  const verbs = {
-    "scale-keys": "puts and gets at many keys, and at few in turn",
-    "scale-history": "puts and gets of few keys with many revisions, and with few in turn",
+  const commands = {
+    "scale-keys": "compare request cost with many keys and with few",
+    "scale-history": "compare request cost with long and short history",
   };
-  const where = new Set(["--members", "--memory", "--transport", "--seed"]);
-  for (const [verb, text] of Object.entries(verbs)) {
+  for (const [kind, text] of Object.entries(commands)) {
     const command = program
-      .command(verb)
+      .command(kind)
       .description(text)
-      .addOption(count("--count <n>", "keys, or revisions", 1_000_000))
-      .addOption(count("--base <n>", "keys of the other cluster", 10_000))
-      .addOption(count("--clients <n>", "callers, each waiting for its answer", 100))
+      .addOption(count("--count <n>", "number of keys or revisions", 1_000_000))
+      .addOption(count("--base <n>", "keys in the baseline cluster", 10_000))
+      .addOption(count("--clients <n>", "concurrent operations", 100))
       .addOption(count("--conns <n>", "connections to each cluster", 3))
-      .addOption(count("--total <n>", "operations of each kind, round and cluster", 20_000))
-      .addOption(count("--rounds <n>", "turns of each", 4))
-      .addOption(new Option("--endpoints <none>").default([]).hideHelp());
-    for (const flag of loadFlags("put")) {
-      if (where.has(flag.long ?? "")) command.addOption(flag);
-    }
-    command.action(async (options: Options) => await run(verb === "scale-keys", options));
+      .addOption(count("--total <n>", "operations per run", 20_000))
+      .addOption(count("--rounds <n>", "alternating runs per cluster", 4))
+      .addOption(count("--seed <n>", "random seed", 1, 0));
+    for (const flag of only(clusterFlags(), "members memory transport")) command.addOption(flag);
+    command.action(async (options: Options) => await run(kind === "scale-keys", options));
   }
 }
 
@@ -68,12 +63,17 @@ async function run(isKeys: boolean, options: Options): Promise<void> {
   await using few = await openTarget(options);
   await using large = await openTarget(options);
   const sides: readonly Side[] = [
-    { label: `${base} keys`, keys: base, target: few, callers: await open(few, options.conns) },
+    {
+      label: `${base} keys`,
+      keys: base,
+      target: few,
+      callers: await connectTo(few, options.conns),
+    },
     {
       label: isKeys ? `${many} keys` : `${base} keys, ${many} revisions`,
       keys: isKeys ? many : base,
       target: large,
-      callers: await open(large, options.conns),
+      callers: await connectTo(large, options.conns),
     },
   ];
   try {
@@ -81,7 +81,7 @@ async function run(isKeys: boolean, options: Options): Promise<void> {
       const puts = target === large ? many : base;
       await fillKeys(callers, { puts, keys });
     }
-    await contest(sides, options);
+    await compare(sides, options);
     for (const { label, target } of sides) {
       console.log(`${label}: ${(await restingMiB(target)).toFixed(0)} MiB resident`);
     }
@@ -90,8 +90,8 @@ async function run(isKeys: boolean, options: Options): Promise<void> {
   }
 }
 
-async function contest(sides: readonly Side[], options: Options): Promise<void> {
-  for (const verb of ["put", "get"] as const) {
+async function compare(sides: readonly Side[], options: Options): Promise<void> {
+  for (const kind of ["put", "get"] as const) {
     const rounds: (readonly Figures[])[] = [];
     // One more, which warms both.
     for (let round = 0; round <= options.rounds; round++) {
@@ -101,7 +101,7 @@ async function contest(sides: readonly Side[], options: Options): Promise<void> 
         const side = sides[at];
         if (side === undefined) continue;
         await pause(settleMs);
-        figures[at] = await load(side, verb, { ...options, seed: options.seed + round });
+        figures[at] = await load(side, kind, { ...options, seed: options.seed + round });
       }
       if (round > 0) rounds.push(figures);
     }
@@ -112,26 +112,26 @@ async function contest(sides: readonly Side[], options: Options): Promise<void> 
           .map((some) => (some ? figure(some) : ""))
           .join(", ");
       console.log(
-        `${verb}, ${label}: ${of(({ cpuUs }) => cpuUs.toFixed(1))} µs of server CPU each; ` +
+        `${kind}, ${label}: ${of(({ cpuUs }) => cpuUs.toFixed(1))} µs of server CPU each; ` +
           `${of(({ perSec }) => perSec.toFixed(0))} per second; p99 ${of(({ p99Ms }) => p99Ms.toFixed(1))} ms`,
       );
     }
     const ratios = rounds.map(([a, b]) => (b?.cpuUs ?? 0) / (a?.cpuUs ?? 1));
     const middle = ratios.toSorted((a, b) => a - b)[Math.floor(ratios.length / 2)] ?? 0;
     const each = ratios.map((ratio) => ratio.toFixed(2)).join(", ");
-    console.log(`${verb}: CPU of the second to the first ${each}; median ${middle.toFixed(2)}`);
+    console.log(`${kind}: CPU relative to the baseline ${each}; median ${middle.toFixed(2)}`);
   }
 }
 
-async function load(side: Side, verb: "put" | "get", options: Options): Promise<Figures> {
+async function load(side: Side, kind: "put" | "get", options: Options): Promise<Figures> {
   const { callers, keys, target } = side;
   const { clients, total, seed } = options;
   const random = new Prng(seed);
   const writer = new Writer();
-  const path = verb === "put" ? putPath : rangePath;
+  const path = kind === "put" ? putPath : rangePath;
   const message = (): Uint8Array => {
     const i = random.integer(keys);
-    return verb === "put"
+    return kind === "put"
       ? encodePutRequest(writer, putOf(i))
       : encodeRangeRequest(writer, readOf(i));
   };
@@ -144,7 +144,7 @@ async function load(side: Side, verb: "put" | "get", options: Options): Promise<
       if (begun++ >= total) return;
       const sentMs = performance.now();
       caller.call(path, message(), (reply, why) => {
-        if (reply === undefined) reject(new Error(`${verb}: ${why}`));
+        if (reply === undefined) reject(new Error(`${kind}: ${why}`));
         latencies.push(performance.now() - sentMs);
         if (latencies.length === total) resolve();
         else next(caller);
@@ -166,12 +166,4 @@ async function load(side: Side, verb: "put" | "get", options: Options): Promise<
     perSec: total / seconds,
     p99Ms: latencies[Math.floor(0.99 * total)] ?? 0,
   };
-}
-
-function open({ endpoints }: Target, conns: number): Promise<readonly GrpcConnection[]> {
-  return Promise.all(
-    Array.from({ length: conns }, (_, i) =>
-      GrpcConnection.open(endpoints[i % endpoints.length] ?? ""),
-    ),
-  );
 }

@@ -1,13 +1,12 @@
-// scale-range: what others wait for while ranges over many keys are answered. Whoever takes the ranges does
-// so in a thread of its own: the one that times the puts beside them does nothing else.
+// scale-range: put latency while another thread reads large ranges.
 
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { Piscina } from "piscina";
 import { encodePutRequest, encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
-import { GrpcConnection } from "../load/grpcConnection.ts";
-import { putOf } from "../load/manyKeys.ts";
+import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
+import { allKeys, putOf } from "../load/manyKeys.ts";
 import { countersOf } from "../measure/counters.ts";
 import type { Target } from "../targets/target.ts";
 import { callAll, pause, putPath } from "./callers.ts";
@@ -19,19 +18,25 @@ const loopResolutionMs = 1;
 
 export interface RangesTask {
   readonly endpoint: string;
+  readonly access: Access;
   readonly message: Uint8Array;
   readonly count: number;
 }
 
-export interface RangesDone {
+export interface RangesResult {
   readonly eachMs: number;
-  /** Of the slowest answer. */
+  /** Of the slowest response. */
   readonly bytes: number;
 }
 
 /** Takes the same range again and again, over a connection of its own. */
-export async function takeRanges({ endpoint, message, count }: RangesTask): Promise<RangesDone> {
-  const caller = await GrpcConnection.open(endpoint);
+export async function takeRanges({
+  endpoint,
+  access,
+  message,
+  count,
+}: RangesTask): Promise<RangesResult> {
+  const caller = await GrpcConnection.open(endpoint, access);
   try {
     const startMs = performance.now();
     let bytes = 0;
@@ -51,9 +56,10 @@ export async function longRanges(
   // Of two members, if there are several.
   const putters = callers.slice(0, 2);
   const writer = new Writer();
-  const messageOf = (i: number): Uint8Array => encodePutRequest(writer, putOf(i));
+  const messageOf = (i: number): Uint8Array =>
+    encodePutRequest(writer, putOf(i, target.scope.prefix));
   await callAll(callers, { path: putPath, count, messageOf });
-  const pool = new Piscina<RangesTask, RangesDone>({
+  const pool = new Piscina<RangesTask, RangesResult>({
     filename: new URL("../../workers/load.js", import.meta.url).href,
     name: "takeRanges",
     atomics: "disabled",
@@ -62,22 +68,22 @@ export async function longRanges(
   });
   try {
     const put = messageOf(0).slice();
-    const message = encodeRangeRequest(writer, allKeys).slice();
-    const task = { endpoint: target.endpoints[0] ?? "", message };
+    const message = encodeRangeRequest(writer, allKeys(target.scope.prefix)).slice();
+    const task = { endpoint: target.endpoints[0] ?? "", access: await target.access(), message };
     // The first one compiles what the others run.
     await pool.run({ ...task, count: 1 });
     const before = await slowestPut({ putters, put, target }, pause(quietMs));
-    let done: RangesDone = { eachMs: 0, bytes: 0 };
+    let done: RangesResult = { eachMs: 0, bytes: 0 };
     const read = pool.run({ ...task, count: ranges }).then((result) => {
       done = result;
     });
-    const beside = await slowestPut({ putters, put, target }, read);
+    const during = await slowestPut({ putters, put, target }, read);
     return [
       `a range of ${count} keys of 256 bytes, ${(done.bytes / 1e6).toFixed(1)} MB: ` +
         `${done.eachMs.toFixed(0)} ms each, ${ranges} of them`,
-      `slowest put at the same member and at another: ${putText(before)} before, ${putText(beside)} meanwhile`,
-      `longest delay of an event loop: servers ${loopText(before)} before, ${loopText(beside)} meanwhile; ` +
-        `of whoever put ${before.ownMs.toFixed(1)} and ${beside.ownMs.toFixed(1)} ms`,
+      `slowest put at the same member and at another: ${putText(before)} before, ${putText(during)} during`,
+      `longest delay of an event loop: servers ${loopText(before)} before, ${loopText(during)} during; ` +
+        `client ${before.ownMs.toFixed(1)} and ${during.ownMs.toFixed(1)} ms`,
     ];
   } finally {
     await pool.destroy();
@@ -87,13 +93,13 @@ export async function longRanges(
 interface Slowest {
   /** By caller. */
   readonly putMs: readonly number[];
-  /** Undefined where servers do not tell it. */
+  /** Undefined where servers do not report it. */
   readonly serversMs: number | undefined;
   readonly ownMs: number;
 }
 
 const loopText = ({ serversMs }: Slowest): string =>
-  serversMs === undefined ? "do not tell" : `${serversMs.toFixed(1)} ms`;
+  serversMs === undefined ? "unknown" : `${serversMs.toFixed(1)} ms`;
 
 const putText = ({ putMs }: Slowest): string =>
   `${putMs.map((ms) => ms.toFixed(1)).join(" and ")} ms`;
@@ -104,8 +110,9 @@ async function slowestPut(
   over: Promise<void>,
 ): Promise<Slowest> {
   const { putters, put, target } = parts;
-  // Servers tell what happened since the last look.
-  await countersOf(target.endpoints);
+  const access = await target.access();
+  // Servers report delays since the previous scrape.
+  await countersOf(target.endpoints, access);
   const loop = monitorEventLoopDelay({ resolution: loopResolutionMs });
   loop.enable();
   let isOver = false;
@@ -125,7 +132,7 @@ async function slowestPut(
   await ended;
   const ownMs = Math.max(0, loop.max / 1e6 - loopResolutionMs);
   loop.disable();
-  const counters = await countersOf(target.endpoints);
+  const counters = await countersOf(target.endpoints, access);
   return { putMs, serversMs: counters?.loopDelayMaxMs, ownMs };
 }
 
@@ -138,19 +145,3 @@ function rangeBytes(caller: Caller, message: Uint8Array): Promise<number> {
     caller.flush();
   });
 }
-
-const allKeys = {
-  key: Buffer.from("scale/"),
-  rangeEnd: Buffer.from("scale0"),
-  limit: 0,
-  revision: 0,
-  sortOrder: 0,
-  sortTarget: 0,
-  serializable: false,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-};

@@ -1,5 +1,4 @@
-// scale-restart: members that hold many keys are killed, all at once, and start again: how long until each
-// answers a linearizable read, what CPU that took, and what memory it holds then.
+// scale-restart: time, CPU and memory until restarted members serve a linearizable read.
 
 import { type Command, Option } from "commander";
 import { encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
@@ -13,11 +12,12 @@ import { anonMiB, usageOf } from "../measure/usage.ts";
 import { count } from "../options.ts";
 import { machineLine } from "../report/table.ts";
 import type { BenchResult } from "../result.ts";
-import { largeQuota } from "../targets/target.ts";
+import { usageResult } from "../result.ts";
+import { quotaFlags } from "../targets/started.ts";
 import { pause } from "./callers.ts";
 import { fillKeys } from "./fill.ts";
 
-/** Each with few transactions under way: a connection's window may hold no more. */
+/** Each with few transactions in flight: a connection's window may hold no more. */
 const fillConnections = 8;
 const retryMs = 5;
 const serveMsMax = 600_000;
@@ -37,15 +37,15 @@ interface Options {
 export function addRestart(program: Command): void {
   program
     .command("scale-restart")
-    .description("members with many keys start again")
-    .addOption(count("--keys <n>", "of 256 bytes", 1_000_000))
-    .addOption(count("--members <n>", "all killed and started at once", 1))
-    .addOption(new Option("--threads", "ours: members are threads of one process").default(false))
-    .addOption(new Option("--orderly", "stopped by SIGTERM instead of SIGKILL").default(false))
-    .addOption(new Option("--shuffled", "keys are written out of order").default(false))
+    .description("measure restart time with many keys")
+    .addOption(count("--keys <n>", "keys with 256-byte values", 1_000_000))
+    .addOption(count("--members <n>", "number of members, restarted together", 1))
+    .addOption(new Option("--threads", "run Quorlet's members as threads").default(false))
+    .addOption(new Option("--orderly", "stop with SIGTERM instead of SIGKILL").default(false))
+    .addOption(new Option("--shuffled", "write the keys in random order").default(false))
     .addOption(count("--rounds <n>", "restarts", 3))
-    .addOption(count("--settle <ms>", "for rows to reach the store, and garbage to go", settleMs))
-    .addOption(new Option("--peer <etcd[=path]>", "an etcd does the same"))
+    .addOption(count("--settle <ms>", "pause before and after each restart", settleMs))
+    .addOption(new Option("--peer <etcd[=path]>", "also measure etcd"))
     .action(async (options: Options) => await run(options));
 }
 
@@ -60,7 +60,7 @@ async function restarts(program: Program, options: Options): Promise<void> {
   await using members = await ProcessCluster.start({
     ...options,
     program,
-    flags: program.kind === "etcd" ? [largeQuota] : [],
+    flags: quotaFlags(program),
   });
   await fill(members, keys, options.shuffled);
   for (let round = 0; round < rounds; round++) {
@@ -71,10 +71,10 @@ async function restarts(program: Program, options: Options): Promise<void> {
     const first = memoryText(members);
     await pause(settle);
     console.log(
-      `${program.name}, ${members.all.length} ${shape}, ${keys} keys: serves after ` +
+      `${program.name}, ${members.all.length} ${shape}, ${keys} keys: ready after ` +
         `${served.map((ms) => (ms / 1000).toFixed(2)).join(" / ")} s, ` +
-        `CPU of all ${(userMs / 1000).toFixed(2)} + ${(systemMs / 1000).toFixed(2)} s; ` +
-        `resident (anonymous) MiB ${before} before, ${first} then, ${memoryText(members)} at rest`,
+        `total CPU ${(userMs / 1000).toFixed(2)} + ${(systemMs / 1000).toFixed(2)} s; ` +
+        `resident (anonymous) MiB ${before} before, ${first} when ready, ${memoryText(members)} when idle`,
     );
   }
 }
@@ -89,44 +89,23 @@ export async function* startResults(options: {
     await using members = await ProcessCluster.start({
       program,
       members: 1,
-      flags: program.kind === "etcd" ? [largeQuota] : [],
+      flags: quotaFlags(program),
     });
     await fill(members, keys);
     for (const signal of ["SIGKILL", "SIGTERM"] as const) {
       await pause(settleMs);
       const [ms = 0] = await restart(members, keys, signal);
-      const { userMs, systemMs, rssMiB } = usageOf(members.pids);
-      yield {
-        name: program.name,
-        row: `start over ${keys} keys, ${signal}`,
-        verb: "start",
-        round: 0,
-        clients: 1,
-        conns: 0,
-        done: keys,
-        errors: {},
-        elapsedSec: ms / 1000,
-        perSec: (1000 * keys) / ms,
-        latencyMs: { p50: ms, p90: ms, p99: ms, p999: ms, max: ms, mean: ms, stddev: 0 },
-        buckets: [],
-        timeline: { everyMs: 0, counts: [] },
-        server: {
-          cpuUs: (1000 * (userMs + systemMs)) / keys,
-          systemUs: (1000 * systemMs) / keys,
-          rssMiB,
-        },
-        load: { cpuUs: 0, busy: 0 },
-        foreignCores: undefined,
-        stealCores: undefined,
-        warnings: [],
-        options,
-        machine: machineFacts(),
-      };
+      const row = `start over ${keys} keys, ${signal}`;
+      yield usageResult(
+        { name: program.name, row, verb: "start", options },
+        { ms, ...usageOf(members.pids) },
+        keys,
+      );
     }
   }
 }
 
-/** @returns for each member the time from its start to its first answer. */
+/** @returns for each member the time from its start to its first response. */
 async function restart(
   members: ProcessCluster,
   keys: number,
@@ -172,7 +151,7 @@ async function firstRead(endpoint: string, keys: number, startMs: number): Promi
     }
     await pause(retryMs);
   }
-  throw new Error(`${endpoint} does not serve`);
+  throw new Error(`${endpoint} did not become ready`);
 }
 
 function memoryText({ pids }: ProcessCluster): string {

@@ -1,16 +1,17 @@
-// Verbs that ask what a hundred thousand of something cost: figures that no rate of calls shows.
+// The scale-* commands, which measure large numbers of keys, leases and watchers.
 import type { Command } from "commander";
 import type { Caller } from "../load/caller.ts";
-import { GrpcConnection } from "../load/grpcConnection.ts";
 import { machineFacts } from "../measure/machine.ts";
-import { type BenchOptions, count, loadFlags } from "../options.ts";
+import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
 import { machineLine } from "../report/table.ts";
+import { existingClusterFlags } from "../targets/connectionFlags.ts";
 import { openTarget } from "../targets/openTarget.ts";
 import type { Target } from "../targets/target.ts";
+import { connectTo } from "../targets/target.ts";
 import { emptied } from "./emptied.ts";
 import { compaction } from "./history.ts";
 import { addKeys } from "./keys.ts";
-import { leaseEnds, leaseMemory } from "./leases.ts";
+import { leaseExpiry, leaseMemory } from "./leases.ts";
 import { longRanges } from "./ranges.ts";
 import { addRestart } from "./restart.ts";
 import type { ScaleOptions } from "./scaleOptions.ts";
@@ -22,27 +23,45 @@ type Measure = (
   options: ScaleOptions,
 ) => Promise<readonly string[]>;
 
-const verbs: Readonly<Record<string, { measure: Measure; preset: number; text: string }>> = {
-  "scale-leases": { measure: leaseMemory, preset: 100_000, text: "memory of live leases" },
-  "scale-expiry": { measure: leaseEnds, preset: 50_000, text: "leases that end at once" },
-  "scale-watchers": { measure: idleWatchers, preset: 100_000, text: "idle watchers" },
-  "scale-compaction": { measure: compaction, preset: 1_000_000, text: "history that goes at once" },
-  "scale-emptied": { measure: emptied, preset: 300_000, text: "memory when all keys are gone" },
-  "scale-range": { measure: longRanges, preset: 100_000, text: "ranges over many keys" },
+const commands: Readonly<Record<string, { measure: Measure; preset: number; text: string }>> = {
+  "scale-leases": { measure: leaseMemory, preset: 100_000, text: "measure memory per lease" },
+  "scale-expiry": { measure: leaseExpiry, preset: 50_000, text: "measure mass lease expiry" },
+  "scale-watchers": {
+    measure: idleWatchers,
+    preset: 100_000,
+    text: "measure the cost of idle watchers",
+  },
+  "scale-compaction": {
+    measure: compaction,
+    preset: 1_000_000,
+    text: "measure puts during a large compaction",
+  },
+  "scale-emptied": {
+    measure: emptied,
+    preset: 300_000,
+    text: "measure memory after deleting many keys",
+  },
+  "scale-range": {
+    measure: longRanges,
+    preset: 100_000,
+    text: "measure puts during large range reads",
+  },
 };
 
 export function addScale(program: Command): void {
-  const where = new Set(["--endpoints", "--pids", "--members", "--memory", "--data-dir"]);
-  const targetFlags = loadFlags("put").filter(({ long }) => where.has(long ?? ""));
-  for (const [verb, { measure, preset, text }] of Object.entries(verbs)) {
+  const targetFlags = [
+    ...existingClusterFlags(),
+    ...only(clusterFlags(), "members memory data-dir"),
+  ];
+  for (const [name, { measure, preset, text }] of Object.entries(commands)) {
     const command = program
-      .command(verb)
+      .command(name)
       .description(text)
-      .addOption(count("--count <n>", "how many", preset))
-      .addOption(count("--clients <n>", "callers that put beside it", 100))
-      .addOption(count("--warmup <n>", "of the same, not measured", 20_000, 0))
-      .addOption(count("--ms <n>", "for which puts are counted", 5_000))
-      .addOption(count("--conns <n>", "connections, member by member", 4, 2));
+      .addOption(count("--count <n>", "number of leases, watchers, revisions or keys", preset))
+      .addOption(count("--clients <n>", "concurrent puts", 100))
+      .addOption(count("--warmup <n>", "leases or watchers created before measuring", 20_000, 0))
+      .addOption(count("--ms <n>", "milliseconds for which puts are measured", 5_000))
+      .addOption(count("--conns <n>", "connections", 4, 2));
     for (const flag of targetFlags) command.addOption(flag);
     command.action(async (options: BenchOptions & ScaleOptions) => await run(measure, options));
   }
@@ -53,12 +72,7 @@ export function addScale(program: Command): void {
 async function run(measure: Measure, options: BenchOptions & ScaleOptions): Promise<void> {
   console.log(machineLine(machineFacts()));
   await using target = await openTarget(options);
-  const { endpoints } = target;
-  const callers = await Promise.all(
-    Array.from({ length: options.conns }, (_, i) =>
-      GrpcConnection.open(endpoints[i % endpoints.length] ?? ""),
-    ),
-  );
+  const callers = await connectTo(target, options.conns);
   try {
     for (const line of await measure(callers, target, options)) console.log(line);
   } finally {

@@ -1,8 +1,8 @@
-// What every verb of the scale measurements is told.
+// Options of the scale-* commands.
 export interface ScaleOptions {
   /** Of what is measured. */
   readonly count: number;
-  /** Callers that put beside it. */
+  /** Concurrent puts. */
   readonly clients: number;
   /** Of what is measured, before anything is. */
   readonly warmup: number;

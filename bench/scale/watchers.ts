@@ -1,14 +1,15 @@
-// scale-watchers: what idle watchers of distinct keys cost in memory, and puts to other keys beside them.
+// scale-watchers: the memory of idle watchers, and their effect on puts to other keys.
 
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Malformed } from "../../src/protocol/proto/reader.ts";
-import { decodeWatchResponse, encodeWatchRequest } from "../../src/protocol/proto/watchCodec.ts";
+import { decodeWatchResponse } from "../../src/protocol/proto/watchCodec.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
-import { GrpcConnection } from "../load/grpcConnection.ts";
 import { putOf } from "../load/manyKeys.ts";
+import { encodeWatch } from "../load/requests.ts";
 import type { Target } from "../targets/target.ts";
-import { putCost, putRate, restingMiB, signal } from "./callers.ts";
+import { connectTo } from "../targets/target.ts";
+import { deferred, putCost, putRate, restingMiB } from "./callers.ts";
 import type { ScaleOptions } from "./scaleOptions.ts";
 
 const streamsPerConnection = 10;
@@ -23,11 +24,12 @@ export async function idleWatchers(
 ): Promise<readonly string[]> {
   const [putter, ...watching] = callers;
   if (putter === undefined || watching.length === 0) throw new Error("two connections are needed");
+  const { prefix } = target.scope;
   const writer = new Writer();
   let lastPut = 0;
-  const put = (): Uint8Array => encodePutRequest(writer, putOf(++lastPut % keySpace));
+  const put = (): Uint8Array => encodePutRequest(writer, putOf(++lastPut % keySpace, prefix));
   const load = { clients, ms, put };
-  await watchKeys(watching, { from: 0, count: warmup });
+  await watchKeys(watching, { prefix, from: 0, count: warmup });
   // The same keys again and again: what grows afterwards is no history.
   for (let i = 0; i < 3; i++) await putRate(putter, load);
   const beforeMiB = await restingMiB(target);
@@ -35,9 +37,9 @@ export async function idleWatchers(
   const pairs: (readonly Cost[])[] = [];
   for (let round = 0; round < rounds; round++) {
     const alone = await putCost(putter, target, load);
-    const idle = await open(target, watching.length);
+    const idle = await connectTo(target, watching.length);
     const startMs = performance.now();
-    await watchKeys(idle, { from: warmup, count });
+    await watchKeys(idle, { prefix, from: warmup, count });
     if (round === 0) {
       perSec = Math.round((count / (performance.now() - startMs)) * 1000);
       grownMiB = (await restingMiB(target)) - beforeMiB;
@@ -51,7 +53,7 @@ export async function idleWatchers(
       .map((cost) => (cost ? figure(cost).toFixed(digits) : ""))
       .join(", ");
   const line = (what: string, at: number) =>
-    `puts ${what}, ${clients} callers: ${of(at, ({ cpuUs }) => cpuUs, 1)} µs of server CPU each; ` +
+    `puts ${what}, ${clients} clients: ${of(at, ({ cpuUs }) => cpuUs, 1)} µs of server CPU each; ` +
     `${of(at, ({ perSec: rate }) => rate)} per second`;
   return [
     `${count} idle watchers, created at ${perSec} per second`,
@@ -63,47 +65,30 @@ export async function idleWatchers(
 
 type Cost = Awaited<ReturnType<typeof putCost>>;
 
-function open({ endpoints }: Target, count: number): Promise<readonly Caller[]> {
-  return Promise.all(
-    Array.from({ length: count }, (_, i) =>
-      GrpcConnection.open(endpoints[(i + 1) % endpoints.length] ?? ""),
-    ),
-  );
-}
-
 async function watchKeys(
   callers: readonly Caller[],
-  { from, count }: { from: number; count: number },
+  { prefix, from, count }: { prefix: string; from: number; count: number },
 ): Promise<void> {
   let created = 0;
-  const all = signal();
-  if (count === 0) all.tell();
+  const all = deferred();
+  if (count === 0) all.resolve();
   const streams = callers.flatMap((caller) =>
     Array.from({ length: streamsPerConnection }, () =>
       caller.stream("/etcdserverpb.Watch/Watch", {
         onMessage: (message) => {
           const response = decodeWatchResponse(message);
           if (response instanceof Malformed) throw new Error(response.why);
-          if (response.created && ++created === count) all.tell();
+          if (response.created && ++created === count) all.resolve();
         },
         onEnd: () => {},
       }),
     ),
   );
-  const writer = new Writer();
   for (let i = 0; i < count; i++) {
-    const create = {
-      key: Buffer.from(`idle/${from + i}`),
-      rangeEnd: Buffer.alloc(0),
-      startRevision: 0,
-      progressNotify: false,
-      filters: [],
-      prevKv: false,
-      watchId: 0,
-      fragment: false,
-    };
-    streams[i % streams.length]?.send(encodeWatchRequest(writer, { kind: "create", create }));
+    streams[i % streams.length]?.send(
+      encodeWatch({ key: Buffer.from(`${prefix}idle/${from + i}`) }),
+    );
   }
   for (const caller of callers) caller.flush();
-  await all.told;
+  await all.promise;
 }

@@ -2,18 +2,13 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-
-export interface BuiltCommit {
-  readonly name: string;
-  /** The command's file. */
-  readonly entry: string;
-}
+import type { Program } from "../harness/programs.ts";
 
 const output = (command: string, args: readonly string[], cwd = "."): string =>
   execFileSync(command, args, { cwd, encoding: "utf8", stdio: "pipe" }).trim();
 
 /** Builds the commit once, under `.build/commits` of the present checkout. */
-export function buildCommit(revision: string): BuiltCommit {
+export function buildCommit(revision: string): Program {
   const root = output("git", ["rev-parse", "--show-toplevel"]);
   const name = output("git", ["rev-parse", "--short", "--verify", `${revision}^{commit}`]);
   const folder = join(root, ".build", "commits", name);
@@ -30,5 +25,5 @@ export function buildCommit(revision: string): BuiltCommit {
     output("npm", ["run", "build"], folder);
     writeFileSync(mark, "");
   }
-  return { name, entry: join(folder, ".build", "bundle", "main.js") };
+  return { kind: "quorlet", name, path: join(folder, ".build", "bundle", "main.js") };
 }

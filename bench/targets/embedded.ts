@@ -1,10 +1,11 @@
 import { Cluster } from "../../src/quorlet.ts";
 import { tempDir } from "../harness/tempDir.ts";
 import { EmbeddedCaller } from "../load/embedded.ts";
-import type { BenchOptions } from "../options.ts";
+import { newScope } from "../load/scope.ts";
+import type { TargetOptions } from "../options.ts";
 import type { Target } from "./target.ts";
 
-export async function embeddedTarget(options: BenchOptions): Promise<Target> {
+export async function embeddedTarget(options: TargetOptions): Promise<Target> {
   const { members, memory, dataDir, label } = options;
   const folder = dataDir ?? (memory ? undefined : tempDir());
   const cluster = await Cluster.start({ members, ...(folder ? { dataDir: folder } : {}) });
@@ -13,6 +14,8 @@ export async function embeddedTarget(options: BenchOptions): Promise<Target> {
     endpoints: cluster.endpoints,
     pids: [process.pid],
     sharesProcess: true,
+    scope: newScope(),
+    access: async () => ({}),
     embedded: () => new EmbeddedCaller(cluster.connect()),
     [Symbol.asyncDispose]: () => cluster.close(),
   };

@@ -1,73 +1,128 @@
-// Starts or finds whom the load goes to: a cluster of our own, an etcd started for the comparison, or a running one.
-
-import { ProcessCluster } from "../harness/processCluster.ts";
+// Selects the clusters to measure, and rejects settings that cannot apply to all of them.
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { type Program, quorlet, requireEtcd } from "../harness/programs.ts";
-import type { BenchOptions } from "../options.ts";
+import { tempDir } from "../harness/tempDir.ts";
+import { newScope, type Scope } from "../load/scope.ts";
+import type { TargetOptions } from "../options.ts";
 import { buildCommit } from "./commit.ts";
 import { embeddedTarget } from "./embedded.ts";
-import { foreignTarget, type Target } from "./target.ts";
-import { withUsers } from "./users.ts";
+import { existingTarget } from "./existing.ts";
+import { startTarget } from "./started.ts";
+import type { Target } from "./target.ts";
 import { startZooKeeper } from "./zookeeper.ts";
 
-export async function openTarget(options: BenchOptions): Promise<Target> {
-  const { endpoints, pids, label, embedded } = options;
+export type OpenTarget = () => Promise<Target>;
+
+export const usesExisting = ({ endpoints = [], against = [] }: TargetOptions): boolean =>
+  endpoints.length + against.length > 0;
+
+export async function openTarget(options: TargetOptions): Promise<Target> {
+  const { endpoints = [], pids = [], label, embedded, transport, connection } = options;
   if (endpoints.length > 0) {
-    if (embedded) throw new Error("--embedded needs a cluster of our own, not --endpoints");
-    return foreignTarget(label ?? endpoints.join(","), endpoints, pids);
+    const name = label ?? endpoints.join();
+    return await existingTarget({ name, endpoints, pids, scope: scopeOf(options) }, connection);
   }
   if (embedded) return await embeddedTarget(options);
   return await start(
-    { ...quorlet, name: label ?? (options.transport === "ws" ? "quorlet ws" : "quorlet") },
+    { ...quorlet, name: label ?? (transport === "ws" ? "quorlet ws" : "quorlet") },
     options,
   );
 }
 
-async function start(
-  program: Program,
-  { members, transport, memory, dataDir }: BenchOptions,
-): Promise<Target> {
-  const flags = memory ? ["--memory"] : [];
-  const cluster = await ProcessCluster.start({
-    program,
-    members,
-    dataDir,
-    flags,
-    threads: transport !== "ws",
-  });
-  return {
-    ...foreignTarget(cluster.name, cluster.endpoints, cluster.pids),
-    [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),
-  };
+/** The first target, followed by the one to compare it with, if any. */
+export function targetsOf(options: TargetOptions): readonly OpenTarget[] {
+  rejectConflicts(options);
+  const { peer, against = [], againstPids = [], againstLabel = "", connection } = options;
+  const first = () => openTarget(options);
+  if (peer !== undefined) return [first, peerOf(peer, options)];
+  if (against.length === 0) return [first];
+  const other = { name: againstLabel, endpoints: against, pids: againstPids };
+  return [first, () => existingTarget({ ...other, scope: scopeOf(options) }, connection)];
 }
 
-export type OpenSide = () => Promise<Target>;
-
-/** Our side, and the other one if a comparison is asked for. */
-export function sidesToOpen(options: BenchOptions): readonly OpenSide[] {
-  const { peer, against, againstPids, againstLabel } = options;
-  const ours = () => openTarget(options);
-  if (against.length > 0)
-    return [ours, async () => foreignTarget(againstLabel, against, againstPids)];
-  return peer === undefined ? [ours] : [ours, peerOf(peer, options)];
+/** If either target is an existing cluster, both get keys of the same length. */
+function scopeOf(options: TargetOptions): Scope {
+  if (!usesExisting(options)) return newScope();
+  return newScope(
+    `${options.keyPrefix}${randomBytes(6).toString("hex")}/`,
+    options.compact === true,
+  );
 }
 
-/** The peer has a temporary folder of its own. */
-function peerOf(peer: string, { dataDir: _, ...options }: BenchOptions): OpenSide {
+function start(program: Program, options: TargetOptions): Promise<Target> {
+  const { peer, dataDir } = options;
+  // Both servers start empty, on the same disk.
+  const folder = peer !== undefined && dataDir !== undefined && { dataDir: tempDir(dataDir) };
+  return startTarget(program, { ...options, ...folder }, scopeOf(options));
+}
+
+function peerOf(peer: string, options: TargetOptions): OpenTarget {
   const [, kind, path] = /^(\w+)(?:=(.+))?$/.exec(peer) ?? [];
+  const starter = (program: Program) => () => start(program, options);
   switch (kind) {
     case "etcd":
-      return () => start(requireEtcd(path), options);
+      return starter(requireEtcd(path));
     case "zookeeper":
       return () => startZooKeeper(options.members, path);
     case "users":
-      return async () => await withUsers(await start({ ...quorlet, name: "with users" }, options));
-    case "commit": {
-      if (options.embedded || options.transport === "ws")
-        throw new Error("--peer commit goes with neither --embedded nor --transport ws");
-      const { name, entry } = buildCommit(path ?? "HEAD");
-      return () => start({ kind: "quorlet", name, path: entry }, options);
+      return () => start({ ...quorlet, name: "with users" }, { ...options, auth: true });
+    case "commit":
+      return starter(buildCommit(path ?? "HEAD"));
+    case "build": {
+      const entry = resolve(path ?? "", ".build/bundle/main.js");
+      if (!existsSync(entry))
+        throw new Error(`--peer build=DIR requires a built Quorlet; ${entry} does not exist`);
+      return starter({ kind: "quorlet", name: "other build", path: entry });
     }
     default:
-      throw new Error(`--peer knows etcd, zookeeper, commit and users, not ${peer}`);
+      throw new Error(`--peer must be etcd, zookeeper, commit, build or users; received "${peer}"`);
+  }
+}
+
+function rejectConflicts(options: TargetOptions): void {
+  const { peer, client, transport, connection } = options;
+  const given: Readonly<Record<string, unknown>> = {
+    "--endpoints": options.endpoints?.length,
+    "--against": options.against?.length,
+    "--memory": options.memory,
+    "--data-dir": options.dataDir,
+    "--embedded": options.embedded,
+    "--tls": options.tls,
+    "--auth": options.auth,
+    "--rtt": options.rtt,
+    "--user": connection.credentials ?? connection.access.token,
+    "--cacert or --cert": connection.access.isSecure,
+    "--peer": peer,
+    [`--peer ${peer?.split("=")[0]}`]: true,
+    [`--client ${client}`]: true,
+    [`--transport ${transport}`]: true,
+  };
+  const settings = ["--tls", "--auth", "--rtt"];
+  const users = ["--auth", "--user", "--peer users"];
+  const unequal = "both servers must have the same settings";
+  const rules: readonly (readonly [string, readonly string[], string])[] = [
+    [
+      "--endpoints",
+      [...settings, "--embedded"],
+      "it configures a cluster that the benchmark starts",
+    ],
+    ["--against", ["--peer"], "a comparison has two sides"],
+    ["--embedded", [...settings, "--peer", "--against"], "an embedded cluster uses no sockets"],
+    ["--peer etcd", ["--memory", "--client ws"], unequal],
+    ["--peer zookeeper", [...settings, "--memory", "--data-dir"], unequal],
+    [
+      "--memory",
+      ["--tls", "--rtt", "--transport ws"],
+      "separate processes keep their data on disk",
+    ],
+    ["--transport port", ["--tls", "--rtt"], "it requires separate processes"],
+    ["--client go", [...users, "--tls", "--cacert or --cert"], "use the built-in generator"],
+    ["--client ws", users, "use the built-in generator"],
+  ];
+  for (const [flag, conflicts, reason] of rules) {
+    const other = given[flag] && conflicts.find((name) => given[name]);
+    if (other) throw new Error(`${other} cannot be used with ${flag}: ${reason}`);
   }
 }

@@ -1,40 +1,39 @@
-// Whom the load goes to; openTarget.ts chooses.
+// The cluster that a benchmark measures.
 import type { Caller } from "../load/caller.ts";
+import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
+import type { Scope } from "../load/scope.ts";
 import { ownUsage, type ServerUsage, usageOf } from "../measure/usage.ts";
-
-/** Every server that a benchmark starts gets this flag. */
-export const largeQuota = `--quota-backend-bytes=${8 * 2 ** 30}`;
 
 export interface Target extends AsyncDisposable {
   readonly name: string;
   readonly endpoints: readonly string[];
-  /** Of a user who may do everything with keys, where the cluster has users. */
-  readonly token?: string;
-  /** Processes of the servers; empty when unknown. */
+  readonly scope: Scope;
+  /** Server processes; empty if unknown. */
   readonly pids: readonly number[];
-  /** True when the servers are threads of this process: the generators' CPU time is taken off. */
-  readonly sharesProcess: boolean;
-  /** The program that loads a target which does not speak etcd's API; see load/goClient.ts. */
+  /** True if the servers are threads of this process. The generator's CPU time is then subtracted. */
+  readonly sharesProcess?: boolean;
+  /** Time and usage until all members were ready, if the benchmark started them. */
+  readonly startup?: ServerUsage & { readonly ms: number };
+  /** The command that loads a target without etcd's API; see load/goClient.ts. */
   readonly generator?: readonly string[];
-  /** Opens a way in without sockets, where there is one. */
+  /** Logs in if the cluster has users. Each run calls it, because tokens expire. */
+  access(): Promise<Access>;
+  /** Connects through message ports, if the cluster runs in this process. */
   embedded?(): Caller;
 }
 
-export function foreignTarget(
-  name: string,
-  endpoints: readonly string[],
-  pids: readonly number[],
-): Target {
-  return {
-    name,
-    endpoints,
-    pids,
-    sharesProcess: false,
-    [Symbol.asyncDispose]: () => Promise.resolve(),
-  };
+/** Opens connections to the members, round-robin. */
+export async function connectTo(target: Target, count: number): Promise<readonly GrpcConnection[]> {
+  const { endpoints } = target;
+  const access = await target.access();
+  return await Promise.all(
+    Array.from({ length: count }, (_, i) =>
+      GrpcConnection.open(endpoints[i % endpoints.length] ?? "", access),
+    ),
+  );
 }
 
-/** Undefined when the processes are not known. */
+/** Undefined if the processes are unknown. */
 export function serverUsage({ sharesProcess, pids }: Target): ServerUsage | undefined {
   if (sharesProcess) return ownUsage();
   return pids.length === 0 ? undefined : usageOf(pids);

@@ -4,6 +4,7 @@ import { delimiter, join } from "node:path";
 import { Child } from "../harness/child.ts";
 import { freePorts } from "../harness/ports.ts";
 import { tempDir } from "../harness/tempDir.ts";
+import { newScope } from "../load/scope.ts";
 import type { Target } from "./target.ts";
 
 /** As Debian's `libzookeeper-java` installs them. */
@@ -64,7 +65,8 @@ export async function startZooKeeper(members: number, path = "/usr/share/java"):
     name: "zookeeper",
     endpoints: numbers.map((i) => `127.0.0.1:${ports[3 * i]}`),
     pids: servers.map(({ pid }) => pid),
-    sharesProcess: false,
+    scope: newScope(),
+    access: async () => ({}),
     generator: ["java", ...classPath, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", generator],
     [Symbol.asyncDispose]: close,
   };

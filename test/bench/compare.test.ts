@@ -78,7 +78,7 @@ test("a result says why it is not to be trusted", () => {
     { change: { foreignCores: 0.4 }, why: /0.40 cores were busy elsewhere/ },
     { change: { stealCores: 0.3 }, why: /taken by the host/ },
     { change: { load: { cpuUs: 9, busy: 0.95 } }, why: /95 % busy/ },
-    { change: { load: { cpuUs: 9, busy: 0, lateMsMax: 30 } }, why: /30 ms late/ },
+    { change: { load: { cpuUs: 9, busy: 0, lateP99Ms: 30 } }, why: /30 ms late/ },
     { change: { perSec: 10 }, rate: 20, why: /rate of 20 per second/ },
     { change: { server: { cpuUs: 1, systemUs: 0, rssMiB: 1 } }, why: /only 100 ms of server/ },
   ];
@@ -98,7 +98,7 @@ test("files of JSON lines are compared row by row; anything else is refused with
   const one = file("a", `${JSON.stringify(resultOf({ perSec: 30 }))}\n`);
   const two = file("b", `${JSON.stringify(resultOf({ name: "b", perSec: 10 }))}\n`);
   assert.match(compareFiles(one, two).join("\n"), /put × 1 +30 +10 +3\.00×/);
-  assert.throws(() => compareFiles(one, file("c", `\n{"name":"x"}\n`)), /c:2 is no result/);
+  assert.throws(() => compareFiles(one, file("c", `\n{"name":"x"}\n`)), /c:2 is not a result/);
 });
 
 test("check perf judges as etcdctl does", () => {

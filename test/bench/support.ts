@@ -1,4 +1,7 @@
-// Results of the benchmark, made up.
+// Fixtures for the tests of the benchmark.
+import assert from "node:assert/strict";
+import { type Access, GrpcConnection } from "../../bench/load/grpcConnection.ts";
+import { callMethod, paths, range } from "../../bench/load/requests.ts";
 import type { BenchResult } from "../../bench/result.ts";
 
 const machine = {
@@ -39,5 +42,26 @@ export function resultOf(changes: Partial<BenchResult> = {}): BenchResult {
     options: {},
     machine,
     ...changes,
+  };
+}
+
+/** Writes keys that a benchmark could collide with. Disposal asserts that nothing has changed. */
+export async function userData(endpoint: string, access: Access = {}): Promise<AsyncDisposable> {
+  const connection = await GrpcConnection.open(endpoint, access);
+  const everything = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
+  await callMethod(connection, paths.grant, { ID: 1_000_000, TTL: 3_600 });
+  for (const key of ["\0".repeat(8), "scale/00000000", "large/0", "steady", "/quorlet-bench/mine"])
+    await callMethod(connection, paths.put, { key, value: "mine" });
+  const state = async () => ({
+    keys: (await range(connection, everything)).kvs,
+    history: (await range(connection, { ...everything, revision: 2 })).kvs,
+    leases: (await callMethod(connection, "/etcdserverpb.Lease/LeaseLeases"))
+      .parts("leases")
+      .map((lease) => lease.id("ID")),
+  });
+  const before = await state();
+  return {
+    [Symbol.asyncDispose]: async () =>
+      assert.deepEqual(await state().finally(() => connection.close()), before),
   };
 }

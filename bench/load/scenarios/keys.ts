@@ -1,9 +1,7 @@
-// Keys of the load, and messages made from a template: the key is patched in.
-import { LeaseId } from "../../../src/base/brand.ts";
-import { emptyBytes } from "../../../src/base/bytes.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import type { PutRequest } from "../../../src/protocol/proto/kv.ts";
 import type { ScenarioOptions } from "../../options.ts";
+import { putRequest } from "../requests.ts";
 
 /** Chooses keys at random, or each once in order. */
 export class KeyPicker {
@@ -23,7 +21,7 @@ export class KeyPicker {
   }
 }
 
-export interface KeyOrder {
+interface KeyOrder {
   readonly keySpace: number;
   readonly first?: number;
   readonly random?: Prng;
@@ -36,11 +34,10 @@ export class Template {
   readonly #endOffsets: readonly number[];
 
   /** @param message encoded with `templateKey` wherever a key belongs, `templateEnd` where its end. */
-  constructor(message: Uint8Array, keySize: number, head = "") {
+  constructor(message: Uint8Array, keySize: number, prefix = "") {
     this.message = Buffer.from(message);
-    this.#keyOffsets = offsetsOf(this.message, templateKey(keySize));
-    this.#endOffsets = offsetsOf(this.message, templateEnd(keySize));
-    for (const offset of this.#keyOffsets) this.message.write(head, offset + 8 - keySize, "latin1");
+    this.#keyOffsets = offsetsOf(this.message, templateKey(keySize, prefix));
+    this.#endOffsets = offsetsOf(this.message, templateEnd(keySize, prefix));
   }
 
   /** Writes one key number after the other. */
@@ -70,34 +67,27 @@ function writeKey(message: Buffer, offset: number, key: number): void {
 }
 
 /** Bytes that occur nowhere else in a request. */
-export function templateKey(keySize: number): Uint8Array {
-  return new Uint8Array(keySize).fill(0xa5);
+function templateKey(keySize: number, prefix: string): Buffer {
+  return Buffer.concat([Buffer.from(prefix), Buffer.alloc(keySize, 0xa5)]);
 }
 
-/** The end of a range, in the same way; the bytes before the number are those of the keys. */
-export function templateEnd(keySize: number): Uint8Array {
-  const end = templateKey(keySize);
-  return end.fill(0x5a, keySize - 8);
+/** Marks the end of a range. The bytes before the number are those of the keys. */
+export function templateEnd(keySize: number, prefix: string): Uint8Array {
+  const end = templateKey(keySize, prefix);
+  return end.fill(0x5a, end.length - 8);
 }
 
-export function keyOf(keySize: number, number: number): Uint8Array {
-  const key = Buffer.from(templateKey(keySize));
-  writeKey(key, keySize - 8, number);
+export function keyOf(keySize: number, number: number, prefix: string): Uint8Array {
+  const key = templateKey(keySize, prefix);
+  writeKey(key, key.length - 8, number);
   return key;
 }
 
-/** A put of a marked key with a value that does not compress to nothing. */
-export function templatePut({
-  keySize,
-  valSize,
-}: Pick<ScenarioOptions, "keySize" | "valSize">): PutRequest {
+/** A put of a marked key. */
+export function templatePut(
+  { keySize, valSize }: Pick<ScenarioOptions, "keySize" | "valSize">,
+  prefix = "",
+): PutRequest {
   const value = Uint8Array.from({ length: valSize }, (_, i) => 32 + ((i * 31) % 90));
-  return {
-    key: templateKey(keySize),
-    value: valSize === 0 ? emptyBytes : value,
-    lease: LeaseId(0n),
-    prevKv: false,
-    ignoreValue: false,
-    ignoreLease: false,
-  };
+  return putRequest(templateKey(keySize, prefix), value);
 }

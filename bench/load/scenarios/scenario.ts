@@ -1,23 +1,25 @@
-// What a load consists of: operations that callers run one after the other.
-import type { ScenarioOptions } from "../../options.ts";
+// The interface between the load generator and the operations that it runs.
 import type { Caller, OnReply } from "../caller.ts";
 import type { LoadTask } from "../loadTask.ts";
 import type { KeyPicker } from "./keys.ts";
 
 export interface Scenario {
-  /** True where what is measured is not the call: then the scenario records by itself. */
+  /** True if the scenario measures something other than its requests, such as watch events. */
   readonly recordsItself?: boolean;
-  /** Makes what must stand before the first operation. Client i has the caller i. */
+  /** Runs before the measurement. Client i uses caller i. */
   prepare?(callers: readonly Caller[]): Promise<void>;
-  /** Starts one operation; `onReply` is called once when it is done. */
-  run(client: number, caller: Caller, onReply: OnReply): void;
-  /** Waits for what is still to come. @returns what did not, by reason. */
-  finish?(): Promise<readonly (readonly [string, number])[]>;
+  /** Starts one operation, which was due at `dueMs`, and calls `onReply` when it is complete. */
+  run(client: number, caller: Caller, onReply: OnReply, dueMs: number): void;
+  /** Waits for outstanding events, and records those that are missing. */
+  finish?(): Promise<void>;
 }
 
 export interface Recorder {
-  /** @param nowMs by performance.now(). */
+  /** Counts one completed operation. @param nowMs from performance.now(). */
   record(latencyMs: number, nowMs: number): void;
+  /** Adds a sample to a row of the per-operation table. It does not count as throughput. */
+  recordAs(operation: string, latencyMs: number): void;
+  fail(reason: string, count?: number): void;
 }
 
 export interface ScenarioParts {
@@ -25,16 +27,3 @@ export interface ScenarioParts {
   readonly keys: KeyPicker;
   readonly recorder: Recorder;
 }
-
-/** A call within a scenario, outside of what is measured. */
-export function callOnce(caller: Caller, path: string, message: Uint8Array): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    caller.call(path, message, (reply, why) => {
-      if (reply === undefined) reject(new Error(`${path}: ${why}`));
-      else resolve(Buffer.from(reply));
-    });
-    caller.flush();
-  });
-}
-
-export const shapeOf = ({ task }: ScenarioParts): ScenarioOptions => task.scenario;

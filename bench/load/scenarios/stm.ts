@@ -1,93 +1,49 @@
-// stm: software transactional memory as etcd's clients do it. Read keys, then write them in a transaction
-// that holds only if nobody changed them meanwhile; else read again.
-import { emptyBytes } from "../../../src/base/bytes.ts";
+// stm: software transactional memory. Reads keys, writes them if they are unchanged, or retries.
 import { decodeTxnResponse } from "../../../src/protocol/proto/decodeResponses.ts";
 import { encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import type { Compare, RequestOp } from "../../../src/protocol/proto/kv.ts";
+import type { Caller } from "../caller.ts";
 import {
-  type Compare,
-  CompareResult,
-  CompareTarget,
-  type RequestOp,
-  type TxnRequest,
-} from "../../../src/protocol/proto/kv.ts";
-import { Malformed } from "../../../src/protocol/proto/reader.ts";
-import { Writer } from "../../../src/protocol/proto/writer.ts";
-import type { ScenarioOptions } from "../../options.ts";
-import type { Caller, OnReply } from "../caller.ts";
+  callOnce,
+  modRevisionIs,
+  paths,
+  putRequest,
+  rangeRequest,
+  wellFormed,
+  writer,
+} from "../requests.ts";
 import { keyOf, templatePut } from "./keys.ts";
-import { templateRange } from "./range.ts";
-import { type Scenario, type ScenarioParts, shapeOf } from "./scenario.ts";
-import { txnPath } from "./txn.ts";
+import type { Scenario, ScenarioParts } from "./scenario.ts";
 
-/** Conflicts after which an operation counts as failed. */
-const triesMax = 1_000;
+const attemptsMax = 1_000;
 
-export function stmScenario(parts: ScenarioParts): Scenario {
-  const shape = shapeOf(parts);
-  const writer = new Writer();
-  const attempt = (
-    caller: Caller,
-    keys: readonly Uint8Array[],
-    onReply: OnReply,
-    triesLeft: number,
-  ): void => {
-    caller.call(txnPath, encodeTxnRequest(writer, readsOf(shape, keys)), (read, whyNot) => {
-      const revisions = read && modRevisions(read);
-      if (revisions === undefined) return onReply(undefined, whyNot);
-      const write = encodeTxnRequest(writer, writesOf(shape, keys, revisions));
-      caller.call(txnPath, write, (reply, why) => {
-        if (reply === undefined || succeeded(reply)) onReply(reply, why);
-        else if (triesLeft === 0) onReply(undefined, "too many conflicts");
-        else attempt(caller, keys, onReply, triesLeft - 1);
-      });
-    });
+export function stmScenario({ task: { scenario, scope }, keys: picker }: ScenarioParts): Scenario {
+  const { keySize, txnOps, serializable } = scenario;
+  const { value } = templatePut(scenario);
+  const transact = async (caller: Caller, keys: readonly Uint8Array[]): Promise<Uint8Array> => {
+    const txn = (compare: readonly Compare[], success: readonly RequestOp[]) =>
+      callOnce(caller, paths.txn, encodeTxnRequest(writer, { compare, success, failure: [] }));
+    const reads = keys.map(
+      (key): RequestOp => ({ kind: "range", request: rangeRequest({ key, serializable }) }),
+    );
+    const puts = keys.map((key): RequestOp => ({ kind: "put", request: putRequest(key, value) }));
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const { responses } = wellFormed(decodeTxnResponse(await txn([], reads)));
+      const found = responses.map((op) => (op.kind === "range" ? op.response.kvs[0] : undefined));
+      const unchanged = keys.map((key, i) => modRevisionIs(key, found[i]?.modRevision ?? 0));
+      const reply = await txn(unchanged, puts);
+      if (wellFormed(decodeTxnResponse(reply)).succeeded) return reply;
+    }
+    throw new Error("too many conflicts");
   };
   return {
     run(_client, caller, onReply) {
-      const numbers = new Set(Array.from({ length: shape.txnOps }, () => parts.keys.next()));
-      const keys = [...numbers].map((number) => keyOf(shape.keySize, number));
-      attempt(caller, keys, onReply, triesMax);
+      const numbers = new Set(Array.from({ length: txnOps }, () => picker.next()));
+      const keys = [...numbers].map((number) => keyOf(keySize, number, scope.prefix));
+      transact(caller, keys).then(
+        (reply) => onReply(reply, ""),
+        (error: Error) => onReply(undefined, error.message),
+      );
     },
   };
-}
-
-function readsOf(shape: ScenarioOptions, keys: readonly Uint8Array[]): TxnRequest {
-  const range = templateRange({ ...shape, prefix: false });
-  const success = keys.map((key): RequestOp => ({ kind: "range", request: { ...range, key } }));
-  return { compare: [], success, failure: [] };
-}
-
-function writesOf(
-  shape: ScenarioOptions,
-  keys: readonly Uint8Array[],
-  revisions: readonly number[],
-): TxnRequest {
-  const put = templatePut(shape);
-  return {
-    compare: keys.map(
-      (key, i): Compare => ({
-        result: CompareResult.equal,
-        target: CompareTarget.mod,
-        key,
-        rangeEnd: emptyBytes,
-        operand: { kind: "mod", value: revisions[i] ?? 0 },
-      }),
-    ),
-    success: keys.map((key): RequestOp => ({ kind: "put", request: { ...put, key } })),
-    failure: [],
-  };
-}
-
-/** Of each key that was read; 0 where there is none. */
-function modRevisions(reply: Uint8Array): readonly number[] | undefined {
-  const response = decodeTxnResponse(reply);
-  if (response instanceof Malformed) return undefined;
-  return response.responses.map((part) =>
-    part.kind === "range" ? (part.response.kvs[0]?.modRevision ?? 0) : 0,
-  );
-}
-
-function succeeded(reply: Uint8Array): boolean {
-  const response = decodeTxnResponse(reply);
-  return !(response instanceof Malformed) && response.succeeded;
 }

@@ -1,17 +1,26 @@
 // Heavy calls in place of faults: those of the benchmark, at random members. Each must be answered.
-import { makeHeavyCall } from "../../../bench/beside/heavyCall.ts";
-import { Preparation } from "../../../bench/beside/preparation.ts";
-import { callOf, type State, type Work, works } from "../../../bench/beside/works.ts";
+import { makeHeavyCall } from "../../../bench/interference/heavyCall.ts";
+import {
+  callOf,
+  type HeavyRequest,
+  heavyRequests,
+  type State,
+} from "../../../bench/interference/heavyRequests.ts";
+import { Preparation } from "../../../bench/interference/preparation.ts";
 import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
+import { newScope } from "../../../bench/load/scope.ts";
 import { unreachable } from "../../../src/base/assert.ts";
 import { Prng } from "../../../src/base/prng.ts";
 
 /** At the same time, before the keys are deleted and their lease is revoked. */
 const keepingCalls = 5;
+const requests = heavyRequests();
 /** A compaction would take the history that the judges need. */
-const usable = Object.values(works).filter(
-  (work) =>
-    work !== works.compact && ["keys", "leasedKeys"].includes(work.needs) && work.door !== "ws",
+const usable = Object.values(requests).filter(
+  (heavy) =>
+    heavy !== requests.compact &&
+    ["keys", "leasedKeys"].includes(heavy.needs) &&
+    heavy.protocol !== "ws",
 );
 
 /** @param note receives each call that was answered. @throws for one that was not. */
@@ -23,12 +32,12 @@ export async function makeHeavyCalls(
   const pick = <T>(from: readonly T[]): T =>
     from[random.integer(from.length)] ?? unreachable("a choice");
   const state = await fill(pick(endpoints), keys);
-  const callOne = async (among: (work: Work) => boolean): Promise<void> => {
-    const [work, endpoint] = [pick(usable.filter(among)), pick(endpoints)];
-    const { ms } = await makeHeavyCall(callOf(work, state, endpoint), () =>
+  const callOne = async (among: (heavy: HeavyRequest) => boolean): Promise<void> => {
+    const [heavy, endpoint] = [pick(usable.filter(among)), pick(endpoints)];
+    const { ms } = await makeHeavyCall(callOf(heavy, state, endpoint), () =>
       GrpcConnection.open(endpoint),
     );
-    note(`${work.text} at ${endpoint} took ${Math.round(ms)} ms`);
+    note(`${heavy.text} at ${endpoint} took ${Math.round(ms)} ms`);
   };
   await Promise.all(
     Array.from({ length: keepingCalls }, () => callOne(({ consumes }) => !consumes)),
@@ -36,7 +45,7 @@ export async function makeHeavyCalls(
   await Promise.all([
     callOne(({ consumes, needs }) => !consumes && needs === "keys"),
     callOne(({ consumes, needs }) => consumes === true && needs === "keys"),
-    callOne((work) => work === works.revoke),
+    callOne((heavy) => heavy === requests.revoke),
   ]);
 }
 
@@ -51,7 +60,7 @@ async function fill(endpoint: string, keys: number): Promise<State> {
         leased: Math.ceil(keys / 3),
         large: 0,
       },
-      { endpoint },
+      newScope(),
     );
     await preparation.make("keys");
     await preparation.make("leasedKeys");

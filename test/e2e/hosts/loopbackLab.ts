@@ -4,7 +4,7 @@
 //   host 1 listens at 127.A.B.1, is called at 127.A.B.101 ---- proxy ---- host 2 calls
 import { createServer } from "node:net";
 import { freePorts } from "../../../bench/harness/ports.ts";
-import { DelayProxy, Way, type Ways } from "../../support/delayProxy.ts";
+import { DelayProxy, Link, type Route } from "../../../bench/harness/proxy.ts";
 import type { Site } from "./site.ts";
 
 /** Added to a host's number: where its proxy listens. */
@@ -27,15 +27,15 @@ export class LoopbackLab implements Site {
   readonly #subnet = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 250}`;
   readonly #proxies: DelayProxy[] = [];
   /** By "from to". */
-  readonly #ways = new Map<string, Way>();
+  readonly #links = new Map<string, Link>();
   /** A caller that does not say who it is; nobody cuts it off. */
-  readonly #open: Ways = { forth: new Way(), back: new Way() };
+  readonly #open: Route = { forward: new Link(), back: new Link() };
 
   private constructor(count: number, ports: readonly number[]) {
     this.count = count;
     this.#ports = ports;
     for (const from of this.#hosts) {
-      for (const to of this.#hosts) this.#ways.set(`${from} ${to}`, new Way());
+      for (const to of this.#hosts) this.#links.set(`${from} ${to}`, new Link());
     }
   }
 
@@ -68,22 +68,22 @@ export class LoopbackLab implements Site {
   }
 
   async cut(from: number, to: number): Promise<void> {
-    this.#way(from, to).cut();
+    this.#link(from, to).partition();
   }
 
   async lose(from: number, percent: number): Promise<void> {
-    for (const to of this.#hosts) this.#way(from, to).lossPercent = percent;
+    for (const to of this.#hosts) this.#link(from, to).lossPercent = percent;
   }
 
   async delay(host: number, ms: number): Promise<boolean> {
-    for (const from of this.#hosts) this.#way(from, host).delayMs = ms;
+    for (const from of this.#hosts) this.#link(from, host).delayMs = ms;
     return true;
   }
 
   async mend(): Promise<void> {
-    for (const way of this.#ways.values()) {
-      way.delayMs = 0;
-      way.mend();
+    for (const link of this.#links.values()) {
+      link.delayMs = 0;
+      link.heal();
     }
   }
 
@@ -99,10 +99,10 @@ export class LoopbackLab implements Site {
     return this.#ports[3 * (host - 1) + kind] ?? 0;
   }
 
-  #way(from: number, to: number): Way {
-    const way = this.#ways.get(`${from} ${to}`);
-    if (way === undefined) throw new RangeError(`there is no host ${from} or ${to}`);
-    return way;
+  #link(from: number, to: number): Link {
+    const link = this.#links.get(`${from} ${to}`);
+    if (link === undefined) throw new RangeError(`there is no host ${from} or ${to}`);
+    return link;
   }
 
   #proxy(host: number): Promise<DelayProxy> {
@@ -112,14 +112,14 @@ export class LoopbackLab implements Site {
       host: `${this.#subnet}.${host}`,
       port: this.#port(host, 1),
       delayMs: 0,
-      waysOf: (head) => this.#waysOf(head, host),
+      routeOf: (head) => this.#routeOf(head, host),
     });
   }
 
-  #waysOf(head: string, to: number): Ways {
+  #routeOf(head: string, to: number): Route {
     const [, url] = /^x-quorlet-peer-url: (\S+)/im.exec(head) ?? [];
     const from = this.#hosts.find((host) => this.peerUrl(host) === url);
     if (from === undefined) return this.#open;
-    return { forth: this.#way(from, to), back: this.#way(to, from) };
+    return { forward: this.#link(from, to), back: this.#link(to, from) };
   }
 }

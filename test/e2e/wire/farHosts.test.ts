@@ -7,8 +7,8 @@ import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
+import { DelayProxy } from "../../../bench/harness/proxy.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { DelayProxy } from "../../support/delayProxy.ts";
 import { KvClient } from "../../support/kvClient.ts";
 import { serverEntry } from "../../support/paths.ts";
 

@@ -1,34 +1,33 @@
-// A heavy call, made in a thread of its own: whoever times the puts beside it reads none of its answer.
-import { request } from "node:http";
 import type { Caller } from "../load/caller.ts";
+import type { Access } from "../load/grpcConnection.ts";
+import { httpRequest } from "../load/httpRequest.ts";
 
-export type Door = "grpc" | "ws" | "json";
+export type Protocol = "grpc" | "ws" | "json";
 
 export interface HeavyCall {
   readonly endpoint: string;
-  readonly door: Door;
-  /** Of a user; only for gRPC. */
-  readonly token?: string | undefined;
+  readonly protocol: Protocol;
+  readonly access: Access;
   /** Of the method; for JSON that of the gateway. */
   readonly path: string;
   /** JSON as text. */
   readonly message: Uint8Array;
-  /** Creates a watcher before the call. Its first events count as the answer. */
+  /** Creates a watcher before the call. Its first events count as the response. */
   readonly watch: Uint8Array | undefined;
 }
 
-export interface HeavyDone {
+export interface HeavyResult {
   readonly ms: number;
-  readonly answerBytes: number;
+  readonly responseBytes: number;
 }
 
-/** @param open a way in for gRPC or WebSockets. @throws when it is refused or cut off. */
+/** @param open connects over gRPC or WebSockets. @throws if the request fails. */
 export async function makeHeavyCall(
   task: HeavyCall,
   open: (task: HeavyCall) => Promise<Caller>,
-): Promise<HeavyDone> {
+): Promise<HeavyResult> {
   const { watch } = task;
-  if (task.door === "json")
+  if (task.protocol === "json")
     return await timed(() => (watch ? postWatched(task, watch) : post(task)));
   const caller = await open(task);
   try {
@@ -38,10 +37,10 @@ export async function makeHeavyCall(
   }
 }
 
-async function timed(call: () => Promise<number>): Promise<HeavyDone> {
+async function timed(call: () => Promise<number>): Promise<HeavyResult> {
   const startMs = performance.now();
-  const answerBytes = await call();
-  return { ms: performance.now() - startMs, answerBytes };
+  const responseBytes = await call();
+  return { ms: performance.now() - startMs, responseBytes };
 }
 
 function callOnce(caller: Caller, { path, message }: HeavyCall): Promise<number> {
@@ -71,7 +70,7 @@ function callWatched(caller: Caller, task: HeavyCall, watch: Uint8Array): Promis
 
 /** The first line confirms the watcher, and the second one has the events. */
 function postWatched(task: HeavyCall, watch: Uint8Array): Promise<number> {
-  const stream = request(`http://${task.endpoint}/v3/watch`, { method: "POST" });
+  const stream = httpRequest(task.endpoint, task.access, { path: "/v3/watch", method: "POST" });
   return new Promise<number>((resolve, reject) => {
     let call: Promise<unknown> | undefined;
     let bytes = 0;
@@ -87,9 +86,10 @@ function postWatched(task: HeavyCall, watch: Uint8Array): Promise<number> {
   }).finally(() => stream.destroy());
 }
 
-function post({ endpoint, path, message }: HeavyCall): Promise<number> {
+function post({ endpoint, access, path, message }: HeavyCall): Promise<number> {
   return new Promise((resolve, reject) => {
-    const call = request(`http://${endpoint}${path}`, { method: "POST" }, (response) => {
+    const call = httpRequest(endpoint, access, { path, method: "POST" });
+    call.on("response", (response) => {
       let bytes = 0;
       response.on("data", (chunk: Buffer) => {
         bytes += chunk.length;

@@ -1,4 +1,4 @@
-// The member's side of embedded.ts: a thread whose put answers a constant.
+// The member's side of embedded.ts: a thread whose put returns a constant.
 import { parentPort } from "node:worker_threads";
 import { register } from "tsx/esm/api";
 

@@ -1,4 +1,4 @@
-// Somebody who puts one small key at fixed times, whatever else goes on.
+// Puts one small key at fixed intervals.
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import type { Caller } from "../load/caller.ts";
 import { latencyMs, newLatencies, recordMs } from "../load/histogram.ts";
@@ -11,7 +11,7 @@ export interface SteadyFigures {
   readonly failed: number;
   readonly slowestMs: number;
   readonly p99Ms: number;
-  /** By which this process itself was late at worst: no put tells more than that. */
+  /** The longest event loop delay of this process, which limits the accuracy. */
   readonly ownDelayMs: number;
 }
 
@@ -32,7 +32,7 @@ export class SteadyPuts {
     this.#timer = setInterval(() => this.#put(), everyMs);
   }
 
-  /** Resolves when the last put is answered. */
+  /** Resolves when the last put is completed. */
   async end(): Promise<SteadyFigures> {
     clearInterval(this.#timer);
     if (this.#open > 0) {
@@ -53,7 +53,7 @@ export class SteadyPuts {
     this.#caller.call(putPath, this.#message, (reply) => {
       this.#open--;
       if (reply === undefined) this.#failed++;
-      // A refusal after seconds is as bad as an answer after them.
+      // Failed puts count too.
       recordMs(this.#latencies, performance.now() - sentMs);
       if (this.#open === 0) this.#onQuiet?.();
     });

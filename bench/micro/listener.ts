@@ -1,5 +1,5 @@
-// The door alone: a server whose answers are constant, to be loaded by any etcd client, and the same
-// over an in-memory socket. Usage: tsx bench/micro/door.ts serve [PORT] | tsx bench/micro/door.ts
+// The listener alone: a server whose responses are constant, to be loaded by any etcd client, and the same
+// over an in-memory socket. Usage: tsx bench/micro/listener.ts serve [PORT] | tsx bench/micro/listener.ts
 import { Duplex } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { connectionPreface, Flag, FrameType } from "../../src/protocol/http2/frames.ts";
@@ -34,7 +34,7 @@ const rangeResponse = Buffer.concat([
 
 const constant = (message: Uint8Array) => (call: UnaryCall) => call.respond(message);
 
-/** Put and Range with answers of the usual size. */
+/** Put and Range with responses of the usual size. */
 export const constantMethods: MethodTable = {
   unary: new Map([
     ["/etcdserverpb.KV/Put", constant(header)],
@@ -43,18 +43,18 @@ export const constantMethods: MethodTable = {
   stream: new Map(),
 };
 
-export interface DoorFigures {
+export interface ListenerFigures {
   readonly calls: number;
   readonly microsPerCall: number;
-  /** Of answers: a wrong sum would mean that not every call was answered. */
+  /** Of responses: a wrong sum would mean that not every call was completed. */
   readonly bytesOut: number;
 }
 
 /** Serves `turns` turns of `callsPerTurn` puts on one in-memory connection. */
-export function measureDoor(load: {
+export function measureListener(load: {
   readonly turns: number;
   readonly callsPerTurn: number;
-}): DoorFigures {
+}): ListenerFigures {
   let bytesOut = 0;
   const socket = new Duplex({
     read() {},
@@ -108,7 +108,7 @@ const putBody = Buffer.concat([
   Buffer.from("128002", "hex"),
   Buffer.alloc(259, 2),
 ]);
-/** Gives back the connection window that the answers of one turn used. */
+/** Gives back the connection window that the responses of one turn used. */
 function windowUpdate(calls: number): Buffer {
   const increment = Buffer.alloc(4);
   increment.writeUInt32BE(calls * (messagePrefixBytes + header.length));
@@ -139,9 +139,9 @@ async function main(verb: string | undefined, port: string | undefined): Promise
     console.log(JSON.stringify({ port: bound.port, pid: process.pid }));
     return;
   }
-  measureDoor({ turns: 500, callsPerTurn: 20 });
+  measureListener({ turns: 500, callsPerTurn: 20 });
   for (const callsPerTurn of [1, 10, 100]) {
-    console.log(callsPerTurn, measureDoor({ turns: 100_000 / callsPerTurn, callsPerTurn }));
+    console.log(callsPerTurn, measureListener({ turns: 100_000 / callsPerTurn, callsPerTurn }));
   }
 }
 

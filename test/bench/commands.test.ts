@@ -1,13 +1,15 @@
-// The verbs of the benchmark run with a tiny input, so that they cannot rot.
+// The commands of the benchmark run with a tiny input, so that they cannot rot.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { Server } from "../support/server.ts";
+import { userData } from "./support.ts";
 
 const run = promisify(execFile);
 const tiny = [
@@ -58,28 +60,30 @@ async function assertDone(rows: readonly { args: readonly string[]; done: number
   );
 }
 
-test("each verb measures a running cluster", async () => {
+test("each command measures an existing cluster and leaves its keys, leases and history intact", async () => {
   await using server = await Server.start({ members: 1 });
   const where = ["--endpoints", server.endpoints.join(","), "--pids", server.pids.join(",")];
+  await using _ = await userData(server.endpoint);
   const few = ["--count", "30", "--warmup", "3", "--clients", "2", "--ms", "50", ...where];
-  const scales = [
-    ...["scale-leases", "scale-compaction", "scale-range", "scale-watchers", "scale-emptied"],
-  ];
-  const told = await benchAll(scales.map((verb) => [verb, ...few]));
-  assert.match(told, /30 live leases.*\n.* bytes each/);
-  assert.match(told, /30 revisions compacted.*\nputs beside, 2/);
-  assert.match(told, /a range of 30 keys.*\nslowest put/);
-  assert.match(told, /30 idle watchers.*\n.* bytes each\nputs without them, 2/);
-  assert.match(told, /resident: .* with 30 keys.* after 0.6 s without a call/);
+  const scales = ["scale-leases", "scale-range", "scale-watchers", "scale-emptied"];
+  await assert.rejects(bench("scale-compaction", ...few), { stderr: /add --compact/ });
+  const heavy = "--keys 50 --leased 20 --large 1 --times 1 --settle 0 --after 0".split(" ");
+  assert.doesNotMatch(await bench("beside", ...heavy, ...where), /Error/);
+  const output = await benchAll(scales.map((verb) => [verb, ...few]));
+  assert.match(output, /30 live leases.*\n.* bytes each/);
+  assert.match(output, /a range of 30 keys.*\nslowest put/);
+  assert.match(output, /30 idle watchers.*\n.* bytes each\nputs without them, 2/);
+  assert.match(output, /resident: .* with 30 keys.* after 0.6 s without requests/);
   const rows = [
     { args: ["put"], done: 40 },
-    { args: ["put", "--val-size", "40000", "--generators", "2"], done: 40 },
+    { args: ["put", "--val-size", "200000", "--generators", "2"], done: 40 },
     { args: ["put", "--rate", "400", "--sequential"], done: 40 },
     { args: ["range"], done: 40 },
     { args: ["range", "--serializable", "--prefix", "--limit", "5"], done: 40 },
     { args: ["txn-put", "--compare", "--txn-ops", "3"], done: 40 },
     { args: ["txn-mixed", "--reads", "2"], done: 40 },
     { args: ["mixed", "--reads", "2"], done: 40 },
+    { args: ["lease-keepalive"], done: 40 },
     { args: ["stm", "--txn-ops", "2"], done: 40 },
     { args: ["watch", "--watchers", "7", "--streams", "2"], done: 280 },
     { args: ["watch-latency", "--watchers", "3", "--rate", "500", "--generators", "2"], done: 120 },
@@ -89,7 +93,14 @@ test("each verb measures a running cluster", async () => {
   );
 });
 
-test("a cluster of our own is measured in threads, in processes and embedded", async () => {
+test("--compact allows compaction of an existing cluster", async () => {
+  await using server = await Server.start({ members: 1 });
+  const few = ["--count", "30", "--clients", "2", "--ms", "50", "--compact"];
+  const text = await bench("scale-compaction", "--endpoints", server.endpoint, ...few);
+  assert.match(text, /30 revisions compacted.*\nconcurrent puts, 2/);
+});
+
+test("a new cluster is measured in threads, in processes and embedded", async () => {
   const rows = [
     ["put", "--memory", "--members", "1"],
     ["put", "--transport", "ws", "--members", "1"],
@@ -104,16 +115,16 @@ test("a member that was away catches up", async () => {
   const few = ["--mib", "1", "--warmup", "20", "--ms", "100", "--clients", "2"];
   const text = await bench("catch-up", ...few);
   assert.match(text, /by snapshot: \d[\d.]* MiB\/s for .*\n.*puts per second \d+ before/);
-  assert.match(text, /elections \d+; longest silence/);
+  assert.match(text, /elections \d+; slowest status request/);
 });
 
-test("each heavy work is done beside somebody who puts", async () => {
+test("interference reports put latency for each expensive request", async () => {
   const few = ["--keys", "250", "--leased", "120", "--large", "2", "--times", "1", "--settle", "0"];
   const text = await bench("beside", "--members", "1", "--after", "40", ...few);
   const lines = text.split("\n").filter((line) => line.includes("slowest put"));
   assert.ok(lines.length >= 20, text);
   for (const line of lines) {
-    assert.match(line, /^[\w-]+ \(.*\): \d+ ms, .* MB; slowest put .*; the term stays$/);
+    assert.match(line, /^[\w-]+ \(.*\): \d+ ms, .* MB; slowest put .*; no election$/);
   }
 });
 
@@ -121,13 +132,13 @@ test("few keys and many, few revisions and many, are loaded in turn", async () =
   const few = ["--memory", "--members", "1", "--base", "20", "--total", "40", "--rounds", "1"];
   const text = await bench("scale-history", "--count", "150", "--clients", "3", ...few);
   assert.match(text, /put, 20 keys, 150 revisions: \d[\d.]* µs of server CPU each/);
-  assert.match(text, /get: CPU of the second to the first .*; median/);
+  assert.match(text, /get: CPU relative to the baseline .*; median/);
 });
 
 test("members start again with what they held", async () => {
   const few = ["--keys", "150", "--rounds", "1", "--settle", "50"];
   const text = await bench("scale-restart", ...few);
-  assert.match(text, /1 processes, 150 keys: serves after \d[\d.]* s, CPU of all/);
+  assert.match(text, /1 processes, 150 keys: ready after \d[\d.]* s, total CPU/);
 });
 
 test("the apply path is measured alone, over each store", async () => {
@@ -151,15 +162,18 @@ test("two clusters are loaded in turn, compared in a table and drawn on a page",
   const text = await bench("put", ...both, "--report", page);
   assert.match(text, /put × 6 on 3 connections\n {2}\d+ per second \(40 /);
   assert.match(text, /put × 6 +\d+ +\d+ +[\d.]+×/);
-  assert.match(readFileSync(page, "utf8"), /one beside the other/);
+  assert.match(readFileSync(page, "utf8"), /one compared with the other/);
   // Who goes first changes with each round.
   const order = [...text.matchAll(/^(one|the other): put/gm)].map(([, name]) => name);
   assert.deepEqual(order, ["one", "the other", "the other", "one"]);
 });
 
-test("an endpoint that nobody listens on is told in one line", async () => {
-  const failing = bench("put", "--endpoints", "127.0.0.1:1");
-  await assert.rejects(failing, { code: 1, stderr: /^127\.0\.0\.1:1: connect ECONNREFUSED.*\n$/ });
+test("a refused connection is reported in one line", async () => {
+  const failing = bench("put", "--endpoints", `127.0.0.1:${await freePorts(1)}`);
+  await assert.rejects(failing, {
+    code: 1,
+    stderr: /^127\.0\.0\.1:\d+: connect ECONNREFUSED.*\n$/,
+  });
 });
 
 test("users of the package have the same as `quorlet bench` and `quorlet check perf`", async () => {

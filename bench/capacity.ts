@@ -1,0 +1,81 @@
+// bench capacity: searches for the highest open-loop rate that meets a latency target.
+import { type BenchOptions, clientsMax } from "./options.ts";
+import {
+  type BenchResult,
+  type CapacityStep,
+  generatorBusyMax,
+  type OnResult,
+  rateShareMin,
+} from "./result.ts";
+import { Session } from "./session.ts";
+import { latencyViolations } from "./thresholds.ts";
+
+export interface CapacityOptions extends BenchOptions {
+  readonly p99: number;
+  readonly steps: number;
+}
+
+/** The search ends when the lowest failed rate is within this factor of the highest passed one. */
+const resolution = 1.05;
+const rateMin = 10;
+
+export async function runCapacity(options: CapacityOptions, onResult: OnResult): Promise<void> {
+  const { p99, steps, warmupTime, duration, workload } = options;
+  await using session = new Session(options);
+  for (const target of await session.targets()) {
+    const run = (changes: Partial<BenchOptions>) =>
+      session.run({
+        verb: "run",
+        target,
+        round: 0,
+        options: { ...options, warmupTime: 0, ...changes },
+      });
+    // A closed loop warms up the servers and gives a first estimate.
+    const estimate = await run({ duration: warmupTime || duration });
+    const [error] = Object.keys(estimate.errors);
+    if (error !== undefined) throw new Error(`${target.name}: error while warming up: ${error}`);
+    await searchRate(estimate.perSec / 4, steps, async (rate) => {
+      // By Little's law, this many clients cannot be the limit while the target is met.
+      const clients = Math.min(
+        clientsMax,
+        Math.max(options.clients, Math.ceil((2 * rate * p99) / 1000)),
+      );
+      const result = await run({ rate, clients });
+      const step = { rate, targetMs: p99, outcome: outcomeOf(result, rate, options) };
+      onResult({ ...result, row: workload?.name ?? "", section: "capacity", step });
+      return step.outcome === "met";
+    });
+  }
+}
+
+/** Doubles the rate until it fails, then bisects. */
+export async function searchRate(
+  first: number,
+  steps: number,
+  passes: (rate: number) => Promise<boolean>,
+): Promise<void> {
+  let [passed, failed, next] = [0, Infinity, first];
+  for (let step = 0; step < steps && failed > passed * resolution; step++) {
+    const rate = Math.max(rateMin, Math.round(Number(next.toPrecision(3))));
+    if (rate === passed || rate === failed) return;
+    if (await passes(rate)) passed = rate;
+    else failed = rate;
+    next = failed === Infinity ? 2 * passed : (passed + failed) / 2;
+  }
+}
+
+export function outcomeOf(
+  result: BenchResult,
+  rate: number,
+  limits: Pick<CapacityOptions, "p99" | "workload">,
+): CapacityStep["outcome"] {
+  const { load, errors, perSec, latencyMs } = result;
+  const hasErrors = Object.keys(errors).length > 0;
+  const isSlow = latencyViolations(result, limits).length > 0;
+  // The last responses may take as long as the target allows.
+  const keptUp = perSec * (1 + limits.p99 / 1000 / result.elapsedSec) >= rateShareMin * rate;
+  if (!hasErrors && !isSlow && keptUp) return "met";
+  if (load.busy > generatorBusyMax || (load.lateP99Ms ?? 0) > latencyMs.p99 / 2)
+    return "generator limit";
+  return hasErrors && !isSlow ? "errors" : "too slow";
+}

@@ -1,0 +1,53 @@
+// The cost rows: CPU and memory of separate processes with TLS and authentication, at low load.
+import { setTimeout as delay } from "node:timers/promises";
+import { tempDir } from "./harness/tempDir.ts";
+import { usageOf } from "./measure/usage.ts";
+import type { BenchOptions } from "./options.ts";
+import { showProgress } from "./report/progress.ts";
+import { type OnResult, usageResult } from "./result.ts";
+import { Session } from "./session.ts";
+import { loadWorkload } from "./workloads/file.ts";
+
+const rates = [100, 1_000];
+
+export async function measureCost(
+  base: BenchOptions & { duration: number },
+  onResult: OnResult,
+): Promise<void> {
+  const { duration, dataDir, label = base.transport === "ws" ? "quorlet ws" : "quorlet" } = base;
+  const settings = { transport: "ws", tls: true, auth: true, client: "node", rounds: 1 } as const;
+  const options = { ...base, ...settings, label, ...(dataDir && { dataDir: tempDir(dataDir) }) };
+  const report: OnResult = (result) => onResult({ ...result, section: "cost" });
+  await using session = new Session(options);
+  const targets = await session.targets();
+  for (const { name, startup } of targets)
+    if (startup)
+      report(usageResult({ name, row: "startup", verb: "start", options: settings }, startup));
+
+  // Idle servers do not compete for the CPU, so they are measured together.
+  const idleMs = 2 * duration;
+  const progress = showProgress("measuring idle servers");
+  const idle = await Promise.all(
+    targets.map(async ({ name, pids }) => {
+      await delay(idleMs);
+      const before = usageOf(pids);
+      await delay(idleMs);
+      const { userMs, systemMs, rssMiB } = usageOf(pids);
+      const usage = {
+        ms: idleMs,
+        userMs: userMs - before.userMs,
+        systemMs: systemMs - before.systemMs,
+        rssMiB,
+      };
+      return usageResult({ name, row: "idle", verb: "idle", options: settings }, usage);
+    }),
+  );
+  progress[Symbol.dispose]();
+  for (const result of idle) report(result);
+
+  const workload = loadWorkload("kubernetes");
+  for (const rate of rates)
+    await session.alternate("run", { ...options, workload, rate, warmupTime: duration }, (result) =>
+      report({ ...result, row: `kubernetes at ${rate}/s` }),
+    );
+}

@@ -1,0 +1,156 @@
+// bench failover: how long a client is without service after a fault.
+import { Argument, type Command } from "commander";
+import { programsOf } from "../harness/programs.ts";
+import { count, duration, type OutputOptions, only, outputFlags } from "../options.ts";
+import { spreadOf } from "../pairs.ts";
+import { htmlPage } from "../report/html.ts";
+import { Output } from "../report/output.ts";
+import { showProgress } from "../report/progress.ts";
+import { digits, htmlTable, type Table } from "../report/table.ts";
+import { type Availability, normalLatencyMsMax } from "./availability.ts";
+import { Experiment, probeEveryMs } from "./experiment.ts";
+import { faults } from "./faults.ts";
+import { buildSlowDisk } from "./slowDisk.ts";
+
+interface Options extends OutputOptions {
+  readonly peer?: string;
+  readonly repetitions?: number;
+  readonly window?: number;
+}
+
+interface Trial extends Availability {
+  readonly name: string;
+  readonly fault: string;
+  readonly observedMs: number;
+  readonly lostWrites: number;
+}
+
+export function addFailover(program: Command, commandLine: string): void {
+  const list = [...faults].map(([name, { description }]) => `  ${name.padEnd(20)}${description}`);
+  const command = program
+    .command("failover")
+    .description("measure outages after process, network and disk faults")
+    .addArgument(
+      new Argument("[faults...]", "faults to inject; all by default").choices([...faults.keys()]),
+    )
+    .option("--peer <etcd[=path]>", "also measure etcd")
+    .addOption(count("--repetitions <n>", "trials per fault (default: 1 to 10)", undefined))
+    .addOption(duration("--window <time>", "longest observation per trial (default: 8s to 22s)"))
+    .addHelpText("after", `\nFaults:\n${list.join("\n")}`)
+    .action((names: string[], options: Options) => run(names, options, commandLine));
+  for (const flag of only(outputFlags(), "json report out")) command.addOption(flag);
+}
+
+async function run(names: readonly string[], options: Options, commandLine: string): Promise<void> {
+  const programs = programsOf(options.peer);
+  const selected = [...faults].filter(([name]) => names.length === 0 || names.includes(name));
+  const library = selected.some(([, { needs }]) => needs === "disks") ? buildSlowDisk() : undefined;
+  const output = new Output({ name: "failover", commandLine }, options);
+  const trials: Trial[] = [];
+  for (const [fault, preset] of selected) {
+    const settings = { ...preset, windowMs: options.window ?? preset.windowMs };
+    const all = programs.map((program) => new Experiment(program, settings));
+    try {
+      // The load is light, so the servers run together. Neither starts while the other is observed.
+      const started = await Promise.all(all.map((one) => one.start(library)));
+      const running = all.filter((_, i) => started[i]);
+      if (running.length < all.length)
+        console.error(`${fault} requires Linux 5.19, a C compiler and a dynamically linked server`);
+      for (let i = 0; i < (options.repetitions ?? preset.repetitions); i++) {
+        for (const trial of await runTrial(fault, running)) {
+          const record = { ...trial, command: commandLine, machine: output.machine };
+          trials.push(record);
+          output.print(record, [
+            `${trial.name}: ${fault}: outage ${seconds([trial], "outageMs")}, recovery ${seconds([trial], "recoveryMs")}, ${trial.lostWrites} writes lost`,
+          ]);
+        }
+      }
+    } catch (error) {
+      console.error(`FAIL: ${fault}: ${error}`);
+      process.exitCode = 1;
+    } finally {
+      await Promise.all(all.map((one) => one[Symbol.asyncDispose]()));
+    }
+  }
+  const tables = tablesOf(
+    trials,
+    programs.map(({ name }) => name),
+    selected.map(([name]) => name),
+  );
+  output.finish({
+    records: trials,
+    tables,
+    html: htmlPage(output.machine, commandLine, tables.map(htmlTable)),
+  });
+  if (trials.length === 0) throw new Error("FAIL: no fault was measured");
+  if (trials.some(({ lostWrites }) => lostWrites > 0))
+    throw new Error("FAIL: acknowledged writes were lost");
+}
+
+async function runTrial(
+  fault: string,
+  experiments: readonly Experiment[],
+): Promise<readonly Trial[]> {
+  using _ = showProgress(`observing ${fault}`);
+  const observed = await Promise.all(
+    experiments.map(async (one) => ({ one, found: await one.observe() })),
+  );
+  return await Promise.all(
+    observed.map(async ({ one, found }) => ({
+      name: one.program.name,
+      fault,
+      ...found,
+      lostWrites: await one.repair(),
+    })),
+  );
+}
+
+function tablesOf(
+  trials: readonly Trial[],
+  servers: readonly string[],
+  names: readonly string[],
+): readonly Table[] {
+  const table = (
+    title: string,
+    note: string,
+    cell: (trials: readonly Trial[]) => string,
+  ): Table => ({
+    title,
+    note,
+    head: ["fault", "trials", ...servers],
+    rows: names.map((fault) => {
+      const sides = servers.map((name) =>
+        trials.filter((one) => one.fault === fault && one.name === name),
+      );
+      const cells = sides.map((side) => (side.length === 0 ? "not measured" : cell(side)));
+      return [faults.get(fault)?.description ?? fault, `${sides[0]?.length}`, ...cells];
+    }),
+  });
+  const recovery = (side: readonly Trial[]): string => {
+    const { recoveryMs, finalLatencyMs = null } = side.at(-1) ?? {};
+    const text = seconds(side, "recoveryMs");
+    if (finalLatencyMs === null) return recoveryMs === null ? text : `${text} (fails fast)`;
+    return recoveryMs === null ? `${text} (p50 ${digits(finalLatencyMs)} ms)` : text;
+  };
+  return [
+    table(
+      "Outage, median / worst",
+      `The longest time without an acknowledged put. A client sends one to a follower every ${probeEveryMs} ms.`,
+      (side) => seconds(side, "outageMs"),
+    ),
+    table(
+      "Recovery, median / worst",
+      `The time until every put completes within ${normalLatencyMsMax} ms again.`,
+      recovery,
+    ),
+  ];
+}
+
+function seconds(trials: readonly Trial[], figure: "outageMs" | "recoveryMs"): string {
+  const windowSec = Math.round(Math.max(...trials.map(({ observedMs }) => observedMs)) / 1000);
+  const unfinished = figure === "outageMs" ? `ongoing at ${windowSec} s` : `none in ${windowSec} s`;
+  const { median = 0, max = 0 } = spreadOf(trials.map((trial) => trial[figure] ?? Infinity)) ?? {};
+  return (trials.length > 1 ? [median, max] : [max])
+    .map((ms) => (ms < Infinity ? `${digits(ms / 1000)} s` : unfinished))
+    .join(" / ");
+}

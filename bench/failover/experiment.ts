@@ -1,0 +1,158 @@
+// One cluster under one fault: prepare, observe, repair, and verify the acknowledged writes.
+import { setTimeout as delay } from "node:timers/promises";
+import { unreachable } from "../../src/base/assert.ts";
+import { utf8Text } from "../../src/base/bytes.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { PeerNetwork } from "../harness/peerNetwork.ts";
+import { ProcessCluster } from "../harness/processCluster.ts";
+import type { Program } from "../harness/programs.ts";
+import { GrpcConnection } from "../load/grpcConnection.ts";
+import { callOnce, keysUnder, paths, putRequest, range, writer } from "../load/requests.ts";
+import { positionOf } from "../measure/position.ts";
+import {
+  type Availability,
+  availabilityOf,
+  normalLatencyMsMax,
+  type Probe,
+} from "./availability.ts";
+import type { Fault } from "./faults.ts";
+import { SlowDisks } from "./slowDisk.ts";
+
+export const probeEveryMs = 20;
+const healthyPuts = 25;
+const healthyWaitMsMax = 60_000;
+
+export class Experiment implements AsyncDisposable {
+  readonly program: Program;
+  readonly #fault: Fault;
+  readonly #network = new PeerNetwork();
+  readonly #disks = new SlowDisks();
+  readonly #acknowledged: string[] = [];
+  #started: ProcessCluster | undefined;
+  #nextKey = 0;
+
+  constructor(program: Program, fault: Fault) {
+    this.program = program;
+    this.#fault = fault;
+  }
+
+  /** @returns false if the fault cannot be injected into this program on this machine. */
+  async start(diskLibrary: string | undefined): Promise<boolean> {
+    const { program } = this;
+    const { needs } = this.#fault;
+    const executable = program.kind === "etcd" ? program.path : process.execPath;
+    if (needs === "disks" && !(diskLibrary && this.#disks.supports(executable, diskLibrary)))
+      return false;
+    this.#started = await ProcessCluster.start({
+      program,
+      ...(needs === "network" && { peerProxy: this.#network.addProxy }),
+      ...(needs === "disks" &&
+        diskLibrary && { env: (at: number) => this.#disks.environment(at, diskLibrary) }),
+    });
+    await this.repair();
+    return true;
+  }
+
+  /** Injects the fault while a client sends puts to a follower, without waiting for responses. */
+  async observe(): Promise<Availability & { readonly observedMs: number }> {
+    const fault = this.#fault;
+    const cluster = this.#cluster;
+    const roles = await retry(() => this.#roles());
+    using connection = await GrpcConnection.open(cluster.member(roles.follower).endpoint);
+    const end = new AbortController();
+    const probes: Probe[] = [];
+    const startMs = performance.now();
+    const elapsedMs = () => performance.now() - startMs;
+    fault.inject({
+      ...roles,
+      cluster,
+      network: this.#network,
+      disks: this.#disks,
+      signal: end.signal,
+    });
+    for (;;) {
+      const probe: Probe = { sentMs: elapsedMs(), respondedMs: undefined, succeeded: false };
+      const respond = (succeeded: boolean) =>
+        Object.assign(probe, { succeeded, respondedMs: elapsedMs() });
+      probes.push(probe);
+      this.#put(connection).then(
+        () => respond(true),
+        () => respond(false),
+      );
+      await delay(probeEveryMs);
+      const observedMs = elapsedMs();
+      const found = availabilityOf(probes, observedMs, fault);
+      // A fault that has had no effect yet may still have one, unless the leader is dead.
+      const isOver =
+        found.recoveryMs !== null && (found.recoveryMs > normalLatencyMsMax || !fault.needs);
+      if (!isOver && observedMs < fault.windowMs) continue;
+      end.abort();
+      return { ...found, observedMs };
+    }
+  }
+
+  /** Removes the fault and waits until all members serve. @returns the number of lost writes. */
+  async repair(): Promise<number> {
+    const cluster = this.#cluster;
+    this.#network.heal();
+    for (const at of cluster.all) this.#disks.setDelay(at, 0);
+    for (const at of cluster.all) if (cluster.pid(at) === 0) await cluster.run(at);
+    const expected = [...this.#acknowledged];
+    const lost = await Promise.all(
+      cluster.endpoints.map((endpoint) =>
+        retry(async () => {
+          using connection = await GrpcConnection.open(endpoint, { timeoutMs: 1_000 });
+          for (let i = 0; i < healthyPuts; i++)
+            await Promise.all([this.#put(connection), delay(probeEveryMs)]);
+          const { kvs } = await range(connection, { ...keysUnder("probe/"), keysOnly: true });
+          const stored = new Set(kvs.map(({ key }) => utf8Text(key)));
+          return expected.filter((key) => !stored.has(key)).length;
+        }),
+      ),
+    );
+    return Math.max(...lost);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#started?.[Symbol.asyncDispose]();
+    await this.#network[Symbol.asyncDispose]();
+  }
+
+  get #cluster(): ProcessCluster {
+    return this.#started ?? unreachable("the cluster was started");
+  }
+
+  /** Selects the follower with the higher ID, because IDs can decide which member dials. */
+  async #roles(): Promise<{ leader: number; follower: number }> {
+    const members = await Promise.all(
+      this.#cluster.endpoints.map(async (endpoint, at) => {
+        using connection = await GrpcConnection.open(endpoint, { timeoutMs: 1_000 });
+        return { at, ...(await positionOf(connection)) };
+      }),
+    );
+    const [leader, ...rivals] = members.filter(({ leads }) => leads);
+    const [follower] = members.filter(({ leads }) => !leads).sort((a, b) => (a.id > b.id ? -1 : 1));
+    if (!leader || !follower || rivals.length > 0) throw new Error("there is no single leader");
+    return { leader: leader.at, follower: follower.at };
+  }
+
+  async #put(connection: GrpcConnection): Promise<void> {
+    const key = `probe/${this.#nextKey++}`;
+    const request = putRequest(Buffer.from(key), Buffer.alloc(this.#fault.valueBytes ?? 16));
+    await callOnce(connection, paths.put, encodePutRequest(writer, request));
+    this.#acknowledged.push(key);
+  }
+}
+
+async function retry<T>(attempt: () => Promise<T>): Promise<T> {
+  const deadlineMs = performance.now() + healthyWaitMsMax;
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (performance.now() > deadlineMs)
+        throw new Error(`the cluster did not become healthy: ${error}`);
+      await delay(100);
+    }
+  }
+}

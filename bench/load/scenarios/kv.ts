@@ -1,0 +1,80 @@
+// put, range, txn-put, mixed and txn-mixed: requests that are encoded once, apart from their keys.
+import {
+  encodePutRequest,
+  encodeRangeRequest,
+  encodeTxnRequest,
+} from "../../../src/protocol/proto/encodeRequests.ts";
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  type RequestOp,
+} from "../../../src/protocol/proto/kv.ts";
+import { paths, rangeRequest, verificationFailed, writer } from "../requests.ts";
+import { Template, templateEnd, templatePut } from "./keys.ts";
+import type { Scenario, ScenarioParts } from "./scenario.ts";
+
+export function kvScenario(parts: ScenarioParts): Scenario {
+  const { verb, scenario } = parts.task;
+  if (verb === "range") return reads(parts);
+  if (verb === "put" || verb === "txn-put") return writes(parts);
+  const [read, write] = [reads(parts), writes(parts)];
+  let count = 0;
+  return {
+    run(client, caller, onReply, dueMs) {
+      const isWrite = count++ % (scenario.reads + 1) === 0;
+      const record: typeof onReply = (reply, reason) => {
+        if (reply) parts.recorder.recordAs(isWrite ? "write" : "read", performance.now() - dueMs);
+        onReply(reply, reason);
+      };
+      (isWrite ? write : read).run(client, caller, record, dueMs);
+    },
+  };
+}
+
+function writes({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scenario {
+  const request = templatePut(scenario, scope.prefix);
+  const alwaysTrue: Compare = {
+    result: CompareResult.greater,
+    target: CompareTarget.version,
+    key: request.key,
+    rangeEnd: new Uint8Array(),
+    operand: { kind: "version", value: -1 },
+  };
+  const compare = scenario.compare ? [alwaysTrue] : [];
+  const success = Array<RequestOp>(scenario.txnOps).fill({ kind: "put", request });
+  const [path, message] = verb.startsWith("txn")
+    ? [paths.txn, encodeTxnRequest(writer, { compare, success, failure: [] })]
+    : [paths.put, encodePutRequest(writer, request)];
+  const template = new Template(message, scenario.keySize, scope.prefix);
+  // A transaction must not put a key twice, so its keys are consecutive.
+  let key = 0;
+  const consecutive = { next: () => key++ % scenario.keySpace };
+  return {
+    run(_client, caller, onReply) {
+      if (!scenario.sequential) key = keys.next();
+      caller.call(path, template.fill(scenario.sequential ? keys : consecutive), onReply);
+    },
+  };
+}
+
+function reads({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scenario {
+  const { keySize, valSize, serializable, prefix, limit } = scenario;
+  const request = rangeRequest({
+    key: templatePut(scenario, scope.prefix).key,
+    serializable,
+    ...(prefix && { rangeEnd: templateEnd(keySize, scope.prefix), limit }),
+  });
+  const success = [{ kind: "range", request } as const];
+  const [path, message] = verb.startsWith("txn")
+    ? [paths.txn, encodeTxnRequest(writer, { compare: [], success, failure: [] })]
+    : [paths.range, encodeRangeRequest(writer, request)];
+  const template = new Template(message, keySize, scope.prefix);
+  return {
+    run: (_client, caller, onReply) =>
+      caller.call(path, template.fill(keys, limit), (reply, reason) => {
+        if (reply === undefined || serializable || reply.length > valSize) onReply(reply, reason);
+        else onReply(undefined, `${verificationFailed}: a read returned no value`);
+      }),
+  };
+}

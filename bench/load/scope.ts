@@ -1,0 +1,29 @@
+// The keys and lease IDs that belong to one benchmark. It is plain data that all threads share.
+import { randomBytes } from "node:crypto";
+import { LeaseId } from "../../src/base/brand.ts";
+
+export interface Scope {
+  /** Starts every key. Empty only in a cluster that the benchmark started. */
+  readonly prefix: string;
+  /** Compaction affects every key of a cluster, whatever the prefix. */
+  readonly mayCompact: boolean;
+  /** Lease IDs are consecutive, so that cleanup also finds a lease whose response was lost. */
+  readonly firstLease: bigint;
+  readonly counters: Int32Array;
+}
+
+/** Indexes of `Scope.counters`. No request is sent once `closed` is 1. */
+export const ScopeCounter = { leases: 0, inFlight: 1, closed: 2 } as const;
+
+export function newScope(prefix = "", mayCompact = true): Scope {
+  const firstLease = (randomBytes(8).readBigUInt64BE() >> 2n) + 1n;
+  return { prefix, mayCompact, firstLease, counters: new Int32Array(new SharedArrayBuffer(12)) };
+}
+
+/** Reserves `count` consecutive lease IDs, and returns the first. */
+export function reserveLeases({ firstLease, counters }: Scope, count = 1): LeaseId {
+  return LeaseId(firstLease + BigInt(Atomics.add(counters, ScopeCounter.leases, count)));
+}
+
+export const isClosed = ({ counters }: Scope): boolean =>
+  Atomics.load(counters, ScopeCounter.closed) === 1;

@@ -1,0 +1,103 @@
+// The targets and generator threads of one command. Two targets are measured alternately, so that
+// changes in the machine's speed affect both.
+import { setTimeout as delay } from "node:timers/promises";
+import { runGoClient } from "./load/goClient.ts";
+import { profiled } from "./measure/profile.ts";
+import { cpuMsOf, usageOf } from "./measure/usage.ts";
+import type { BenchOptions, LoadKind } from "./options.ts";
+import type { BenchResult, OnResult } from "./result.ts";
+import { type LoadPool, loadPool, type RunPlan, runBench } from "./run.ts";
+import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
+import type { Target } from "./targets/target.ts";
+
+/** Servers are idle if they use less than `cpuMs` in `ms`. */
+const idleCheck = { ms: 200, cpuMs: 30, attemptsMax: 15 };
+
+export class Session implements AsyncDisposable {
+  readonly openers: readonly OpenTarget[];
+  readonly #targets: Target[] = [];
+  readonly #pool: LoadPool | undefined;
+  /** The key space that each target holds. */
+  readonly #filled = new WeakMap<Target, string>();
+
+  constructor(options: BenchOptions) {
+    this.openers = targetsOf(options);
+    if (options.workload?.compactEvery && usesExisting(options) && !options.compact)
+      console.error("Compaction is disabled on an existing cluster; --compact enables it.");
+    // The ports of an embedded cluster belong to this thread.
+    this.#pool = options.embedded ? undefined : loadPool(options.generators);
+  }
+
+  /** Opens the targets on first use. */
+  async targets(): Promise<readonly Target[]> {
+    // Quorlet starts last: waiting for the other server would give it time to warm up.
+    if (this.#targets.length === 0)
+      for (const open of this.openers.toReversed()) this.#targets.unshift(await open());
+    return this.#targets;
+  }
+
+  async alternate(verb: LoadKind, options: BenchOptions, onResult: OnResult): Promise<void> {
+    for (const [round, target] of alternating(await this.targets(), options.rounds)) {
+      const isWarm = round > 0 && options.warmupTime !== undefined;
+      onResult(
+        await this.run({
+          verb,
+          target,
+          round,
+          options: isWarm ? { ...options, warmupTime: 0 } : options,
+        }),
+      );
+    }
+  }
+
+  async run(
+    request: Pick<RunPlan, "verb" | "options" | "target" | "round"> & { isFilled?: true },
+  ): Promise<BenchResult> {
+    const { verb, options, target } = request;
+    const keys = `${options.keySize} ${options.valSize} ${options.keySpace}`;
+    const needsKeys = verb !== "run" && !verb.startsWith("watch");
+    const plan = {
+      isFilled: !needsKeys || this.#filled.get(target) === keys,
+      ...request,
+      pool: this.#pool,
+    };
+    if (needsKeys) this.#filled.set(target, keys);
+    await untilIdle(this.#targets.flatMap((other) => (other === target ? [] : other.pids)));
+    const run = options.client === "go" || target.generator ? runGoClient : runBench;
+    if (!options.profile) return await run(plan);
+    // An extra run keeps the fill and the warm-up out of the profile.
+    if (!plan.isFilled || (options.warmupTime ?? options.warmup) > 0) await run(plan);
+    const warm = {
+      ...plan,
+      options: { ...options, warmup: 0, warmupTime: undefined },
+      isFilled: true,
+    };
+    return await profiled(target.pids, () => run(warm));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const closed = await Promise.allSettled(
+      this.#targets.map((target) => target[Symbol.asyncDispose]()),
+    );
+    await this.#pool?.destroy();
+    for (const outcome of closed) if (outcome.status === "rejected") throw outcome.reason;
+  }
+}
+
+/** One side runs once. Two sides run `rounds` times, in the order AB, BA, AB. */
+export function* alternating<Side>(
+  sides: readonly Side[],
+  rounds: number,
+): Generator<[number, Side]> {
+  for (let round = 0; round < (sides.length === 1 ? 1 : rounds); round++)
+    for (const side of round % 2 === 0 ? sides : sides.toReversed()) yield [round, side];
+}
+
+/** Waits for background work, such as compaction, that would slow the other server's run. */
+async function untilIdle(pids: readonly number[]): Promise<void> {
+  for (let i = 0; pids.length > 0 && i < idleCheck.attemptsMax; i++) {
+    const before = cpuMsOf(usageOf(pids));
+    await delay(idleCheck.ms);
+    if (cpuMsOf(usageOf(pids)) - before < idleCheck.cpuMs) return;
+  }
+}

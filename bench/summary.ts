@@ -1,0 +1,129 @@
+// Combines the generators' measurements into the result of a run.
+import { timelineMs } from "./load/generator.ts";
+import { coarseBuckets, latencyMs, sumOf } from "./load/histogram.ts";
+import type { LoadResult } from "./load/loadTask.ts";
+import type { Counters } from "./measure/counters.ts";
+import { machineFacts } from "./measure/machine.ts";
+import { cpuMsOf, type UsageSample, type UsageWindow } from "./measure/usage.ts";
+import type { BenchOptions, LoadKind } from "./options.ts";
+import {
+  type BenchResult,
+  type OperationResult,
+  rowName,
+  type ServerFigures,
+  warningsOf,
+} from "./result.ts";
+import type { Target } from "./targets/target.ts";
+
+interface CounterWindow {
+  readonly before: Counters | undefined;
+  readonly after: Counters | undefined;
+}
+
+export function summarize(
+  plan: { verb: LoadKind; options: BenchOptions; target: Target; round: number },
+  results: readonly LoadResult[],
+  counters: CounterWindow,
+): BenchResult {
+  const { verb, target, round } = plan;
+  const { connection: _, ...options } = plan.options;
+  const max = (of: (result: LoadResult) => number) => Math.max(...results.map(of));
+  const sum = (of: (result: LoadResult) => number) => results.reduce((n, one) => n + of(one), 0);
+  const latencies = sumOf(results.map((result) => result.latencies));
+  const sendDelay = latencyMs(sumOf(results.map((result) => result.sendDelays)));
+  const done = latencies.count;
+  const elapsedSec = max(({ elapsedMs }) => elapsedMs) / 1000;
+  const loadCpuMs = sum(({ usage }) => usage.cpuMs);
+  const { before, after } = results.map(({ window }) => window).reduce(union);
+  const change = (of: (sample: UsageSample) => number) => of(after) - of(before);
+  const wallMs = change(({ atMs }) => atMs);
+  const server = target.sharesProcess ? "own" : "server";
+  const isKnown = after[server].rssMiB > 0;
+  const ownMs = change(({ own }) => cpuMsOf(own));
+  const serverMs = target.sharesProcess
+    ? ownMs - loadCpuMs
+    : change((sample) => cpuMsOf(sample.server));
+  const foreignMs =
+    change(({ machine }) => machine.busyMs) - ownMs - (target.sharesProcess ? 0 : serverMs);
+  const result = {
+    name: target.name,
+    row: rowName(verb, plan.options),
+    verb,
+    round,
+    done,
+    elapsedSec,
+    clients: options.clients,
+    conns: options.conns,
+    errors: errorsOf(results),
+    perSec: done / elapsedSec,
+    latencyMs: latencyMs(latencies),
+    operations: operationsOf(results),
+    buckets: coarseBuckets(latencies),
+    timeline: { everyMs: timelineMs, counts: timelineOf(results) },
+    server:
+      isKnown && done > 0
+        ? {
+            cpuUs: (serverMs * 1000) / done,
+            systemUs: (change((sample) => sample[server].systemMs) * 1000) / done,
+            rssMiB: after[server].rssMiB,
+            // A workload writes its keys between the two readings.
+            ...(verb !== "run" && counterFigures(counters, done)),
+          }
+        : undefined,
+    load: {
+      cpuUs: done === 0 ? 0 : (loadCpuMs * 1000) / done,
+      busy: max(({ usage, elapsedMs }) => usage.cpuMs / elapsedMs),
+      gcMs: sum(({ usage }) => usage.gcMs),
+      loopDelayP99Ms: max(({ usage }) => usage.loopDelayP99Ms),
+      lateMsMax: sendDelay.max,
+      lateP99Ms: sendDelay.p99,
+    },
+    foreignCores: isKnown ? Math.max(0, foreignMs) / wallMs : undefined,
+    stealCores: change(({ machine }) => machine.stealMs) / wallMs,
+    options,
+    machine: machineFacts(),
+  };
+  return { ...result, warnings: warningsOf(result, options) };
+}
+
+const union = (a: UsageWindow, b: UsageWindow): UsageWindow => ({
+  before: a.before.atMs < b.before.atMs ? a.before : b.before,
+  after: a.after.atMs > b.after.atMs ? a.after : b.after,
+});
+
+function operationsOf(results: readonly LoadResult[]): readonly OperationResult[] {
+  const names = new Set(results.flatMap(({ operations }) => [...operations.keys()]));
+  return [...names].sort().map((name) => {
+    const latencies = sumOf(results.flatMap(({ operations }) => operations.get(name) ?? []));
+    return { name, done: latencies.count, latencyMs: latencyMs(latencies) };
+  });
+}
+
+function errorsOf(results: readonly LoadResult[]): Readonly<Record<string, number>> {
+  const errors = new Map<string, number>();
+  for (const [reason, count] of results.flatMap((result) => [...result.errors]))
+    errors.set(reason, (errors.get(reason) ?? 0) + count);
+  return Object.fromEntries(errors);
+}
+
+function timelineOf(results: readonly LoadResult[]): readonly number[] {
+  const length = Math.max(...results.map(({ timeline }) => timeline.length));
+  return Array.from({ length }, (_, i) =>
+    results.reduce((sum, { timeline }) => sum + (timeline[i] ?? 0), 0),
+  );
+}
+
+function counterFigures({ before, after }: CounterWindow, done: number): Partial<ServerFigures> {
+  const [syncs, entries, gcSec] = (["syncs", "entries", "gcSec"] as const).map((name) => {
+    const [from, to] = [before?.[name], after?.[name]];
+    return from === undefined || to === undefined ? undefined : to - from;
+  });
+  const { loopDelayP99Ms } = after ?? {};
+  return {
+    ...(syncs !== undefined && { syncs }),
+    ...(syncs && { opsPerSync: done / syncs }),
+    ...(entries && { opsPerEntry: done / entries }),
+    ...(gcSec !== undefined && { gcMs: gcSec * 1000 }),
+    ...(loopDelayP99Ms !== undefined && { loopDelayP99Ms }),
+  };
+}

@@ -1,0 +1,89 @@
+// The flags that select an existing cluster. They are the CLI's, with its ETCDCTL_* variables.
+import { type Command, Option } from "commander";
+import { settingsOf } from "../../src/cli/clusterSettings.ts";
+import { mistakeIn } from "../../src/cli/flags/clientSyntax.ts";
+import { globalFlags, globalsOf, variableOf } from "../../src/cli/globals.ts";
+import { StandardOutput } from "../../src/cli/output/standardOutput.ts";
+import { processIo } from "../../src/cli/process.ts";
+import { type ConnectionSettings, inGroup, pidList } from "../options.ts";
+
+const listed = ["endpoints", "user", "cacert", "cert", "key"];
+const outputFlags = ["write-out", "hex", "debug"];
+const cliFlags = Object.entries(globalFlags).filter(([name]) => !outputFlags.includes(name));
+/** Options that ask for a new cluster. They take priority over ETCDCTL_ENDPOINTS. */
+const startOptions =
+  "peer peerOnly members memory durable dataDir embedded transport processes tls auth users rtt".split(
+    " ",
+  );
+
+export function existingClusterFlags(): readonly Option[] {
+  return inGroup("Existing cluster (accepts the CLI's connection flags and ETCDCTL_* variables):", [
+    ...cliFlags.map(([name, { kind, help }]) =>
+      new Option(`--${name} ${kind === "bool" ? "[bool]" : `<${kind}>`}`, help).hideHelp(
+        !listed.includes(name),
+      ),
+    ),
+    new Option("--key-prefix <text>", "start of the run's unique key prefix").default(
+      "/quorlet-bench/",
+    ),
+    new Option("--compact", "allow compaction, which removes the history of all keys"),
+    pidList("--pids <list>", "server process IDs, to report CPU and memory"),
+  ]);
+}
+
+/** Replaces the command's connection flags by the options `endpoints` and `connection`. */
+export async function resolveConnection(command: Command): Promise<void> {
+  command.setOptionValue("connection", { access: {} } satisfies ConnectionSettings);
+  if (command.getOptionValue("keyPrefix") === undefined) return;
+  const given = new Map<string, string>();
+  for (const [name, flag] of cliFlags) {
+    const key = new Option(`--${name}`).attributeName();
+    const value: unknown = command.getOptionValue(key);
+    if (value === undefined) continue;
+    const problem = mistakeIn(flag, `${value}`);
+    if (problem !== undefined)
+      throw new Error(`invalid value "${value}" for --${name}: ${problem}`);
+    given.set(name, `${value}`);
+    // Results include the options, and must not include a password.
+    command.setOptionValue(key, undefined);
+  }
+  command.setOptionValue("endpoints", []);
+  const isSet = (name: string): boolean => given.has(name) || !!process.env[variableOf(name)];
+  const startsCluster = startOptions.some((key) => command.getOptionValueSource(key) === "cli");
+  const hasEndpoints = ["endpoints", "discovery-srv"].some((name) =>
+    startsCluster ? given.has(name) : isSet(name),
+  );
+  if (!hasEndpoints && command.getOptionValueSource("against") !== "cli") {
+    const [unused] = given.keys();
+    if (unused !== undefined) throw new Error(`--${unused} requires --endpoints`);
+    return;
+  }
+  const globals = globalsOf(given, process.env, { isStrict: false });
+  const settings = await settingsOf(globals, {
+    tool: "quorlet",
+    io: processIo(new StandardOutput()),
+  });
+  const { endpoints, isSecure, tls, token, credentials } = settings;
+  if (endpoints.length === 0) throw new Error("--endpoints must name at least one member");
+  const access = {
+    isSecure,
+    tls,
+    token,
+    // The CLI's default timeouts are too short for a saturated cluster.
+    ...(isSet("dial-timeout") && { dialTimeoutMs: settings.dialTimeoutMs }),
+    ...(isSet("command-timeout") && { timeoutMs: settings.commandTimeoutMs }),
+  };
+  if (hasEndpoints) command.setOptionValue("endpoints", endpoints);
+  command.setOptionValue("connection", { access, credentials } satisfies ConnectionSettings);
+}
+
+/** The command line for reports, without credentials. */
+export function redactedCommand(args: readonly string[]): string {
+  const secret = /^(--(?:user|password|auth-jwt-token))(=.*)?$/s;
+  const shown = args.map((arg, i) => {
+    const previous = secret.exec(args[i - 1] ?? "");
+    if (previous && previous[2] === undefined) return "***";
+    return arg.includes("=") ? arg.replace(secret, "$1=***") : arg;
+  });
+  return ["quorlet bench", ...shown].join(" ");
+}

@@ -1,0 +1,96 @@
+// A cluster that holds the user's data. The benchmark stays within its scope and then removes it.
+import { setTimeout as delay } from "node:timers/promises";
+import { LeaseId } from "../../src/base/brand.ts";
+import { exitTasks, interrupted } from "../interrupt.ts";
+import { GrpcConnection } from "../load/grpcConnection.ts";
+import { revokeLease } from "../load/lease.ts";
+import { callMethod, inParallel, keysUnder, paths, range } from "../load/requests.ts";
+import { type Scope, ScopeCounter } from "../load/scope.ts";
+import type { ConnectionSettings } from "../options.ts";
+import { logIn } from "./auth.ts";
+import type { Target } from "./target.ts";
+
+const requestTimeoutMs = 15_000;
+/** Longest wait for requests in flight. A request for a lock may never complete. */
+const drainMsMax = 3_000;
+/** A single large deletion would block etcd for seconds. */
+const deleteBatchKeys = 10_000;
+
+export async function existingTarget(
+  cluster: Pick<Target, "name" | "endpoints" | "pids" | "scope">,
+  { access, credentials }: ConnectionSettings,
+): Promise<Target> {
+  const { name, endpoints, scope } = cluster;
+  const logInAt = (endpoint: string) =>
+    logIn(endpoint, { timeoutMs: requestTimeoutMs, ...access }, credentials);
+  const connect = async (endpoint: string) =>
+    GrpcConnection.open(endpoint, await logInAt(endpoint));
+  for (const endpoint of endpoints) {
+    using connection = await connect(endpoint);
+    await range(connection, keysUnder(scope.prefix)).catch(({ message }: Error) => {
+      const hint = message.includes("permission denied") ? " (see --key-prefix)" : "";
+      throw new Error(`${endpoint}: cannot read the prefix ${scope.prefix}: ${message}${hint}`);
+    });
+  }
+  const cleanUp = async (): Promise<void> => {
+    await drain(scope);
+    let failure: unknown;
+    for (const endpoint of endpoints) {
+      try {
+        using connection = await connect(endpoint);
+        const keys = await removeScope(connection, scope);
+        return console.error(
+          `Removed the benchmark's leases and ${keys} keys under ${scope.prefix}`,
+        );
+      } catch (error) {
+        failure = error instanceof Error ? error.message : error;
+      }
+    }
+    throw new Error(
+      `Cleanup of ${name} failed: ${failure}\nRemove the keys with: quorlet del --prefix ${scope.prefix}`,
+    );
+  };
+  let cleanup: Promise<void> | undefined;
+  const dispose = (): Promise<void> =>
+    (cleanup ??= cleanUp().finally(() => exitTasks.delete(dispose)));
+  exitTasks.add(dispose);
+  console.error(`Using the key prefix ${scope.prefix} on ${endpoints.join()}`);
+  return {
+    ...cluster,
+    access: async () => ({ ...access, scope, token: (await logInAt(endpoints[0] ?? "")).token }),
+    [Symbol.asyncDispose]: dispose,
+  };
+}
+
+/** Stops all threads from sending, so that no write arrives after the deletion. */
+async function drain({ counters }: Scope): Promise<void> {
+  Atomics.store(counters, ScopeCounter.closed, 1);
+  const deadlineMs = performance.now() + drainMsMax;
+  // The requests of external and WebSocket clients are not counted.
+  if (interrupted.aborted) await delay(500);
+  while (Atomics.load(counters, ScopeCounter.inFlight) > 0 && performance.now() < deadlineMs)
+    await delay(10);
+}
+
+/** @returns the number of keys deleted. */
+async function removeScope(connection: GrpcConnection, scope: Scope): Promise<number> {
+  const all = keysUnder(scope.prefix);
+  let deleted = 0;
+  for (;;) {
+    const { kvs, more } = await range(connection, {
+      ...all,
+      keysOnly: true,
+      limit: deleteBatchKeys,
+    });
+    const last = kvs.at(-1);
+    if (last === undefined) break;
+    const batch = { key: all.key, range_end: more ? last.key : all.rangeEnd };
+    deleted += (await callMethod(connection, paths.delete, batch)).number("deleted");
+  }
+  await inParallel(Atomics.load(scope.counters, ScopeCounter.leases), 100, (i) =>
+    revokeLease(connection, LeaseId(scope.firstLease + BigInt(i))).catch((error: Error) => {
+      if (!error.message.includes("lease not found")) throw error;
+    }),
+  );
+  return deleted;
+}

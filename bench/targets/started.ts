@@ -1,0 +1,74 @@
+// A cluster that the benchmark starts. Quorlet and etcd receive the same settings.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { makeCertificate } from "../../src/server/tls/selfSigned.ts";
+import { PeerNetwork } from "../harness/peerNetwork.ts";
+import { ProcessCluster } from "../harness/processCluster.ts";
+import type { Program } from "../harness/programs.ts";
+import { tempDir } from "../harness/tempDir.ts";
+import type { Access } from "../load/grpcConnection.ts";
+import { newScope, type Scope } from "../load/scope.ts";
+import { usageOf } from "../measure/usage.ts";
+import type { ClusterOptions } from "../options.ts";
+import { enableAuth, logIn } from "./auth.ts";
+import type { Target } from "./target.ts";
+
+/** Quorlet has no quota by default. This keeps etcd's from ending a run. */
+export const quotaFlags = ({ kind }: Program): readonly string[] =>
+  kind === "etcd" ? [`--quota-backend-bytes=${8 * 2 ** 30}`] : [];
+
+export async function startTarget(
+  program: Program,
+  options: ClusterOptions,
+  scope: Scope = newScope(),
+): Promise<Target> {
+  const { members, transport, memory, dataDir, tls, auth, rtt } = options;
+  const { flags, access } = tls ? tlsSettings() : { flags: [], access: {} };
+  const network = rtt ? new PeerNetwork({ delayMs: rtt / 2 }) : undefined;
+  const startMs = performance.now();
+  const cluster = await ProcessCluster.start({
+    program,
+    members,
+    dataDir,
+    threads: transport !== "ws",
+    flags: [...flags, ...quotaFlags(program), ...(memory ? ["--memory"] : [])],
+    ...(tls && { scheme: "https", peerScheme: "https" }),
+    ...(network && { peerProxy: network.addProxy }),
+  });
+  const { name, endpoint, endpoints, pids } = cluster;
+  const startup = { ms: performance.now() - startMs, ...usageOf(pids) };
+  const credentials = auth ? await enableAuth(endpoint, access) : undefined;
+  return {
+    name,
+    endpoints,
+    pids,
+    startup,
+    // Compaction requires the root role.
+    scope: { ...scope, mayCompact: scope.mayCompact && !auth },
+    access: () => logIn(endpoint, access, credentials),
+    [Symbol.asyncDispose]: async () => {
+      await cluster[Symbol.asyncDispose]();
+      await network?.[Symbol.asyncDispose]();
+    },
+  };
+}
+
+/** One self-signed certificate serves clients and authenticates peers. */
+function tlsSettings(): { flags: readonly string[]; access: Access } {
+  const { cert, key } = makeCertificate(["127.0.0.1"], Date.now());
+  const folder = tempDir();
+  const [certFile, keyFile] = [join(folder, "cert.pem"), join(folder, "key.pem")];
+  writeFileSync(certFile, cert);
+  writeFileSync(keyFile, key);
+  return {
+    flags: [
+      `--cert-file=${certFile}`,
+      `--key-file=${keyFile}`,
+      `--peer-cert-file=${certFile}`,
+      `--peer-key-file=${keyFile}`,
+      `--peer-trusted-ca-file=${certFile}`,
+      "--peer-client-cert-auth",
+    ],
+    access: { isSecure: true, tls: { ca: cert } },
+  };
+}

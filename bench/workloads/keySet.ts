@@ -1,0 +1,175 @@
+// One generator's share of a key set, with the acknowledged state that responses are checked against.
+import { randomBytes } from "node:crypto";
+import type { LeaseId } from "../../src/base/brand.ts";
+import { asBuffer, equalBytes } from "../../src/base/bytes.ts";
+import type { Prng } from "../../src/base/prng.ts";
+import {
+  decodeDeleteRangeResponse,
+  decodePutResponse,
+} from "../../src/protocol/proto/decodeResponses.ts";
+import {
+  encodeDeleteRangeRequest,
+  encodePutRequest,
+} from "../../src/protocol/proto/encodeRequests.ts";
+import type { KeyValue, PutRequest } from "../../src/protocol/proto/kv.ts";
+import type { Caller } from "../load/caller.ts";
+import {
+  callOnce,
+  inParallel,
+  keysUnder,
+  paths,
+  putRequest,
+  range,
+  verify,
+  wellFormed,
+  writer,
+} from "../load/requests.ts";
+import type { ScenarioParts } from "../load/scenarios/scenario.ts";
+import { Watchers } from "../load/watchers.ts";
+import type { KeySetSpec } from "./workload.ts";
+import { zipfian } from "./zipfian.ts";
+
+/** A prime above the largest key count. It scatters the popular keys over the range. */
+const scatterStride = 86_028_121;
+/** Temporary keys sort after the permanent ones, which are the only ones that reads select. */
+const firstTemporary = 1e11;
+const keyDigits = 12;
+const loadPageKeys = 1_000;
+const loadBytesInFlight = 4 << 20;
+
+/** Keys are identified by number. */
+export class KeySet {
+  readonly directory: string;
+  readonly watchers: Watchers | undefined;
+  /** Temporary keys that `delete` may remove. */
+  readonly deletable: number[] = [];
+  readonly locked = new Set<number>();
+  /** All keys below this number exist. */
+  count: number;
+  /** The latest revision that this set has seen. */
+  revision = 0;
+  readonly #spec: KeySetSpec;
+  readonly #initialCount: number;
+  readonly #random: Prng;
+  readonly #rankOf: (uniform: number) => number;
+  readonly #value: Buffer;
+  /** Of the last acknowledged write to each permanent key. */
+  readonly #revisions: number[];
+  #nextPermanent: number;
+  #nextTemporary = firstTemporary;
+
+  constructor(
+    spec: KeySetSpec,
+    directory: string,
+    random: Prng,
+    { task, recorder }: ScenarioParts,
+  ) {
+    this.#spec = spec;
+    this.#random = random;
+    this.directory = directory;
+    this.count = Math.ceil(spec.count / task.generators);
+    this.#nextPermanent = this.count;
+    this.#initialCount = this.count;
+    this.#revisions = Array<number>(this.count).fill(0);
+    this.#rankOf = zipfian(this.count);
+    this.#value = randomBytes(spec.valueSize[1]);
+    const row = `watch: ${spec.name}`;
+    const record = (ms: number): void => recorder.recordAs(row, ms);
+    const fail = recorder.fail.bind(recorder);
+    this.watchers = spec.watchers > 0 ? new Watchers(spec.watchers, { record, fail }) : undefined;
+  }
+
+  /** Removes the keys that an earlier run added, writes the missing ones and opens the watchers. */
+  async prepare(caller: Caller, watchCallers: readonly Caller[]): Promise<void> {
+    const all = keysUnder(this.directory);
+    const added = { ...all, key: this.key(this.count), prevKv: false };
+    await callOnce(caller, paths.delete, encodeDeleteRangeRequest(writer, added));
+    for (let from = 0; from < this.count; from += loadPageKeys) {
+      const page = { key: this.key(from), rangeEnd: this.key(from + loadPageKeys), keysOnly: true };
+      for (const { key, modRevision } of (await range(caller, page)).kvs)
+        this.observe(Number(asBuffer(key).subarray(-keyDigits).toString()), modRevision);
+    }
+    const width = Math.min(200, Math.ceil(loadBytesInFlight / this.#value.length));
+    await inParallel(this.count, width, async (n) => {
+      if (this.revisionOf(n) === 0) this.observe(n, await this.#write(caller, n));
+    });
+    this.revision = (await range(caller, { key: this.key(0) })).header.revision;
+    await this.watchers?.open(watchCallers, { ...all, prevKv: this.#spec.prevKv });
+  }
+
+  /** Selects an existing key. */
+  pick(): number {
+    const { distribution } = this.#spec;
+    if (distribution === "uniform") return this.#random.integer(this.count);
+    const rank = this.#rankOf(this.#random.bits32() / 2 ** 32);
+    return distribution === "latest"
+      ? this.count - 1 - rank
+      : (rank * scatterStride) % this.#initialCount;
+  }
+
+  newPermanent(): number {
+    return this.#nextPermanent++;
+  }
+
+  newTemporary(): number {
+    return this.#nextTemporary++;
+  }
+
+  key(n: number): Buffer {
+    return Buffer.from(this.directory + `${n}`.padStart(keyDigits, "0"));
+  }
+
+  revisionOf(n: number): number {
+    return this.#revisions[n] ?? 0;
+  }
+
+  /** Its value is valid until the next call. */
+  putRequest(n: number, lease?: LeaseId): PutRequest {
+    const [min, max] = this.#spec.valueSize;
+    this.#value.writeUInt32BE(n >>> 0);
+    const value = this.#value.subarray(0, min + this.#random.integer(max - min + 1));
+    return putRequest(this.key(n), value, lease);
+  }
+
+  async put(caller: Caller, n: number, lease?: LeaseId): Promise<void> {
+    const [sentMs, before] = [performance.now(), this.revision];
+    const revision = await this.#write(caller, n, lease);
+    verify(revision > before, "a write did not advance the revision");
+    this.acknowledge(n, revision, sentMs);
+  }
+
+  async delete(caller: Caller, n: number): Promise<void> {
+    const sentMs = performance.now();
+    const request = { key: this.key(n), rangeEnd: new Uint8Array(), prevKv: false };
+    const reply = await callOnce(caller, paths.delete, encodeDeleteRangeRequest(writer, request));
+    const { deleted, header } = wellFormed(decodeDeleteRangeResponse(reply));
+    verify(deleted === 1, "a key is missing");
+    this.acknowledge(n, header.revision, sentMs);
+  }
+
+  /** Records a successful write, which the watchers must receive. */
+  acknowledge(n: number, revision: number, sentMs: number): void {
+    this.observe(n, revision);
+    this.watchers?.expect(revision, sentMs);
+  }
+
+  observe(n: number, revision: number): void {
+    this.revision = Math.max(this.revision, revision);
+    if (n < firstTemporary) this.#revisions[n] = Math.max(this.revisionOf(n), revision);
+    while (this.revisionOf(this.count) > 0) this.count++;
+  }
+
+  /** @throws unless `kv` is key `n` with a value that was written to it. */
+  check(n: number, kv: KeyValue | undefined): KeyValue {
+    verify(kv !== undefined && equalBytes(kv.key, this.key(n)), "a key is missing");
+    const isComplete = kv.value.length >= this.#spec.valueSize[0];
+    verify(isComplete && asBuffer(kv.value).readUInt32BE() === n, "a read returned a wrong value");
+    return kv;
+  }
+
+  async #write(caller: Caller, n: number, lease?: LeaseId): Promise<number> {
+    const request = encodePutRequest(writer, this.putRequest(n, lease));
+    return wellFormed(decodePutResponse(await callOnce(caller, paths.put, request))).header
+      .revision;
+  }
+}

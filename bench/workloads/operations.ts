@@ -1,0 +1,205 @@
+// The operation types of a workload. Each verifies its responses and throws if one is incorrect.
+import type { LeaseId } from "../../src/base/brand.ts";
+import type { Prng } from "../../src/base/prng.ts";
+import { decodeTxnResponse } from "../../src/protocol/proto/decodeResponses.ts";
+import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import type { Caller } from "../load/caller.ts";
+import { grantLease, type KeepAlive, openKeepAlive, revokeLease } from "../load/lease.ts";
+import {
+  callMethod,
+  callOnce,
+  keysUnder,
+  modRevisionIs,
+  paths,
+  range,
+  rangeRequest,
+  verify,
+  wellFormed,
+  writer,
+} from "../load/requests.ts";
+import type { Scope } from "../load/scope.ts";
+import type { KeySet } from "./keySet.ts";
+import type { OperationSpec, OperationType } from "./workload.ts";
+
+const swapAttemptsMax = 1_000;
+/** As in Kubernetes, keys with a TTL share a lease for a limited time and number of keys. */
+const leaseReuse = { msMax: 60_000, keysMax: 1_000 };
+
+/** A simulated client, which runs one operation at a time. */
+export interface WorkloadClient {
+  readonly caller: Caller;
+  /** Granted only if the workload has `keep-alive` or `lock`. */
+  readonly session: LeaseId;
+  keepAlive?: KeepAlive;
+}
+
+interface Context {
+  readonly spec: OperationSpec;
+  readonly set: KeySet;
+  readonly scope: Scope;
+  readonly random: Prng;
+}
+
+export type Operation = (client: WorkloadClient) => Promise<void>;
+
+export const operations: Readonly<Record<OperationType, (context: Context) => Operation>> = {
+  get: (context) => (client) => read(client.caller, context, context.set.pick(), 1),
+  put:
+    ({ set }) =>
+    (client) =>
+      set.put(client.caller, set.pick()),
+  insert:
+    ({ set }) =>
+    (client) =>
+      set.put(client.caller, set.newPermanent()),
+
+  scan(context) {
+    const { set, spec, random } = context;
+    return ({ caller }) => read(caller, context, set.pick(), 1 + random.integer(spec.limit));
+  },
+
+  list({ set, spec: { limit } }) {
+    return async ({ caller }) => {
+      const all = { ...keysUnder(set.directory), limit };
+      const known = set.count;
+      let page = await range(caller, all);
+      const { count, header } = page;
+      let received = 0;
+      for (;;) {
+        for (const kv of page.kvs) if (received++ < known) set.check(received - 1, kv);
+        const last = page.kvs.at(-1);
+        if (!page.more || last === undefined || received > count) break;
+        const key = Buffer.concat([last.key, Buffer.of(0)]);
+        page = await range(caller, { ...all, key, revision: header.revision });
+      }
+      verify(received === count && received >= known, "a list is incomplete");
+    };
+  },
+
+  "read-modify-write"(context) {
+    return async ({ caller }) => {
+      const n = context.set.pick();
+      await read(caller, context, n, 1);
+      await context.set.put(caller, n);
+    };
+  },
+
+  "compare-and-swap"({ set }) {
+    return async ({ caller }) => {
+      const n = set.pick();
+      for (let i = 0; i < swapAttemptsMax; i++) if (await swap(caller, set, n)) return;
+      throw new Error("too many conflicts");
+    };
+  },
+
+  create({ set, scope, spec: { ttlMs } }) {
+    const leaseFor = ttlMs === undefined ? undefined : sharedLeases(scope, ttlMs);
+    return async ({ caller }) => {
+      const n = set.newTemporary();
+      verify(await swap(caller, set, n, await leaseFor?.(caller)), "a new key already exists");
+      if (leaseFor === undefined) set.deletable.push(n);
+    };
+  },
+
+  delete({ set }) {
+    return async ({ caller }) => {
+      const created = set.deletable.pop();
+      const n = created ?? set.newTemporary();
+      if (created === undefined) await set.put(caller, n);
+      await set.delete(caller, n);
+    };
+  },
+
+  register({ set, scope }) {
+    return async ({ caller }) => {
+      const [n, lease] = [set.newTemporary(), await grantLease(caller, scope)];
+      await set.put(caller, n, lease);
+      await set.delete(caller, n);
+      await revokeLease(caller, lease);
+    };
+  },
+
+  "keep-alive": () => (client) =>
+    new Promise((resolve, reject) => {
+      client.keepAlive ??= openKeepAlive(client.caller, client.session);
+      client.keepAlive((reply, reason) => (reply ? resolve() : reject(new Error(reason))));
+      process.nextTick(() => client.caller.flush());
+    }),
+
+  lock({ set }) {
+    return async ({ caller, session }) => {
+      const n = set.pick();
+      // Outside the set's directory, so that lists and watchers do not see the lock keys.
+      const name = `${set.directory.slice(0, -1)}-locks/${n}`;
+      const acquired = await callMethod(caller, paths.lock, { name, lease: session });
+      try {
+        verify(!set.locked.has(n), "two clients hold the same lock");
+        set.locked.add(n);
+        await set.put(caller, n);
+      } finally {
+        set.locked.delete(n);
+        await callMethod(caller, paths.unlock, { key: acquired.bytes("key") });
+      }
+    };
+  },
+};
+
+/** Reads up to `length` consecutive keys from key `n`. */
+async function read(
+  caller: Caller,
+  { set, spec }: Context,
+  n: number,
+  length: number,
+): Promise<void> {
+  const { serializable } = spec;
+  const end = Math.min(n + length, set.count);
+  const acknowledged = set.revisionOf(n);
+  const scan = spec.type === "scan" && { rangeEnd: set.key(end) };
+  const { kvs, header } = await range(caller, { key: set.key(n), serializable, ...scan });
+  for (let i = n; i < end; i++) {
+    // A serializable read may come from a member that has not yet applied the key.
+    if (serializable && header.revision < set.revisionOf(i)) return;
+    set.check(i, kvs[i - n]);
+  }
+  verify((kvs[0]?.modRevision ?? 0) >= acknowledged, "a read returned a stale value");
+}
+
+/** Writes key `n` if it has its last known revision, and otherwise reads it, as Kubernetes does. */
+async function swap(caller: Caller, set: KeySet, n: number, lease?: LeaseId): Promise<boolean> {
+  const [sentMs, expected] = [performance.now(), set.revisionOf(n)];
+  const put = set.putRequest(n, lease);
+  const request = encodeTxnRequest(writer, {
+    compare: [modRevisionIs(put.key, expected)],
+    success: [{ kind: "put", request: put }],
+    failure: [{ kind: "range", request: rangeRequest({ key: put.key }) }],
+  });
+  const reply = await callOnce(caller, paths.txn, request);
+  const { succeeded, header, responses } = wellFormed(decodeTxnResponse(reply));
+  if (succeeded) {
+    const latest = set.revisionOf(n);
+    verify(
+      latest === expected || latest >= header.revision,
+      "a compare-and-swap missed a conflict",
+    );
+    set.acknowledge(n, header.revision, sentMs);
+  } else {
+    const [op] = responses;
+    const { modRevision } = set.check(n, op?.kind === "range" ? op.response.kvs[0] : undefined);
+    verify(modRevision > expected, "a compare-and-swap failed without a conflict");
+    set.observe(n, modRevision);
+  }
+  return succeeded;
+}
+
+function sharedLeases(scope: Scope, ttlMs: number): (caller: Caller) => Promise<LeaseId> {
+  const reuseMs = Math.min(leaseReuse.msMax, ttlMs / 20);
+  let current: { lease: Promise<LeaseId>; untilMs: number; keys: number } | undefined;
+  return (caller) => {
+    const nowMs = performance.now();
+    if (!current || nowMs > current.untilMs || ++current.keys > leaseReuse.keysMax) {
+      const lease = grantLease(caller, scope, Math.ceil((ttlMs + reuseMs) / 1000));
+      current = { lease, untilMs: nowMs + reuseMs, keys: 1 };
+    }
+    return current.lease;
+  };
+}

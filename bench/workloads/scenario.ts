@@ -1,0 +1,105 @@
+// Runs a workload in one generator: selects operations by weight and compacts periodically.
+import { unreachable } from "../../src/base/assert.ts";
+import { noLease } from "../../src/base/brand.ts";
+import { emptyBytes } from "../../src/base/bytes.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { encodeCompactionRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import type { Caller, OnReply } from "../load/caller.ts";
+import { grantLease } from "../load/lease.ts";
+import { callOnce, paths, writer } from "../load/requests.ts";
+import type { Scenario, ScenarioParts } from "../load/scenarios/scenario.ts";
+import { KeySet } from "./keySet.ts";
+import { type Operation, operations, type WorkloadClient } from "./operations.ts";
+import type { Workload } from "./workload.ts";
+
+/** Compaction keeps at least this much history, which lists and watchers may still need. */
+const historyMsMin = 2_000;
+
+export class WorkloadScenario implements Scenario {
+  readonly #workload: Workload;
+  readonly #parts: ScenarioParts;
+  readonly #random: Prng;
+  readonly #sets = new Map<string, KeySet>();
+  /** `upTo` is the cumulative weight. */
+  readonly #mix: { name: string; upTo: number; run: Operation }[] = [];
+  #totalWeight = 0;
+  #clients: readonly WorkloadClient[] = [];
+  /** The next compaction removes the history before this point. */
+  #checkpoint = { revision: 0, atMs: 0, operationsSince: 0 };
+  #compaction: Promise<void> | undefined;
+
+  constructor(workload: Workload, parts: ScenarioParts) {
+    const { scope, seed = 0, generator } = parts.task;
+    const random = new Prng(seed);
+    this.#workload = workload;
+    this.#parts = parts;
+    this.#random = random;
+    for (const spec of workload.keys) {
+      const directory = `${scope.prefix}${workload.name}/${spec.name}/${generator}/`;
+      this.#sets.set(spec.name, new KeySet(spec, directory, random, parts));
+    }
+    for (const spec of workload.operations) {
+      const set = this.#sets.get(spec.keys) ?? unreachable("the key set was validated");
+      const run = operations[spec.type]({ spec, set, scope, random });
+      this.#totalWeight += spec.weight;
+      this.#mix.push({ name: spec.name, upTo: this.#totalWeight, run });
+    }
+  }
+
+  async prepare(callers: readonly Caller[]): Promise<void> {
+    const first = callers[0] ?? unreachable("there is a client");
+    for (const set of this.#sets.values()) await set.prepare(first, callers);
+    const needsSession = this.#workload.operations.some(
+      ({ type }) => type === "lock" || type === "keep-alive",
+    );
+    const { scope } = this.#parts.task;
+    this.#clients = await Promise.all(
+      callers.map(async (caller) => ({
+        caller,
+        session: needsSession ? await grantLease(caller, scope) : noLease,
+      })),
+    );
+    this.#setCheckpoint();
+  }
+
+  run(client: number, caller: Caller, onReply: OnReply, dueMs: number): void {
+    const point = (this.#random.bits32() / 2 ** 32) * this.#totalWeight;
+    const { name, run } = this.#mix.find(({ upTo }) => point < upTo) ?? unreachable("a weight");
+    run(this.#clients[client] ?? unreachable("the client was prepared")).then(
+      () => {
+        this.#parts.recorder.recordAs(name, performance.now() - dueMs);
+        onReply(emptyBytes, "");
+      },
+      (error: Error) => onReply(undefined, error.message),
+    );
+    this.#compactIfDue(caller);
+  }
+
+  async finish(): Promise<void> {
+    await this.#compaction;
+    for (const set of this.#sets.values()) await set.watchers?.finish(this.#parts.task.timeoutMs);
+  }
+
+  #setCheckpoint(): void {
+    const revision = Math.max(...[...this.#sets.values()].map((set) => set.revision));
+    this.#checkpoint = { revision, atMs: performance.now(), operationsSince: 0 };
+  }
+
+  #compactIfDue(caller: Caller): void {
+    const { task, recorder } = this.#parts;
+    const { compactEvery } = this.#workload;
+    if (compactEvery === 0 || !task.scope.mayCompact || task.generator > 0) return;
+    if (++this.#checkpoint.operationsSince * task.generators < compactEvery) return;
+    const { revision, atMs } = this.#checkpoint;
+    const nowMs = performance.now();
+    if (nowMs - atMs < historyMsMin) return;
+    this.#setCheckpoint();
+    const request = encodeCompactionRequest(writer, { revision, physical: false });
+    this.#compaction = callOnce(caller, paths.compact, request).then(
+      () => recorder.recordAs("(compaction)", performance.now() - nowMs),
+      ({ message }: Error) => {
+        if (!message.includes("has been compacted")) recorder.fail(message);
+      },
+    );
+  }
+}

@@ -1,0 +1,97 @@
+// The capacity search, thresholds, availability figures and table layout, on constructed data.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { outcomeOf, searchRate } from "../../bench/capacity.ts";
+import { availabilityOf } from "../../bench/failover/availability.ts";
+import { summaryTables } from "../../bench/report/summaryTables.ts";
+import { markdownTable, textTable } from "../../bench/report/table.ts";
+import { targetsOf } from "../../bench/targets/openTarget.ts";
+import { violations } from "../../bench/thresholds.ts";
+import { resultOf } from "./support.ts";
+
+test("the search finds the capacity within 5% from either side", async () => {
+  for (const first of [900, 60_000]) {
+    let best = 0;
+    await searchRate(first, 10, async (rate) => {
+      if (rate <= 7_777) best = rate;
+      return rate <= 7_777;
+    });
+    assert.ok(best > 7_777 / 1.05, `${best}`);
+  }
+});
+
+test("a capacity is only a lower bound if the generator was the limit", () => {
+  const step = (rate: number, busy: number) => {
+    const result = resultOf({ section: "capacity", load: { cpuUs: 1, busy } });
+    return {
+      ...result,
+      step: { rate, targetMs: 10, outcome: outcomeOf(result, rate, { p99: 10 }) },
+    };
+  };
+  const title = (busy: number) =>
+    summaryTables([step(50_000, 0.4), step(90_000, busy)])[0]?.title ?? "";
+  assert.match(title(0.4), /ms: 50000 operations/);
+  assert.match(title(0.95), /ms: at least 50000 operations/);
+  assert.deepEqual(violations([step(90_000, 0.4)], {}), ["no rate met the latency target"]);
+});
+
+test("thresholds and failed operations are violations", () => {
+  assert.deepEqual(violations([resultOf()], { p99: 4, minRate: 50_000 }), []);
+  assert.match(violations([resultOf()], { p99: 3 }).join(), /p99 of 4.00 ms exceeds 3 ms/);
+  assert.match(violations([resultOf()], { minRate: 50_001 }).join(), /below --min-rate/);
+  assert.match(violations([resultOf({ errors: { x: 1 } })], {}).join(), /operations failed/);
+});
+
+test("settings that only one server would get are rejected", () => {
+  for (const options of [
+    { peer: "etcd", memory: true },
+    { peer: "etcd", embedded: true },
+    { peer: "zookeeper", rtt: 5 },
+  ])
+    assert.throws(
+      () => targetsOf({ members: 1, connection: { access: {} }, ...options }),
+      /cannot be used with/,
+    );
+});
+
+test("availability distinguishes an outage, slow service, a hang and prompt errors", () => {
+  const observe = (responseAt: (ms: number) => number, succeeds = true, more = {}) => {
+    const probes = Array.from({ length: 300 }, (_, i) => {
+      const respondedMs = responseAt(10 * i) <= 3_000 ? responseAt(10 * i) : undefined;
+      return { sentMs: 10 * i, respondedMs, succeeded: succeeds && respondedMs !== undefined };
+    });
+    return Object.values(availabilityOf(probes, 3_000, { stableMs: 500, ...more }));
+  };
+  assert.deepEqual(
+    observe((ms) => Math.max(1_200, ms + 5)),
+    [1_200, 1_200, 5],
+  );
+  assert.deepEqual(
+    observe((ms) => ms + 400),
+    [400, null, 400],
+  );
+  assert.deepEqual(
+    observe(() => Infinity),
+    [null, null, null],
+  );
+  assert.deepEqual(
+    observe((ms) => ms + 5, false),
+    [null, null, null],
+  );
+  assert.deepEqual(
+    observe((ms) => ms + 5, false, { expectsErrors: true }),
+    [null, 5, null],
+  );
+});
+
+test("tables fit 100 columns, and labels are not Markdown", () => {
+  const tables = summaryTables([
+    resultOf({ name: "host:2379,".repeat(12) }),
+    resultOf({ name: "a|<b>" }),
+  ]);
+  assert.deepEqual(
+    tables.flatMap(textTable).filter((line) => line.length > 100),
+    [],
+  );
+  assert.match(tables.map(markdownTable).join(), /a\\\|\\<b>/);
+});

@@ -1,0 +1,93 @@
+// `quorlet bench` against a cluster with TLS, users and data of its own.
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { Child } from "../../bench/harness/child.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { GrpcConnection } from "../../bench/load/grpcConnection.ts";
+import { keysUnder, range } from "../../bench/load/requests.ts";
+import { enableAuth, logIn } from "../../bench/targets/auth.ts";
+import { makeCertificate } from "../../src/server/tls/selfSigned.ts";
+import { serverEntry } from "../support/paths.ts";
+import { serveMember } from "../support/servedMember.ts";
+import { userData } from "./support.ts";
+
+const folder = tempDir();
+const file = (name: string, text: string): string => {
+  writeFileSync(join(folder, name), text);
+  return join(folder, name);
+};
+const { cert, key } = makeCertificate(["127.0.0.1"], Date.now());
+const certFile = file("cert", cert);
+const server = await serveMember(
+  [`--cert-file=${certFile}`, `--key-file=${file("key", key)}`, "--bcrypt-cost=4"],
+  "https",
+);
+after(() => server.kill9());
+const endpoint = `https://${server.endpoint}`;
+const tls = { ca: cert };
+const { user, password } = await enableAuth(endpoint, { tls });
+const access = await logIn(endpoint, { tls }, { user: "root", password });
+const unchanged = await userData(endpoint, access);
+const timeoutMs = 120_000;
+const workload = file(
+  "mix.yaml",
+  `keys:
+  k: { count: 3, watchers: 1 }
+operations:
+  event: { type: create, ttl: 1h }
+  insert: { type: insert }
+  renew: { type: keep-alive }
+  lock: { type: lock }
+compactEvery: 1
+`,
+);
+
+const bench = (...args: string[]): Child =>
+  new Child({
+    command: process.execPath,
+    args: [
+      serverEntry,
+      "bench",
+      ...args,
+      "--workload",
+      workload,
+      "--clients=6",
+      "--conns=2",
+      "--warmup-time=0",
+      "--user",
+      `${user}:${password}`,
+    ],
+    env: { ETCDCTL_ENDPOINTS: endpoint, ETCDCTL_CACERT: certFile },
+  });
+
+test("the benchmark removes its keys and leases", async (t) => {
+  await using _ = unchanged;
+
+  await t.test("after a missed threshold, and its files contain no password", async () => {
+    const child = bench("run", "--duration=2500ms", "--rate=10", "--p99=1us", "--out", folder);
+    assert.equal(await child.ended({ timeoutMs }), "ended with 1");
+    assert.match(child.output, /FAIL: mix .* exceeds 0.001 ms/);
+    assert.doesNotMatch(child.output, /verification failed|KV\/Compact|\(compaction\)/);
+    for (const type of ["jsonl", "md", "html"])
+      assert.ok(!readFileSync(join(folder, `run.${type}`), "utf8").includes(password));
+  });
+
+  await t.test("after a capacity search", async () => {
+    const child = bench("capacity", "--duration=200ms", "--steps=2", "--p99=100ms");
+    await child.ended({ timeoutMs });
+    assert.match(child.output, /Capacity of .* for mix/);
+  });
+
+  await t.test("after Ctrl-C", async () => {
+    const child = bench("run", "--duration=2m", "--generators=2");
+    const [, prefix = ""] = await child.line({ pattern: /key prefix (\S+)/, timeoutMs });
+    using connection = await GrpcConnection.open(endpoint, access);
+    while (child.running && (await range(connection, keysUnder(prefix))).count < 50)
+      await delay(20);
+    process.kill(child.pid, "SIGINT");
+    assert.equal(await child.ended({ timeoutMs }), "ended with 130", child.output);
+  });
+});

@@ -1,0 +1,180 @@
+// Workload files, key distributions, and the generator against a server that misbehaves.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import type { Caller } from "../../bench/load/caller.ts";
+import { runLoad } from "../../bench/load/generator.ts";
+import { GrpcConnection } from "../../bench/load/grpcConnection.ts";
+import { latencyMs } from "../../bench/load/histogram.ts";
+import type { LoadResult, LoadTask } from "../../bench/load/loadTask.ts";
+import { paths } from "../../bench/load/requests.ts";
+import { newScope } from "../../bench/load/scope.ts";
+import type { ScenarioOptions } from "../../bench/options.ts";
+import { builtInWorkloads } from "../../bench/workloads/builtIn.ts";
+import { loadWorkload, parseWorkload } from "../../bench/workloads/file.ts";
+import type { Workload } from "../../bench/workloads/workload.ts";
+import { zipfian } from "../../bench/workloads/zipfian.ts";
+import { Server } from "../support/server.ts";
+
+const server = await Server.start({ members: 1, flags: ["--memory", "--no-warm-up"] });
+after(() => server.stop());
+
+async function run(
+  workload: Workload,
+  changes: Partial<LoadTask> = {},
+  tamper?: (real: Caller) => Partial<Caller>,
+): Promise<LoadResult> {
+  using real = await GrpcConnection.open(server.endpoint);
+  const caller = {
+    isGone: false,
+    call: real.call.bind(real),
+    stream: real.stream.bind(real),
+    flush: () => real.flush(),
+    close: () => real.close(),
+    ...tamper?.(real),
+  };
+  const task: LoadTask = {
+    verb: "run",
+    scenario: { workload } as ScenarioOptions,
+    endpoints: [],
+    access: {},
+    scope: newScope(`${crypto.randomUUID()}/`),
+    pids: [],
+    conns: 1,
+    client: "node",
+    clients: 8,
+    total: 120,
+    durationMs: Infinity,
+    timeoutMs: 60_000,
+    ratePerSec: 0,
+    seed: 1,
+    firstKey: 0,
+    generator: 0,
+    generators: 1,
+    progress: new Float64Array(1),
+    ...changes,
+  };
+  return await runLoad(task, [caller]);
+}
+
+const source = (keys: string, operation: string): string =>
+  `keys:\n  k: { ${keys} }\noperations:\n  o: { ${operation} }\n`;
+const workloadOf = (keys: string, operation: string) => parseWorkload(source(keys, operation), "w");
+
+for (const name of builtInWorkloads.keys()) {
+  test(`every operation of ${name} passes verification, also in a second run`, async () => {
+    const full = loadWorkload(name);
+    const keys = full.keys.map((set) => ({ ...set, count: 10 }));
+    const operations = full.operations.map((one) => ({ ...one, weight: 1, limit: 4 }));
+    const scope = newScope();
+    for (const seed of [1, 2]) {
+      const result = await run({ ...full, keys, operations }, { scope, seed });
+      assert.deepEqual([[...result.errors], result.latencies.count], [[], 120]);
+      for (const one of operations) assert.ok(result.operations.has(one.name), one.name);
+    }
+  });
+}
+
+for (const [copies, error] of [
+  [0, /missing watch event/],
+  [2, /duplicate or reordered/],
+] as const) {
+  test(`a server that sends a watch event ${copies} times fails verification`, async () => {
+    let seen = 0;
+    const { errors } = await run(
+      workloadOf("count: 5, watchers: 2", "type: put"),
+      { timeoutMs: 200 },
+      (real) => ({
+        stream: (path, events) =>
+          real.stream(path, {
+            ...events,
+            onMessage(message) {
+              for (let n = ++seen === 3 ? copies : 1; n > 0; n--) events.onMessage(message);
+            },
+          }),
+      }),
+    );
+    assert.match([...errors.keys()].join(), error);
+  });
+}
+
+for (const [type, cachedPath, error] of [
+  ["read-modify-write", paths.range, /stale value/],
+  ["put", paths.put, /did not advance/],
+  ["lock", paths.lock, /two clients hold/],
+] as const) {
+  test(`a server that repeats old responses to ${cachedPath} fails verification`, async () => {
+    const cache = new Map<string, Buffer>();
+    const { errors } = await run(workloadOf("count: 1", `type: ${type}`), {}, (real) => ({
+      call(path, message, onReply) {
+        const key = path + Buffer.from(message).toString("hex");
+        if (cache.has(key)) setImmediate(onReply, cache.get(key), "");
+        else
+          real.call(path, message, (reply, reason) => {
+            if (reply && path === cachedPath) cache.set(key, Buffer.from(reply));
+            onReply(reply, reason);
+          });
+      },
+    }));
+    assert.match([...errors.keys()].join(), error);
+  });
+}
+
+test("an open loop charges a stall to every operation that was due during it", async () => {
+  let puts = 0;
+  const { latencies } = await run(
+    workloadOf("count: 1", "type: put"),
+    { clients: 1, total: 50, ratePerSec: 1_000 },
+    (real) => ({
+      call(path, message, onReply) {
+        const stallMs = path === paths.put && ++puts === 2 ? 300 : 0;
+        real.call(path, message, (reply, reason) =>
+          setTimeout(onReply, stallMs, reply && Buffer.from(reply), reason),
+        );
+      },
+    }),
+  );
+  assert.ok(latencyMs(latencies).p50 >= 250);
+});
+
+test("an invalid workload is reported with its line and field", () => {
+  const rows = [
+    [source("cuont: 5", "type: get"), /^w:2: keys.k.cuont is not a valid field/],
+    [source("count: 1.5", "type: get"), /^w:2: keys.k.count must be an integer; received 1.5/],
+    [source("valueSize: [9, 8]", "type: get"), /^w:2: keys.k.valueSize.1 must be a number from 9/],
+    [source("", "type: read"), /^w:4: operations.o.type must be one of get, .*received "read"/],
+    [source("", "type: get, keys: x"), /^w:4: operations.o.keys must be one of k;/],
+    [source("", "type: put, limit: 3"), /^w:4: operations.o.limit is not a valid field/],
+    [source("", "type: get, p99: 10"), /^w:4: operations.o.p99 must be a positive duration/],
+    [source("", "type: get, weight: 0"), /^w:3: operations must include a weight/],
+    ["keys: {}\nkeys: {}", /^w:2: Map keys must be unique/],
+    ["", /^w:1: the workload must be a mapping/],
+  ] as const;
+  for (const [text, message] of rows) assert.throws(() => parseWorkload(text, "w"), { message });
+});
+
+test("a workload file may have a byte order mark, CRLF and UTF-16", () => {
+  const file = join(tempDir(), "w.yaml");
+  for (const encoding of ["utf8", "utf16le"] as const) {
+    writeFileSync(file, `\ufeff${source("", "type: get").replaceAll("\n", "\r\n")}`, encoding);
+    assert.deepEqual(loadWorkload(file), workloadOf("", "type: get"));
+  }
+});
+
+test("Zipfian ranks follow the exact distribution within two percentage points", () => {
+  const weight = (length: number) =>
+    Array.from({ length }, (_, i) => (i + 1) ** -0.99).reduce((a, b) => a + b);
+  for (const count of [1, 2, 10_000]) {
+    const rankOf = zipfian(count);
+    const ranks = Array.from({ length: 1_000 }, (_, i) => rankOf(i / 1_000));
+    for (const top of [1, Math.ceil(count / 100), count]) {
+      const share = ranks.filter((rank) => rank < top).length / ranks.length;
+      assert.ok(
+        Math.abs(share - weight(top) / weight(count)) < 0.02,
+        `${top} of ${count}: ${share}`,
+      );
+    }
+  }
+});
