@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { LogIndex, noLease, Term } from "../../src/base/brand.ts";
 import { type RangeRequest, SortOrder, SortTarget } from "../../src/protocol/proto/kv.ts";
 import { pairOf } from "../../src/protocol/proto/row.ts";
-import { beginRange, LongRange } from "../../src/state/apply/longRange.ts";
+import { beginRange } from "../../src/state/apply/longRange.ts";
+import { ReadTask } from "../../src/state/apply/readTask.ts";
 import { Store } from "../../src/state/mvcc/store.ts";
 import { defaultMapBytes, LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { allKeys, putOf } from "../load/manyKeys.ts";
@@ -76,7 +77,7 @@ function measure(store: Store, name: string, request: RangeRequest): void {
     return result;
   };
   const begun = timed(() => beginRange(store, request, { bytesMax: Number.POSITIVE_INFINITY }));
-  if (begun instanceof LongRange) {
+  if (begun instanceof ReadTask) {
     while (timed(() => begun.step(store)) === undefined);
     begun.end();
   }

@@ -16,6 +16,8 @@ import { RequestTimes } from "./turn/requestTimes.ts";
 
 /** etcd's interval of progress messages to idle watchers. */
 const watchProgressMsDefault = 600_000;
+/** How long a client that does not read its deferred watch events may delay a compaction. */
+const watchStallMsMax = 5_000;
 /** Most data in one append to a peer. A larger entry is sent alone. */
 export const appendBytesMax = 1 << 20;
 /** Most unacknowledged appends to one peer. */
@@ -43,6 +45,7 @@ export function bootMember(
     ...(recentBytesMax !== undefined && { recentBytesMax }),
     ...(readBounds !== undefined && { readBounds }),
     ...(longDeletes && { longDeletes }),
+    ...(config.taskLimits?.chunkKeys && { chunkKeys: config.taskLimits.chunkKeys }),
     hashSeed,
     tally: tally.apply,
     times,
@@ -65,6 +68,8 @@ export function bootMember(
     random: ports.random,
     wake: ports.requestTurn,
     progressTicks: progressTicksOf(config),
+    stalledTicksMax: watchStallMsMax / config.timing.tickMs,
+    ...config.taskLimits?.watch,
     ...(config.eventBytesMax !== undefined && { fragmentBytesMax: config.eventBytesMax }),
   });
   return new Member(config, ports, { raft, applier, hub, tally, times, hashSeed, openApplier });

@@ -113,8 +113,8 @@ export class CallerMember implements MemberService {
     return this.#member.onLeaderLost(onLost);
   }
 
-  compactionSettled(done: () => void): void {
-    this.#member.compactionSettled(done);
+  compactionSettled(revision: number, done: () => void): void {
+    this.#member.compactionSettled(revision, done);
   }
 
   status(): MemberStatus {

@@ -19,27 +19,17 @@ export function guarded(now: () => StateReader, access: Access): StateReader {
       return now().beginRange(request, bytesMax);
     },
     // Check in every step, since the permission may have been revoked after the last one.
-    stepRange: (long) => {
-      refuse(access.read(long.request));
-      return now().stepRange(long);
-    },
-    beginStream: (request) => now().beginStream(request),
-    stepStream: (range) => {
-      refuse(access.read(range.request));
-      return now().stepStream(range);
+    step: (read) => {
+      refuse(read.authorize?.(access));
+      return now().step(read);
     },
     beginTxn: (request, bytesMax) => {
       refuse(access.refusal ?? access.txn(request));
       return now().beginTxn(request, bytesMax);
     },
-    stepTxn: (long) => {
-      refuse(access.refusal ?? access.txn(long.request));
-      return now().stepTxn(long);
-    },
     // Read nothing for a caller without permission. Its txn is refused when it is applied.
     hasLongCompares: (request) =>
       (access.refusal ?? access.txn(request)) === undefined && now().hasLongCompares(request),
-    stepCompares: (compares) => now().stepCompares(compares),
   };
 }
 

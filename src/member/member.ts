@@ -5,6 +5,7 @@
 import { type MemberId, noMember, type Term } from "../base/brand.ts";
 import { errNoLeader, errNoSpace, errStopped, errTooManyRequests } from "../base/errors.ts";
 import { RateLimitedLog } from "../base/rateLimitedLog.ts";
+import type { Task } from "../base/task.ts";
 import type { RaftNode } from "../raft/node.ts";
 import type { Ready } from "../raft/ready.ts";
 import { type Entry, EntryKind } from "../raft/types.ts";
@@ -16,7 +17,6 @@ import { Access, anonymous, type Caller, memberItself } from "../state/auth/acce
 import type { AuthState } from "../state/auth/authState.ts";
 import type { HashKind } from "../state/mvcc/hash.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
-import type { EngineBatch } from "../storage/engine.ts";
 import { AutoMaintenance } from "./autoMaintenance.ts";
 import { CallerMember } from "./callerMember.ts";
 import { type MemberCounters, type MemberNumbers, numbersOf, readRetryMs } from "./counters.ts";
@@ -33,6 +33,7 @@ import { ClusterDuties } from "./membership/clusterDuties.ts";
 import type { MemberDirectory } from "./membership/memberDirectory.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
 import { refusing } from "./refusing.ts";
+import { type Job, Scheduler } from "./scheduler.ts";
 import type {
   ChangeCompletion,
   DefragmentCompletion,
@@ -44,16 +45,13 @@ import type {
   StateReader,
   TransferCompletion,
 } from "./service.ts";
-import { Backups } from "./snapshots/backups.ts";
-import { SnapshotTransfers } from "./snapshots/snapshotTransfers.ts";
+import type { Backups } from "./snapshots/backups.ts";
 import { statusOf } from "./status.ts";
-import { Defragment } from "./store/defragment.ts";
 import { DiskSpace } from "./store/diskSpace.ts";
 import { defaultCompactionBounds, LogCompaction } from "./store/logCompaction.ts";
 import { noQuota } from "./store/quota.ts";
-import { StoreWriter } from "./store/storeWriter.ts";
+import { StoreMaintenance } from "./store/storeMaintenance.ts";
 import { BusyHeartbeat } from "./turn/busyHeartbeat.ts";
-import { Jobs } from "./turn/jobs.ts";
 import { LeaderLoss } from "./turn/leaderLoss.ts";
 import { Outbox } from "./turn/outbox.ts";
 import { answerAll, Pending } from "./turn/pending.ts";
@@ -75,9 +73,6 @@ export const readBudgetMs = 10;
 /** Time for raft and committed entries in one turn; a part of a backlog that is begun is finished. */
 const raftBudgetMs = 20;
 
-/** Pause between two steps of a long deletion. */
-const settlePauseMs = 1;
-
 export class Member implements MemberService {
   readonly #config: MemberConfig;
   readonly #ports: MemberPorts;
@@ -87,17 +82,17 @@ export class Member implements MemberService {
   readonly #pending: Pending;
   readonly #reads: Reads;
   readonly #outbox: Outbox;
-  readonly #pulse: BusyHeartbeat;
+  readonly #heartbeat: BusyHeartbeat;
   readonly #inbox: Inbox;
   readonly #pump: Pump;
-  readonly #snapshots: SnapshotTransfers;
-  readonly #defragment: Defragment;
+  readonly #scheduler: Scheduler;
+  readonly #longReads: Job;
+  readonly #watchCatchUp: Job;
+  readonly #store: StoreMaintenance;
   readonly backups: Backups;
   readonly #compaction: LogCompaction;
-  readonly #upkeep: AutoMaintenance;
-  readonly #diskRoom: DiskSpace;
-  #storeWriter: StoreWriter;
-  readonly #jobs: Jobs;
+  readonly #maintenance: AutoMaintenance;
+  readonly #diskSpace: DiskSpace;
   readonly #hub: WatchHub;
   readonly #watches: Watches;
   readonly #leaderLoss: LeaderLoss;
@@ -112,8 +107,8 @@ export class Member implements MemberService {
   readonly #oddities: RateLimitedLog;
   readonly access: Access;
   readonly #guarded: StateReader;
-  #judgedAuth: AuthState;
-  #judgedChanges = 0;
+  #checkedAuth: AuthState;
+  #checkedChanges = 0;
   #leader: MemberId = noMember;
   #leaderTerm = -1;
   readonly #rounds: Rounds;
@@ -129,7 +124,7 @@ export class Member implements MemberService {
     this.#tally = core.tally;
     this.times = core.times;
     this.#openApplier = core.openApplier;
-    this.#judgedAuth = core.applier.auth;
+    this.#checkedAuth = core.applier.auth;
     this.access = this.accessOf(anonymous);
     this.#guarded = guarded(() => this.openState, this.access);
     const waitTicksMax = requestTicksMax(config.timing);
@@ -146,23 +141,26 @@ export class Member implements MemberService {
     const { clock, requestTurnIn: wakeIn } = ports;
     const [raft, pending, propose] = [core.raft, this.#pending, this.#propose];
     const isCongested = (): boolean =>
-      this.#applier.isAhead && this.#applier.unflushedBytes > congestedBytesMin;
+      this.#applier.isAhead &&
+      this.#applier.unflushedBytes > (config.taskLimits?.congestedBytes ?? congestedBytesMin);
     this.#rounds = new Rounds({ raft, pending, propose, clock, wakeIn, isCongested });
     this.#reads = new Reads({
       incarnation: config.incarnation,
       waitTicksMax,
       retryTicks: Math.ceil(readRetryMs / config.timing.tickMs),
     });
-    this.#snapshots = new SnapshotTransfers(config, ports, {
-      raft,
-      hashSeed: core.hashSeed,
+    this.#scheduler = new Scheduler(ports, config.taskLimits?.stepRows);
+    this.#longReads = this.#scheduler.job(() => this.#reads.serveLong());
+    this.#watchCatchUp = this.#scheduler.job(() => this.#catchUpWatchers());
+    this.#store = new StoreMaintenance(config, ports, {
+      ...core,
+      scheduler: this.#scheduler,
       oddities: this.#oddities,
-      tally: this.#tally.snapshots,
-      onBadFrame: (from) => this.#tally.onBadFrame(from),
-      makeRoom: () => this.#defragment.giveWay(),
+      applier: () => this.#applier,
+      isBusy: () => this.#pending.commands > 0,
+      onWritten: () => this.#onBatchWritten(),
     });
-    this.#defragment = this.#newDefragment();
-    this.backups = new Backups(ports, core, () => this.#applier);
+    this.backups = this.#store.backups;
     this.#compaction = new LogCompaction({
       raft,
       log: ports.raftLog,
@@ -170,27 +168,27 @@ export class Member implements MemberService {
       bounds: { ...defaultCompactionBounds, ...config.compaction },
       heardTicksMax: config.timing.electionTicks,
     });
-    this.#upkeep = new AutoMaintenance(config, ports, {
+    this.#maintenance = new AutoMaintenance(config, ports, {
       raft,
       applier: () => this.#applier,
       members: () => this.members(),
       propose: (kind, body, completion) => this.as(memberItself).propose(kind, body, completion),
       hash: (revision, completion) => this.hashKv(revision, completion, "peer"),
     });
-    this.#diskRoom = new DiskSpace({
+    this.#diskSpace = new DiskSpace({
       raftLog: ports.raftLog,
-      isStoreFull: () => this.#storeWriter.isOutOfSpace,
+      isStoreFull: () => this.#store.isOutOfSpace,
       isBacklogFull: () => this.#applier.unflushedBytes > unflushedBytesMax,
       log: ports.log,
       onFull: () => {
         if (this.#raft.role === "leader") this.#cluster.transfers.handOver(() => {});
       },
     });
-    this.#outbox = new Outbox(ports.link, (peer) => this.#snapshots.want(peer));
+    this.#outbox = new Outbox(ports.link, (peer) => this.#store.snapshots.want(peer));
     const heartbeatMs = config.timing.heartbeatTicks * config.timing.tickMs;
     const onBeat = (): void => this.#leases.onBusy();
-    this.#pulse = new BusyHeartbeat({ raft, outbox: this.#outbox, clock, heartbeatMs, onBeat });
-    core.applier.store.whileWorking(this.#pulse.beat);
+    this.#heartbeat = new BusyHeartbeat({ raft, outbox: this.#outbox, clock, heartbeatMs, onBeat });
+    core.applier.store.whileWorking(this.#heartbeat.beat);
     this.#pump = new Pump({
       raft,
       log: ports.raftLog,
@@ -199,15 +197,13 @@ export class Member implements MemberService {
         apply: (entries) => this.#apply(entries),
         onReads: (ready) => this.#onReads(ready),
         onSnapshotSaved: () =>
-          this.#snapshots.commit((error, state) => this.#onStoreReplaced(error, state)),
+          this.#store.snapshots.commit((error, state) => this.#onStoreReplaced(error, state)),
         wake: ports.requestTurn,
         fail: ports.fail,
       },
     });
-    this.#storeWriter = this.#newStoreWriter();
-    this.#jobs = new Jobs(core.applier, { clock: ports.clock, tally: this.#tally });
     this.#hub = core.hub;
-    this.#hub.beforeSending = () => this.#judgeWatchers();
+    this.#hub.beforeSending = () => this.#reauthorizeWatchers();
     const guard = this.access.guard();
     this.#watches = { open: (sink, given = guard) => core.hub.open(sink, given) };
     this.#leaderLoss = new LeaderLoss(config.timing);
@@ -231,7 +227,7 @@ export class Member implements MemberService {
       propose: (kind, body, completion) => this.propose(kind, body, completion),
       confirm: (completion) => this.readIndex(completion),
     });
-    const isDiskFull = (): boolean => this.#diskRoom.isFull;
+    const isDiskFull = (): boolean => this.#diskSpace.isFull;
     this.#monitor = new LeaderMonitor(config, ports, { raft, pending, isDiskFull });
     this.#inbox = this.#newInbox();
   }
@@ -309,7 +305,7 @@ export class Member implements MemberService {
       case "timePassed":
         this.#tally.onTimePassed();
         this.#leases.onTimePassed();
-        this.#upkeep.compactor?.tick();
+        this.#maintenance.compactor?.tick();
         break;
       case "frame":
         this.#inbox.onFrame(event.from, event.bytes);
@@ -339,10 +335,14 @@ export class Member implements MemberService {
     if (this.#stopped) return;
     this.#collectProposals();
     this.#runRaft();
-    this.#answer();
-    this.#workOnStore();
-    // 19. Last, since a member that finds itself removed stops here.
-    this.#tellLinks();
+    this.#respond();
+    // 13. Run background tasks before the store's writer starts its next batch, since some need it
+    //     idle.
+    this.#scheduler.turn();
+    // 14. Start no batch if a snapshot is about to replace the store, which would have to wait.
+    if (!this.#pump.isHeld) this.#store.write();
+    // 15. Last, since a member that finds itself removed stops here.
+    this.#updateLinks();
   }
 
   /** Collects what this turn requests from raft. */
@@ -379,44 +379,25 @@ export class Member implements MemberService {
     this.#monitor.turn();
   }
 
-  #answer(): void {
+  #respond(): void {
     // 10. and 11. Serve reads and renewals, which see everything that was applied above.
     this.#serveReads();
+    if (this.#reads.hasLong) this.#longReads.start();
     this.#leases.flush();
-    this.#judgeWatchers();
+    this.#reauthorizeWatchers();
     // 12. Send watch events after the answers, so that a put never waits for its own event.
-    this.#tellWatchers();
-  }
-
-  /** Does background work. Each part does a little and requests another turn. */
-  #workOnStore(): void {
-    // 13. and 14. Start snapshots and backups before the store's writer starts its next batch: they
-    //     can pin the store only while it is idle.
-    const isBusy = this.#pending.commands > 0;
-    if (this.#snapshots.turn(this.#storeWriter.isIdle, isBusy)) this.#ports.requestTurn();
-    if (this.backups.turn(this.#storeWriter.isIdle)) this.#ports.requestTurn();
-    // 15. Start no batch if the store is about to be replaced, since the replacement would have to
-    //     wait for it. A defragmentation waits for an idle writer, so a change that is begun goes on.
-    const isResting = this.#defragment.holdsStore && this.#storeWriter.isIdle;
-    if (!this.#pump.isHeld && !isResting) this.#storeWriter.turn();
-    // 16. Replace the store with its defragmented copy only while the writer is idle.
-    this.#defragment.turn(this.#storeWriter.isIdle);
-    // 17. Work off long deletions with pauses. Only a compaction waits for it, and all members do it
-    //     at the same time, perhaps on the same processors.
-    const { requestTurn, requestTurnIn = requestTurn } = this.#ports;
-    if (this.#applier.settle()) requestTurnIn(settlePauseMs);
-    // 18. Keep compacted rows while a defragmentation copies the store.
-    if (this.#jobs.step(!this.#defragment.isUnderWay)) this.#ports.requestTurn();
+    this.#sendEvents("deliver");
+    if (this.#hub.isCatchingUp) this.#watchCatchUp.start();
   }
 
   propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
     if (this.#stopped) completion.onRefused(errStopped);
     else if (this.#hasNoLeader) completion.onRefused(errNoLeader);
-    else if (this.#diskRoom.isFull) completion.onRefused(errNoSpace);
+    else if (this.#diskSpace.isFull) completion.onRefused(errNoSpace);
     else if (this.#applier.unflushedBytes > unflushedBytesMax)
       completion.onRefused(errTooManyRequests);
-    else if (!this.#upkeep.quota.hasRoom(body.length) && wouldTakeSpace(kind, body))
-      this.#upkeep.quota.refuse((error) => completion.onRefused(error));
+    else if (!this.#maintenance.quota.hasRoom(body.length) && wouldTakeSpace(kind, body))
+      this.#maintenance.quota.refuse((error) => completion.onRefused(error));
     else {
       this.#pending.add(kind, body, completion);
       this.#ports.requestTurn();
@@ -444,13 +425,13 @@ export class Member implements MemberService {
   hashKv(revision: number, completion: HashCompletion, kind: HashKind = "etcd"): void {
     if (this.#stopped) completion.onRefused(errStopped);
     else if (this.#raft.isRefilling) completion.onRefused(errNoLeader);
-    else this.#jobs.addHash(revision, completion, kind);
+    else this.#store.history.addHash(revision, completion, kind);
     this.#ports.requestTurn();
   }
 
   defragment(completion: DefragmentCompletion): void {
     if (this.#stopped) completion.onRefused(errStopped);
-    else this.#defragment.add(completion);
+    else this.#store.defragment.add(completion);
     this.#ports.requestTurn();
   }
 
@@ -458,10 +439,9 @@ export class Member implements MemberService {
     return this.#leaderLoss.add(onLost);
   }
 
-  compactionSettled(done: () => void): void {
+  compactionSettled(revision: number, done: () => void): void {
     if (this.#stopped) done();
-    else this.#jobs.addCompactionWaiter(done);
-    this.#ports.requestTurn();
+    else this.#store.history.whenSwept(revision, done);
   }
 
   status(): MemberStatus {
@@ -482,12 +462,12 @@ export class Member implements MemberService {
       hub: this.#hub,
       pending: this.#pending,
       reads: this.#reads,
-      snapshots: this.#snapshots,
-      isDefragmenting: this.#defragment.isUnderWay,
+      snapshots: this.#store.snapshots,
+      isDefragmenting: this.#store.defragment.isRunning,
       openBackups: this.backups.count,
       renewedLeases: this.#leases.renewedCount,
       nowMs: this.#ports.clock.nowMs(),
-      quota: this.#upkeep.quota.numbers,
+      quota: this.#maintenance.quota.numbers,
     });
   }
 
@@ -532,7 +512,7 @@ export class Member implements MemberService {
 
   /** Whether something that has expired has not ended yet. */
   get isBehindClock(): boolean {
-    return this.#leases.isExpiring || this.#upkeep.compactor?.isCompacting === true;
+    return this.#leases.isExpiring || this.#maintenance.compactor?.isCompacting === true;
   }
 
   /** Whether no call is waiting for an outcome. */
@@ -544,15 +524,15 @@ export class Member implements MemberService {
    * Rechecks the permissions of watchers after a change of users or roles, before any later event
    * is sent.
    */
-  #judgeWatchers(): void {
+  #reauthorizeWatchers(): void {
     const { auth } = this.#applier;
-    if (auth === this.#judgedAuth && auth.changes === this.#judgedChanges) return;
-    this.#judgedAuth = auth;
-    this.#judgedChanges = auth.changes;
-    this.#hub.judge();
+    if (auth === this.#checkedAuth && auth.changes === this.#checkedChanges) return;
+    this.#checkedAuth = auth;
+    this.#checkedChanges = auth.changes;
+    this.#hub.reauthorize();
   }
 
-  #tellLinks(): void {
+  #updateLinks(): void {
     const { roster } = this.#cluster;
     if (!roster.takeNews()) return;
     this.#ports.onLinks?.(roster.links());
@@ -568,45 +548,19 @@ export class Member implements MemberService {
     if (this.#reads.serveDue(() => clock.nowMs() < untilMs)) requestTurn();
   }
 
-  #newStoreWriter(): StoreWriter {
-    return new StoreWriter({
-      clock: this.#ports.clock,
-      engine: this.#ports.home.engine,
-      source: this.#applier,
-      onDone: (error, batch) => this.#onBatchWritten(error, batch),
-      flushSec: this.#tally.storeFlushSec,
-      wakeIn: this.#ports.requestTurnIn,
-    });
-  }
-
-  #newDefragment(): Defragment {
-    const { home, clock, log, requestTurn: wake, fail } = this.#ports;
-    return new Defragment({
-      home,
-      clock,
-      log,
-      wake,
-      fail,
-      isReceiving: () => this.#snapshots.receivingFrom !== undefined,
-      isHeld: () => this.backups.count > 0 || this.#snapshots.isReadingStore,
-      compaction: () => this.#applier.store,
-      tookSec: this.#tally.defragSec,
-    });
-  }
-
   #newInbox(): Inbox {
     return new Inbox({
       self: this.id,
       raft: this.#raft,
-      snapshots: this.#snapshots,
+      snapshots: this.#store.snapshots,
       cluster: this.#cluster,
       leases: this.#leases,
       monitor: this.#monitor,
-      checks: this.#upkeep.checks,
+      checks: this.#maintenance.checks,
       rounds: this.#rounds,
       tally: this.#tally,
       oddities: this.#oddities,
-      room: this.#diskRoom,
+      room: this.#diskSpace,
     });
   }
 
@@ -617,17 +571,16 @@ export class Member implements MemberService {
     this.#rounds.tick();
     this.#raft.tick();
     this.#monitor.tick();
-    this.#pulse.tick();
+    this.#heartbeat.tick();
     this.#pending.tick(this.#propose);
     this.#reads.tick(this.#askReadIndex);
     this.#tally.onReadsTick(this.#reads.slowCount, this.#oddities);
     this.#leases.tick();
     this.#hub.tick();
-    this.#snapshots.tick();
-    this.backups.tick();
-    this.#compaction.tick(this.#snapshots.oldestIndex);
-    this.#upkeep.tick();
-    this.#diskRoom.tick();
+    this.#store.tick();
+    this.#compaction.tick(this.#store.snapshots.oldestIndex);
+    this.#maintenance.tick();
+    this.#diskSpace.tick();
     this.#leaderLoss.tick(this.#raft.leader !== noMember);
     this.#cutOff.judge(this.#leaderLoss.isOver);
     this.#cluster.tick();
@@ -660,12 +613,18 @@ export class Member implements MemberService {
     this.times.onRound(entries.length, tookMs);
     this.#reads.onApplied(this.#applier.applied);
     this.#compaction.onApplied(entries);
+    this.#store.history.startPending();
   }
 
-  #tellWatchers(): void {
+  *#catchUpWatchers(): Task {
+    for (; this.#hub.isCatchingUp; yield) this.#sendEvents("turn");
+  }
+
+  #sendEvents(how: "deliver" | "turn"): void {
     const { eventCount, watcherCount } = this.#hub;
     const sinceMs = watcherCount === 0 ? 0 : this.times.nowMs();
-    if (this.#hub.turn()) this.#ports.requestTurn();
+    if (how === "turn") this.#hub.turn();
+    else this.#hub.deliver();
     const sent = this.#hub.eventCount - eventCount;
     if (sent > 0) this.#tally.requests.onEventsSent(sent, this.times.nowMs() - sinceMs);
   }
@@ -681,12 +640,11 @@ export class Member implements MemberService {
     const { applied, store } = this.#applier;
     this.#raft.applied(applied);
     this.#compaction.onRestored(applied);
-    this.#storeWriter = this.#newStoreWriter();
     this.#pending.onStateReplaced(this.#applier.lastBatchOf(this.#config.id));
-    this.#jobs.rebind(this.#applier);
+    this.#store.onStoreReplaced();
     this.#cluster.rebind(this.#applier);
     this.#hub.rebind(store);
-    store.whileWorking(this.#pulse.beat);
+    store.whileWorking(this.#heartbeat.beat);
     this.#reads.onApplied(applied);
     this.#pump.resume();
     this.#ports.log.info("took over a snapshot", { index: applied, revision: store.revision });
@@ -713,14 +671,9 @@ export class Member implements MemberService {
     this.#ports.onLeader?.(this.status());
   }
 
-  #onBatchWritten(error: Error | undefined, batch: EngineBatch): void {
-    if (error !== undefined) this.#ports.fail(error);
-    else {
-      this.#defragment.onBatch(batch);
-      this.#upkeep.quota.onWritten();
-      this.#compaction.onFlushed(this.#applier.store.savedApplied.index);
-      this.#ports.requestTurn();
-    }
+  #onBatchWritten(): void {
+    this.#maintenance.quota.onWritten();
+    this.#compaction.onFlushed(this.#applier.store.savedApplied.index);
   }
 
   #onStop(): void {
@@ -728,11 +681,9 @@ export class Member implements MemberService {
     this.#pending.refuseAll(errStopped);
     this.#reads.refuseAll(errStopped);
     this.#leases.stop();
-    this.#jobs.refuseAll(errStopped);
-    this.#upkeep.quota.refuseAll();
-    this.#snapshots.stop();
-    this.#defragment.stop();
-    this.backups.stop();
+    this.#scheduler.stop();
+    this.#maintenance.quota.refuseAll();
+    this.#store.stop();
     this.#cluster.refuseAll(errStopped);
     this.#hub.stop();
   }

@@ -9,7 +9,7 @@ import type { ArrivingState } from "../state/apply/arrivingState.ts";
 import type { ReadBounds } from "../state/apply/readBounds.ts";
 import type { HashSeed } from "../state/mvcc/keyHash.ts";
 import type { LongDeleteBounds } from "../state/mvcc/state.ts";
-import type { WatchHub } from "../state/watch/hub.ts";
+import type { WatchHub, WatchHubOptions } from "../state/watch/hub.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 import type { MemberCounters } from "./counters.ts";
@@ -25,6 +25,19 @@ import type { DataCheckSettings } from "./store/dataChecks.ts";
 import type { CompactionBounds } from "./store/logCompaction.ts";
 import type { QuotaSettings } from "./store/quota.ts";
 import type { RequestTimes } from "./turn/requestTimes.ts";
+
+/** Lower thresholds, with which the simulator's small data takes the paths of large data. */
+export interface TaskLimits {
+  /** Rows per step of a compaction, hash, backup, snapshot or defragmentation. */
+  readonly stepRows?: number;
+  /** Keys that may change during a defragmentation before it restarts. */
+  readonly changedKeysMax?: number;
+  /** Keys in a chunk of the sorted index. */
+  readonly chunkKeys?: number;
+  /** Unwritten bytes from which writes are throttled. */
+  readonly congestedBytes?: number;
+  readonly watch?: Pick<WatchHubOptions, "roundRowsMax" | "bytesAtOnceMax">;
+}
 
 export interface MemberConfig {
   readonly clusterId: bigint;
@@ -57,6 +70,7 @@ export interface MemberConfig {
   readonly readBounds?: ReadBounds;
   /** Limits for long deletions. Default: the store's own. */
   readonly longDeletes?: LongDeleteBounds;
+  readonly taskLimits?: TaskLimits;
   /** Automatic compaction of the history. Default: none. */
   readonly autoCompaction?: AutoCompaction;
   /** Durations above which a request is logged as slow. Default: etcd's. */

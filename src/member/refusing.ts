@@ -6,8 +6,6 @@ export function refusing({ revision }: StateReader): StateReader {
   const refuse = (): never => {
     throw errNoLeader;
   };
-  const ranges = { range: refuse, beginRange: refuse, stepRange: refuse };
-  const stream = { beginStream: refuse, stepStream: refuse };
-  const compares = { hasLongCompares: () => false, stepCompares: refuse };
-  return { revision, ...ranges, ...stream, ...compares, beginTxn: refuse, stepTxn: refuse };
+  const reads = { range: refuse, beginRange: refuse, beginTxn: refuse, step: refuse };
+  return { revision, ...reads, hasLongCompares: () => false };
 }

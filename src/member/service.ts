@@ -3,24 +3,15 @@
 
 import type { LogIndex, MemberId, Revision, Term } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
-import type { Findings } from "../protocol/proto/compareResults.ts";
 import type { RangeRequest, TxnRequest } from "../protocol/proto/kv.ts";
 import type { RaftRole } from "../raft/types.ts";
 import type { AlarmRecord } from "../state/apply/alarms.ts";
 import type { CommandKind } from "../state/apply/command.ts";
-import type { LongCompares } from "../state/apply/longCompares.ts";
 import type { LongRange } from "../state/apply/longRange.ts";
 import type { LongTxn } from "../state/apply/longTxn.ts";
-import type {
-  LongRangeOutcome,
-  LongTxnOutcome,
-  Outcome,
-  RangeOutcome,
-  RangePart,
-  TxnOutcome,
-} from "../state/apply/outcome.ts";
+import type { Outcome, RangeOutcome, TxnOutcome } from "../state/apply/outcome.ts";
+import type { IncrementalRead } from "../state/apply/readTask.ts";
 import type { RequestCounters } from "../state/apply/requestCounters.ts";
-import type { StreamedRange } from "../state/apply/streamedRange.ts";
 import type { Access, Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
@@ -118,32 +109,19 @@ export interface StateReader {
   /**
    * @param bytesMax limit for the rows of the answer. Reading stops and throws as soon as it is
    * exceeded.
-   * @returns the answer, or a state with which `stepRange` continues.
+   * @returns the answer, or a read that `step` continues.
    * @throws {EtcdError} as `range`, or if the answer is too large.
    */
   beginRange(request: RangeRequest, bytesMax: number): RangeOutcome | LongRange;
-  /**
-   * @returns the answer in the last step, before that undefined.
-   * @throws {EtcdError} as `range` in the first step, or if the answer is too large.
-   */
-  stepRange(range: LongRange): LongRangeOutcome | undefined;
-  /** Starts a range whose parts `stepStream` reads. */
-  beginStream(request: RangeRequest): StreamedRange;
-  /**
-   * @returns the next part.
-   * @throws {EtcdError} as `range`. The revision may also be compacted between two parts.
-   */
-  stepStream(range: StreamedRange): RangePart;
   /** The same for a transaction that contains only ranges. */
   beginTxn(request: TxnRequest, bytesMax: number): TxnOutcome | LongTxn;
-  stepTxn(txn: LongTxn): LongTxnOutcome | undefined;
   /** Whether the compares of a txn that writes should be checked in steps before it is proposed. */
   hasLongCompares(request: TxnRequest): boolean;
   /**
-   * @returns the findings in the last step. They are for the log, never for the caller.
-   * @throws {EtcdError} if the state cannot be read.
+   * Runs the next step of a read on the current state.
+   * @throws {EtcdError} as `beginRange`, or if the caller has lost its permission.
    */
-  stepCompares(compares: LongCompares): Findings | undefined;
+  step<T>(read: IncrementalRead<T>): T;
 }
 
 /** Details about a slow request for the log. */
@@ -207,8 +185,11 @@ export interface MemberService {
   readOn(completion: ReadCompletion): void;
   /** Hashes the history up to `revision`, or the current one if 0, in small steps between turns. */
   hashKv(revision: number, completion: HashCompletion): void;
-  /** Calls back when all rows removed by the last compaction are deleted from the store. */
-  compactionSettled(done: () => void): void;
+  /**
+   * Calls back, perhaps within the call, when the rows removed by the applied compaction at
+   * `revision` are deleted from the store.
+   */
+  compactionSettled(revision: number, done: () => void): void;
   /** Rebuilds this member's store without free pages while it continues to serve. */
   defragment(completion: DefragmentCompletion): void;
   status(): MemberStatus;

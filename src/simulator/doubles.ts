@@ -196,7 +196,7 @@ export function serviceWith(
     readOn: (completion) => member.readOn(completion),
     hashKv: (revision, completion) => member.hashKv(revision, completion),
     defragment: (completion) => member.defragment(completion),
-    compactionSettled: (done) => member.compactionSettled(done),
+    compactionSettled: (revision, done) => member.compactionSettled(revision, done),
     status: () => member.status(),
     alarms: () => member.alarms(),
     members: () => member.members(),

@@ -43,7 +43,7 @@ export class StepwiseRead implements ReadCompletion {
     const { state } = this.#service;
     try {
       if (this.#long !== undefined) {
-        const whole = state.stepRange(this.#long);
+        const whole = state.step(this.#long);
         return whole && asOne(whole);
       }
       const begun = state.beginRange(this.#request, Number.POSITIVE_INFINITY);

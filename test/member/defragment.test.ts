@@ -12,15 +12,25 @@ import {
 import { Histogram } from "../../src/base/histogram.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import type { Member } from "../../src/member/member.ts";
-import { copiesAnewMax, Defragment, defragmentsMax } from "../../src/member/store/defragment.ts";
+import { Scheduler } from "../../src/member/scheduler.ts";
+import { copyRestartsMax, Defragment, defragmentsMax } from "../../src/member/store/defragment.ts";
 import { copyRowsMax, heldMsMax } from "../../src/member/store/storeCopy.ts";
+import { StoreLocks } from "../../src/member/store/storeLocks.ts";
+import {
+  AlarmAction,
+  AlarmKind,
+  encodeAlarmRequest,
+} from "../../src/protocol/proto/maintenanceCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { writeDefrag } from "../../src/server/metrics/memberFamilies.ts";
 import { MetricsText } from "../../src/server/metrics/text.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { command } from "../state/apply/support.ts";
 import { numbered } from "../storage/storeFixture.ts";
+import { BackupTaker } from "../support/backupTaker.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { numberOf, parseMetrics } from "../support/metricsPage.ts";
 import { assertEqualStates, compact, hashOf, kindOf, put } from "./support.ts";
@@ -247,7 +257,7 @@ test("a reader that is too slow is cut off after a while, and one that was is wa
   assertEqualStates(cluster);
 });
 
-test("rows of a compaction go before the copying or behind it", () => {
+test("compacted rows are removed before the copy starts, and while it waits for a backup", () => {
   const engines: MemoryEngine[] = [];
   const cluster = started(8, {
     engineOf: (options: ConstructorParameters<typeof MemoryEngine>[0]) => {
@@ -262,7 +272,7 @@ test("rows of a compaction go before the copying or behind it", () => {
   putMany(cluster, many);
   assert.ok(rows() >= many);
   /** Rows in the store while it is built anew. */
-  let seen: number[] = [];
+  const seen: number[] = [];
   cluster.onStep = () => {
     if (leader.numbers().isDefragmenting) seen.push(rows());
   };
@@ -281,18 +291,17 @@ test("rows of a compaction go before the copying or behind it", () => {
     onRefused: (error) => assert.fail(error),
   });
   cluster.tick(5);
-  seen = [];
   const before = ask(leader);
   cluster.tick(1);
   const dropping = compact(leader, leader.status().revision);
   cluster.tick(30);
   assert.deepEqual([kindOf(dropping), before.done], ["compact", 0]);
+  assert.ok(rows() < 100, `${rows()} rows`);
+  const after = ask(leader);
   run.cancel();
   cluster.tick(1);
-  assert.equal(before.done, 1);
-  assert.ok(Math.min(...seen) >= many, `${Math.min(...seen)} rows`);
-  cluster.tick(20);
-  assert.ok(rows() < 100, `${rows()} rows`);
+  assert.deepEqual([before.done, after.done], [1, 1]);
+  assert.deepEqual(numbers(leader), [0, 3], "the request after the compaction gets a new copy");
   assertEqualStates(cluster);
 });
 
@@ -306,42 +315,53 @@ test("a copy waits for one compaction; flooded with changes it begins anew, in t
   home.engine.submit({ puts: rows, deletes: [] }, () => {});
   runDeferred();
   let compaction = { compactedRevision: 5, sweptRevision: 4 };
+  const scheduler = new Scheduler({ clock: { nowMs: () => 0 }, requestTurn() {} });
+  const locks = new StoreLocks({
+    isWriterIdle: () => true,
+    isPinned: () => false,
+    isReceiving: () => false,
+  });
+  const run = (): void => {
+    scheduler.turn();
+    scheduler.turn();
+  };
   const defragment = new Defragment({
     home,
     clock: { nowMs: () => 0 },
     log: silentLog,
-    wake: () => {},
+    scheduler,
+    locks,
     changedKeysMax: 10,
     fail: (error) => assert.fail(error),
-    isReceiving: () => false,
-    isHeld: () => false,
-    compaction: () => compaction,
+    store: () => compaction,
     tookSec: new Histogram([1]),
   });
   let done = 0;
   defragment.add({ onDone: () => void done++, onRefused: (error) => assert.fail(error) });
-  defragment.turn(true);
+  run();
   // Others come before its rows are gone, all the time.
   compaction = { compactedRevision: 9, sweptRevision: 4 };
-  defragment.turn(true);
-  assert.equal(defragment.isUnderWay, false);
+  run();
+  assert.equal(defragment.isRunning, false);
   compaction = { compactedRevision: 12, sweptRevision: 5 };
-  defragment.turn(true);
-  assert.equal(defragment.isUnderWay, true);
+  run();
+  assert.equal(defragment.isRunning, true);
   compaction = { compactedRevision: 12, sweptRevision: 12 };
   const batch = { puts: rows.slice(0, 10), deletes: [] };
-  for (let times = 0; times < copiesAnewMax; times++) {
-    defragment.turn(true);
-    assert.equal(defragment.isUnderWay, true);
+  for (let times = 0; times < copyRestartsMax; times++) {
+    run();
+    assert.equal(defragment.isRunning, true);
     defragment.onBatch(batch);
-    assert.deepEqual([defragment.isUnderWay, defragment.holdsStore], [false, false]);
+    assert.deepEqual([defragment.isRunning, !locks.canWrite()], [false, false]);
   }
-  defragment.turn(true);
+  run();
   defragment.onBatch(batch);
-  assert.deepEqual([defragment.isUnderWay, defragment.holdsStore], [true, true]);
+  runDeferred();
+  run();
+  assert.deepEqual([defragment.isRunning, !locks.canWrite()], [true, true]);
   for (let i = 0; i < 20 && done === 0; i++) {
     runDeferred();
-    defragment.turn(true);
+    run();
   }
   assert.equal(done, 1);
   assert.equal(home.engine.rowCount(Table.key), rows.length);
@@ -390,6 +410,55 @@ test("callers are bounded, and told when the member stops", () => {
   // Nor does any other long work keep its caller waiting.
   const told: unknown[] = [];
   member.hashKv(0, { onHash: () => {}, onRefused: (error) => void told.push(error) });
-  member.compactionSettled(() => void told.push("settled"));
+  member.compactionSettled(1, () => void told.push("settled"));
   assert.deepEqual(told, [errStopped, "settled"]);
+});
+
+test("a backup that starts at any step of a defragmentation is complete", () => {
+  for (let step = 1, isOver = false; !isOver; step++) {
+    const cluster = started(9);
+    const leader = cluster.leader();
+    putMany(cluster, 10, "v".repeat(50_000));
+    const asked = ask(leader);
+    let steps = 0;
+    let taker: BackupTaker | undefined;
+    cluster.onStep = () => {
+      if (++steps !== step) return;
+      isOver = asked.done > 0;
+      taker = new BackupTaker(leader);
+    };
+    cluster.tick(5);
+    assert.deepEqual([taker?.isEnded, asked.done], [true, 1], `step ${step}`);
+  }
+});
+
+test("a stalled backup does not block a defragmentation during a NOSPACE alarm", () => {
+  const cluster = started(10);
+  const leader = cluster.leader();
+  putMany(cluster, 10, "v".repeat(50_000));
+  leader.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRefused() {} });
+  const asked = ask(leader);
+  cluster.tick(40);
+  assert.equal(asked.done, 0);
+  const alarm = { action: AlarmAction.activate, memberId: leader.id, alarm: AlarmKind.noSpace };
+  const body = encodeAlarmRequest(new Writer(), alarm);
+  leader.propose(CommandKind.alarm, body, { onOutcome() {}, onRefused: assert.fail });
+  cluster.tick(5);
+  assert.equal(asked.done, 1);
+});
+
+test("a physical compaction does not wait for a later compaction", () => {
+  const cluster = started(11);
+  const leader = cluster.leader();
+  putMany(cluster, 200);
+  const release = leader.insides.applier.store.hold(100);
+  const settled: number[] = [];
+  for (const revision of [100, 200]) compact(leader, revision);
+  cluster.settle();
+  for (const at of [100, 200]) leader.compactionSettled(at, () => void settled.push(at));
+  cluster.tick(5);
+  assert.deepEqual(settled, [100]);
+  release();
+  cluster.tick(5);
+  assert.deepEqual(settled, [100, 200]);
 });

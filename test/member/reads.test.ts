@@ -179,6 +179,7 @@ test("reads are served within the time of a turn, in order, the rest in the next
 
 test("reads that take several turns go on one after the other, beside short ones", () => {
   const { reads, ask, asked } = setUp();
+  const turn = (): boolean => reads.serveDue(always) || !reads.serveLong().next().done;
   const order: string[] = [];
   const read = (name: string, steps: number): ReadCompletion => ({
     onReady() {
@@ -194,15 +195,15 @@ test("reads that take several turns go on one after the other, beside short ones
   reads.add(read("b", 2));
   reads.askTurn(ask);
   reads.onConfirmed({ requestId: asked[0] ?? 0, index: LogIndex(1) }, LogIndex(1));
-  assert.equal(reads.serveDue(always), true);
+  assert.equal(turn(), true);
   assert.deepEqual(order, ["a", "b", "a"]);
   reads.add(read("short", 1));
   reads.askTurn(ask);
   reads.onConfirmed({ requestId: asked[1] ?? 0, index: LogIndex(1) }, LogIndex(1));
   assert.equal(reads.count, 3);
-  assert.equal(reads.serveDue(always), true);
+  assert.equal(turn(), true);
   assert.deepEqual(order.slice(3), ["short", "a"]);
-  assert.equal(reads.serveDue(always), false);
+  assert.equal(turn(), false);
   assert.deepEqual(order.slice(5), ["b"]);
   assert.equal(reads.count, 0);
   // One that began without a round, and the end of everything.
@@ -212,8 +213,8 @@ test("reads that take several turns go on one after the other, beside short ones
     hasMore: true,
     onRefused: (error) => void refused.push(error.message),
   });
-  assert.equal(reads.serveDue(always), true);
+  assert.equal(turn(), true);
   reads.refuseAll(errStopped);
   assert.deepEqual(refused, [errStopped.message]);
-  assert.equal(reads.hasDue, false);
+  assert.equal(reads.hasLong, false);
 });

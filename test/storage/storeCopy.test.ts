@@ -4,7 +4,9 @@ import fs from "node:fs";
 import path from "node:path";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Prng } from "../../src/base/prng.ts";
+import { Scheduler } from "../../src/member/scheduler.ts";
 import { copyRowsMax, StoreCopy } from "../../src/member/store/storeCopy.ts";
+import { StoreLocks } from "../../src/member/store/storeLocks.ts";
 import { type Engine, type EngineBatch, Table } from "../../src/storage/engine.ts";
 import { type LmdbBackend, openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { IncomingStore } from "../../src/storage/storeBackend.ts";
@@ -61,30 +63,36 @@ async function copied(
   let isOver = false;
   let hasRested = false;
   const { incoming, settled } = watched(home.begin());
+  // So that a step ends by rows and bytes alone.
+  const clock = { nowMs: () => 0 };
+  const scheduler = new Scheduler({ clock, requestTurn() {} });
+  const locks = new StoreLocks({
+    isWriterIdle: () => true,
+    isPinned: () => false,
+    isReceiving: () => false,
+  });
   const copy = new StoreCopy({
     engine: home.engine,
     incoming,
-    // So that a step ends by rows and bytes alone.
-    clock: { nowMs: () => 0 },
-    wake: () => {},
-    isHeld: () => false,
-    onFailed: (error) => {
-      isOver = true;
-      onRefused(error);
-    },
-    onReplaced: (error) => {
-      assert.equal(error, undefined);
-      isOver = true;
-    },
+    clock,
+    scheduler,
+    locks,
+    fail: assert.fail,
   });
+  const job = scheduler.job(function* () {
+    const error = yield* copy.run();
+    isOver = true;
+    if (error !== undefined) onRefused(error);
+  });
+  job.start();
   while (!isOver) {
-    const batch = copy.holdsStore ? undefined : next();
+    const batch = locks.canWrite() ? next() : undefined;
     const written = batch && submit(home.engine, batch);
-    copy.turn(batch === undefined);
+    scheduler.turn();
     await written;
     if (batch !== undefined) copy.onBatch(batch);
     await settled();
-    hasRested ||= copy.holdsStore;
+    hasRested ||= !locks.canWrite();
   }
   assert.ok(hasRested);
 }

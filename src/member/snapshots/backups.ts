@@ -2,14 +2,19 @@
 // moment, and each turn sends a limited part. See docs/decisions/0017.
 import type { LogIndex } from "../../base/brand.ts";
 import {
+  type EtcdError,
   errBackupCut,
   errNoLeader,
   errStopped,
   errTimeout,
   errTooManyRequests,
 } from "../../base/errors.ts";
+import type { Task } from "../../base/task.ts";
+import type { Applier } from "../../state/apply/applier.ts";
 import type { PinnedRows } from "../../storage/engine.ts";
 import type { MemberCore, MemberPorts } from "../memberParts.ts";
+import type { Job, Scheduler } from "../scheduler.ts";
+import type { StoreLocks } from "../store/storeLocks.ts";
 import { BackupFile } from "./backupFile.ts";
 import type { BackupRequests, BackupRun, BackupSink } from "./backupRequests.ts";
 
@@ -18,95 +23,68 @@ import type { BackupRequests, BackupRun, BackupSink } from "./backupRequests.ts"
  * reused.
  */
 export const backupsMax = 4;
-/** Limits per turn: the time for all files, and the rows read and pieces sent for each. */
-export const backupBudgetMs = 2;
+/** Limits of one step: rows read and pieces sent. */
 export const backupRowsMax = 1_024;
 export const backupPiecesMax = 2;
 /** Ticks without progress after which a file is cancelled, since it keeps a state pinned. */
 export const backupStalledTicksMax = 6_000;
 
 type Ports = Pick<MemberPorts, "clock" | "home" | "requestTurn">;
-type Core = Pick<MemberCore, "raft" | "tally">;
 
-/** The applied state, and how much of it the store holds. */
-interface AppliedState {
-  readonly applied: LogIndex;
-  readonly store: { readonly savedApplied: { readonly index: LogIndex } };
+interface BackupsParts extends Pick<MemberCore, "raft" | "tally"> {
+  readonly scheduler: Scheduler;
+  readonly locks: StoreLocks;
+  /** The current state, which a snapshot replaces. */
+  readonly applier: () => Applier;
 }
 
 interface Run {
   readonly sink: BackupSink;
-  /** The pinned state must contain the entry with this index. */
-  readonly wanted: LogIndex;
-  pinned:
-    | { readonly rows: PinnedRows; readonly file: BackupFile; readonly sinceMs: number }
-    | undefined;
-  /** Whether the sink has paused. */
-  isHeld: boolean;
+  readonly job: Job;
+  rows: PinnedRows | undefined;
+  isPaused: boolean;
   stalledTicks: number;
 }
 
-const nothing: BackupRun = { resume() {}, cancel() {} };
-
 export class Backups implements BackupRequests {
   readonly #ports: Ports;
-  readonly #core: Core;
-  readonly #state: () => AppliedState;
+  readonly #parts: BackupsParts;
   readonly #runs = new Set<Run>();
   #isStopped = false;
 
-  /** @param state returns the state in use, which a snapshot replaces. */
-  constructor(ports: Ports, core: Core, state: () => AppliedState) {
+  constructor(ports: Ports, parts: BackupsParts) {
     this.#ports = ports;
-    this.#core = core;
-    this.#state = state;
+    this.#parts = parts;
   }
 
-  /** Number of pinned states, without those that the store has released. */
+  /** Number of backups that have the store pinned. */
   get count(): number {
-    let count = 0;
-    for (const { pinned } of this.#runs) if (pinned?.rows.isOpen === true) count++;
-    return count;
+    return this.activeWithin(Number.POSITIVE_INFINITY);
+  }
+
+  /** The same, without those that have made no progress for more than `ticks`. */
+  activeWithin(ticks: number): number {
+    return [...this.#runs].filter((run) => run.rows?.isOpen && run.stalledTicks <= ticks).length;
   }
 
   open(sink: BackupSink): BackupRun {
-    const refusal = this.#refusal();
-    if (refusal !== undefined) {
-      sink.onRefused(refusal);
-      return nothing;
+    const { applied } = this.#parts.applier();
+    const job = this.#parts.scheduler.job(() => this.#run(run, applied));
+    const run: Run = { sink, job, rows: undefined, isPaused: false, stalledTicks: 0 };
+    if (this.#isStopped) sink.onRefused(errStopped);
+    else if (this.#parts.raft.isRefilling) sink.onRefused(errNoLeader);
+    else if (this.#runs.size >= backupsMax) sink.onRefused(errTooManyRequests);
+    else {
+      this.#runs.add(run);
+      job.start();
     }
-    const wanted = this.#state().applied;
-    const run: Run = { sink, wanted, pinned: undefined, isHeld: false, stalledTicks: 0 };
-    this.#runs.add(run);
-    this.#ports.requestTurn();
     return {
       resume: () => {
-        run.isHeld = false;
+        run.isPaused = false;
         this.#ports.requestTurn();
       },
-      cancel: () => this.#close(run),
+      cancel: () => void this.#close(run),
     };
-  }
-
-  /**
-   * Sends a limited part of each file.
-   *
-   * @param isStoreIdle whether the store has finished all batches, so that it holds everything
-   * passed to it.
-   * @returns whether there is more to do now.
-   */
-  turn(isStoreIdle: boolean): boolean {
-    if (this.#runs.size === 0) return false;
-    const { clock } = this.#ports;
-    const untilMs = clock.nowMs() + backupBudgetMs;
-    let more = false;
-    for (const run of this.#runs) {
-      if (run.pinned === undefined && isStoreIdle) this.#pin(run);
-      let rows = 0;
-      const hasTime = (): boolean => ++rows < backupRowsMax && clock.nowMs() < untilMs;
-      if (!run.isHeld && this.#step(run, hasTime)) more = true;
-    }
-    return more;
   }
 
   tick(): void {
@@ -120,74 +98,56 @@ export class Backups implements BackupRequests {
     for (const run of this.#runs) this.#fail(run, errStopped);
   }
 
-  #refusal(): typeof errStopped | undefined {
-    if (this.#isStopped) return errStopped;
-    if (this.#core.raft.isRefilling) return errNoLeader;
-    return this.#runs.size >= backupsMax ? errTooManyRequests : undefined;
+  /** Pins the store once it contains the entry `wanted`, and again if the pin is lost early. */
+  *#run(run: Run, wanted: LogIndex): Task {
+    const { locks, applier, tally } = this.#parts;
+    const { clock, home } = this.#ports;
+    const canPin = (): boolean =>
+      locks.canPin() && !locks.isReceiving() && applier().store.savedApplied.index >= wanted;
+    while (this.#runs.has(run)) {
+      if (!canPin()) yield canPin;
+      const sinceMs = clock.nowMs();
+      const rows = home.engine.pin();
+      run.rows = rows;
+      try {
+        yield* this.#send(run, rows);
+      } finally {
+        rows.close();
+        tally.snapshots.pinSec.observe((clock.nowMs() - sinceMs) / 1000);
+      }
+    }
   }
 
-  /**
-   * Pins the store once it contains the wanted entry. The last entries may still be in memory; they
-   * are written within a few turns.
-   */
-  #pin(run: Run): void {
-    if (this.#state().store.savedApplied.index < run.wanted) return;
-    const rows = this.#ports.home.engine.pin();
-    run.pinned = { rows, file: new BackupFile(rows), sinceMs: this.#ports.clock.nowMs() };
-  }
-
-  /** @returns whether there is more to do now. */
-  #step(run: Run, hasTime: () => boolean): boolean {
-    const { pinned, sink } = run;
-    if (pinned === undefined) return false;
-    const { rows, file } = pinned;
-    if (!rows.isOpen) return this.#onLost(run, file);
-    if (file.fileBytes === undefined) {
+  *#send(run: Run, rows: PinnedRows): Task {
+    const file = new BackupFile(rows);
+    while (rows.isOpen) {
+      let count = 0;
+      const hasTime = (): boolean => ++count < backupRowsMax && this.#parts.scheduler.hasTime();
       run.stalledTicks = 0;
-      if (file.measure(hasTime)) sink.onBegin(file.fileBytes ?? 0);
-      return true;
+      if (file.fileBytes !== undefined) this.#sendPieces(run, file, hasTime);
+      else if (file.measure(hasTime)) run.sink.onBegin(file.fileBytes ?? 0);
+      if (file.isEnded && this.#close(run)) run.sink.onEnd();
+      yield () => !run.isPaused;
     }
-    for (let pieces = 0; pieces < backupPiecesMax; pieces++) {
-      const bytes = file.next(hasTime);
-      if (bytes !== undefined) {
-        run.stalledTicks = 0;
-        run.isHeld = !sink.onBytes(bytes);
-      }
-      // The sink may have cancelled the file.
-      if (!this.#runs.has(run)) return false;
-      if (file.isEnded) {
-        this.#close(run);
-        sink.onEnd();
-        return false;
-      }
-      if (run.isHeld) return false;
-      if (bytes === undefined) return true;
-    }
-    return true;
-  }
-
-  /** Starts again with a new state if nothing was sent yet. */
-  #onLost(run: Run, file: BackupFile): boolean {
     if (file.fileBytes !== undefined) this.#fail(run, errBackupCut);
-    else this.#unpin(run);
-    return true;
   }
 
-  #fail(run: Run, error: typeof errStopped): void {
-    this.#close(run);
-    run.sink.onRefused(error);
+  #sendPieces(run: Run, file: BackupFile, hasTime: () => boolean): void {
+    // The sink may cancel the backup.
+    for (let i = 0; i < backupPiecesMax && !run.isPaused && this.#runs.has(run); i++) {
+      const bytes = file.next(hasTime);
+      if (bytes === undefined) return;
+      run.isPaused = !run.sink.onBytes(bytes);
+    }
   }
 
-  #close(run: Run): void {
-    this.#runs.delete(run);
-    this.#unpin(run);
+  #fail(run: Run, error: EtcdError): void {
+    if (this.#close(run)) run.sink.onRefused(error);
   }
 
-  #unpin(run: Run): void {
-    const { pinned } = run;
-    if (pinned === undefined) return;
-    run.pinned = undefined;
-    pinned.rows.close();
-    this.#core.tally.snapshots.pinSec.observe((this.#ports.clock.nowMs() - pinned.sinceMs) / 1000);
+  /** @returns false if it was closed before. */
+  #close(run: Run): boolean {
+    run.job.cancel();
+    return this.#runs.delete(run);
   }
 }

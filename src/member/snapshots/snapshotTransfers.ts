@@ -2,16 +2,19 @@
 // which its log no longer has. A follower builds a new store from the snapshot, after which raft's
 // log then starts. See docs/decisions/0008.
 
-import { Mistake } from "../../base/assert.ts";
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import type { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import { nextEvent, type Task } from "../../base/task.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import { ArrivingState } from "../../state/apply/arrivingState.ts";
 import type { HashSeed } from "../../state/mvcc/keyHash.ts";
-import type { IncomingStore, StoreBackend } from "../../storage/storeBackend.ts";
+import type { StoreBackend } from "../../storage/storeBackend.ts";
 import type { MemberConfig, MemberPorts } from "../memberParts.ts";
 import type { PeerLink } from "../peer/link.ts";
+import type { Job, Scheduler } from "../scheduler.ts";
+import { beginIncoming } from "../store/defragment.ts";
+import type { StoreLocks } from "../store/storeLocks.ts";
 import { SnapshotCounters } from "./snapshotCounters.ts";
 import {
   decodeSnapshotFrame,
@@ -27,12 +30,6 @@ import { takeSnapshot } from "./stateSnapshot.ts";
 /** Most peers to which snapshots are sent at the same time. Others wait until raft asks again. */
 export const snapshotTransfersMax = 2;
 
-/**
- * Time in which all senders of a turn may read; one row more may be read after it. This keeps a
- * slow disk from blocking the member.
- */
-export const snapshotBudgetMs = 10;
-
 /** Transfer numbers per start of a member. They repeat after `livesApart` starts. */
 const idsPerLife = 2 ** 32;
 const livesApart = 2 ** 20;
@@ -43,6 +40,10 @@ const framesBesideCalls = 4;
 
 export interface SnapshotTransfersParts {
   readonly raft: RaftNode;
+  readonly scheduler: Scheduler;
+  readonly locks: StoreLocks;
+  /** Whether requests are waiting. Their turns then also serve the transfers. */
+  readonly isBusy: () => boolean;
   readonly hashSeed: HashSeed;
   readonly tally: SnapshotCounters;
   /** Called when an invalid frame was dropped. */
@@ -51,7 +52,7 @@ export interface SnapshotTransfersParts {
    * Frees the directory of the new store for a snapshot.
    * @returns false if that is not possible now.
    */
-  readonly makeRoom: () => boolean;
+  readonly freeDirectory: () => boolean;
   /** For warnings that a peer could cause repeatedly. */
   readonly oddities: RateLimitedLog;
 }
@@ -73,6 +74,7 @@ interface Transfer {
 
 export class SnapshotTransfers {
   readonly #parts: AllParts;
+  readonly #job: Job;
   readonly #senders = new Map<MemberId, SnapshotSender>();
   /** Peers for which raft requested a snapshot in this turn. */
   readonly #wanted = new Set<MemberId>();
@@ -89,18 +91,14 @@ export class SnapshotTransfers {
   ) {
     this.#parts = {
       self: config.id,
-      raft: parts.raft,
-      hashSeed: parts.hashSeed,
-      tally: parts.tally,
-      onBadFrame: parts.onBadFrame,
-      oddities: parts.oddities,
-      makeRoom: parts.makeRoom,
+      ...parts,
       home: ports.home,
       link: ports.link,
       log: ports.log,
       clock: ports.clock,
       wake: ports.requestTurn,
     };
+    this.#job = parts.scheduler.job(() => this.#run());
     this.#lastTransfer = (config.incarnation % livesApart) * idsPerLife;
   }
 
@@ -135,6 +133,7 @@ export class SnapshotTransfers {
   /** Called by raft if a peer needs entries that the log no longer has. */
   want(peer: MemberId): void {
     this.#wanted.add(peer);
+    this.#job.start();
   }
 
   onFrame(from: MemberId, bytes: Uint8Array): void {
@@ -148,23 +147,20 @@ export class SnapshotTransfers {
     else this.#onPiece(from, frame);
   }
 
-  /**
-   * Does a limited part of every transfer.
-   *
-   * @param isStoreIdle whether the store has finished all batches, so that a new snapshot includes
-   * them.
-   * @param isBusy whether calls are waiting. Their turns then also serve the transfers.
-   * @returns whether there is more to do now.
-   */
-  turn(isStoreIdle: boolean, isBusy: boolean): boolean {
-    if (isStoreIdle) this.#startWanted();
+  *#run(): Task {
+    while (this.#wanted.size > 0 || this.#senders.size > 0 || this.#receiver !== undefined)
+      yield this.#step() ? undefined : nextEvent;
+  }
+
+  /** Advances every transfer. @returns whether there is more to do now. */
+  #step(): boolean {
+    const { locks, scheduler, isBusy } = this.#parts;
+    if (locks.canPin()) this.#startWanted();
     let more = false;
-    const { clock } = this.#parts;
-    const untilMs = clock.nowMs() + snapshotBudgetMs;
     for (const sender of this.#senders.values()) {
       if (!this.#leadsFor(sender)) this.#abort(sender);
-      else if (sender.turn(() => clock.nowMs() < untilMs))
-        more ||= !isBusy || sender.framesUnderWay < framesBesideCalls;
+      else if (sender.turn(scheduler.hasTime))
+        more ||= !isBusy() || sender.framesUnderWay < framesBesideCalls;
       if (sender.end !== undefined) more = this.#endSending(sender) || more;
     }
     return this.#turnReceiver() || more;
@@ -271,7 +267,7 @@ export class SnapshotTransfers {
     if (this.#isReceiving(from, transfer)) this.#receiver?.onRepeat();
     else if (raft.status().commit >= offer.meta.index) this.#answerDone(from, transfer);
     else if (!this.#mayLead(from, offer)) this.#refuse(from, { transfer, why: Refusal.stale });
-    else if (this.#receiver?.step === "taken" || !this.#parts.makeRoom()) {
+    else if (this.#receiver?.step === "taken" || !this.#parts.freeDirectory()) {
       this.#refuse(from, { transfer, why: Refusal.busy });
     } else this.#begin(from, offer);
   }
@@ -286,26 +282,17 @@ export class SnapshotTransfers {
     const { home, link, log, wake, clock } = this.#parts;
     this.#receiver?.giveUp("another snapshot was offered");
     this.#receiver = undefined;
-    const incoming = this.#beginIncoming(home);
-    if (incoming === undefined) {
+    const incoming = beginIncoming(home);
+    if (incoming instanceof Error) {
+      log.warn("cannot build a store from a snapshot", { why: incoming.message });
       this.#refuse(from, { transfer: offer.transfer, why: Refusal.failed });
       return;
     }
     const send = (frame: Uint8Array): void => link.send(from, frame);
     const state = new ArrivingState(this.#parts.hashSeed);
     this.#receiver = new SnapshotReceiver({ from, offer, incoming, state, send, wake, clock });
+    this.#job.start();
     log.info("receiving a snapshot", { from, index: offer.meta.index });
-  }
-
-  /** Starts a new store. The member can continue with the old one if the disk fails here. */
-  #beginIncoming(home: StoreBackend): IncomingStore | undefined {
-    try {
-      return home.begin();
-    } catch (error) {
-      if (!(error instanceof Error) || error instanceof Mistake) throw error;
-      this.#parts.log.warn("cannot build a store from a snapshot", { why: error.message });
-      return undefined;
-    }
   }
 
   #onPiece(from: MemberId, frame: SnapshotFrame & { kind: "chunk" | "end" | "abort" }): void {

@@ -1,16 +1,16 @@
 // Builds a new store from the rows of the one in use, which continues to serve.
 //
-//   copying ── all tables ──► catching up ── nothing is left ──► finishing ──► replacing
-//                                └─ little is left: the store rests until the end ─┘
-//
 // The rows are read as they are at the time of reading: a pinned state would make the old file
 // grow. When a batch changes a key that was already read, the key is recorded and looked up again.
 // A key that is not read yet will be read with its new value.
 import { compareBytes, copyBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
+import type { Task } from "../../base/task.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { type Engine, type EngineBatch, Table, type TableRow } from "../../storage/engine.ts";
 import type { IncomingStore } from "../../storage/storeBackend.ts";
+import type { Scheduler } from "../scheduler.ts";
+import type { StoreLocks } from "./storeLocks.ts";
 
 /**
  * Limits of one batch for the new store, and thus of the rows read per turn. The first limit
@@ -18,44 +18,36 @@ import type { IncomingStore } from "../../storage/storeBackend.ts";
  */
 export const copyRowsMax = 1_024;
 export const copyBytesMax = 1 << 20;
-export const copyBudgetMs = 5;
 /**
  * Most changed keys that are recorded for a second look-up. Above this, the copy restarts or writes
  * pause.
  */
-export const changedKeysMax = 200_000;
+const changedKeysMax = 200_000;
 /** Longest total wait for readers of the store in use. After that, their reads are ended. */
 export const heldMsMax = 600_000;
 /** Steps of catching up after which writes pause, however many changes each step finds. */
-export const catchUpStepsMax = 64;
+const catchUpStepsMax = 64;
 
 export interface StoreCopyParts {
   readonly engine: Engine;
   readonly incoming: IncomingStore;
   readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly locks: StoreLocks;
   /** Default: the constant above. */
-  readonly changedKeysMax?: number;
-  /** Whether a pinned state of the store in use is being read, which a replacement would end. */
-  readonly isHeld: () => boolean;
-  /** Requests a turn. */
-  readonly wake: () => void;
-  /**
-   * Called when the new store could not be built and was removed. The store in use is unchanged.
-   */
-  readonly onFailed: (error: Error) => void;
-  /** Called when the new store is in use. After an error, the member must stop. */
-  readonly onReplaced: (error: Error | undefined) => void;
+  readonly changedKeysMax?: number | undefined;
+  /** Called when the replacement has failed, so that the member has no store. */
+  readonly fail: (error: Error) => void;
 }
 
-type Step = "copying" | "catchingUp" | "finishing" | "finished" | "replacing" | "over";
+/** Ends with the error of the new store, if there is one. */
+type CopyTask = Task<Error | undefined>;
 
 const tables = Object.values(Table);
 
 export class StoreCopy {
   readonly #parts: StoreCopyParts;
-  #step: Step = "copying";
-  #isBusy = false;
-  #isResting = false;
+  #isReplacing = false;
   /** Position in `tables`, and the last key read from that table. */
   #at = 0;
   #lastKey: Uint8Array | undefined;
@@ -64,7 +56,6 @@ export class StoreCopy {
    * negative.
    */
   #rowsLeft: number;
-  #catchUpSteps = 0;
   /** Start of the wait for readers. */
   #heldSinceMs: number | undefined;
   /** Changed keys in the format of `nameOf`. */
@@ -75,14 +66,9 @@ export class StoreCopy {
     this.#rowsLeft = tables.reduce<number>((sum, table) => sum + parts.engine.rowCount(table), 0);
   }
 
-  /** Whether an idle store must stay idle, since the last rows are being copied. */
-  get holdsStore(): boolean {
-    return this.#isResting;
-  }
-
   /** Whether the new store is replacing the old one, which cannot be undone. */
   get isReplacing(): boolean {
-    return this.#step === "replacing";
+    return this.#isReplacing;
   }
 
   /**
@@ -90,34 +76,81 @@ export class StoreCopy {
    * restart, or writes must pause.
    */
   get isFlooded(): boolean {
-    return this.#step === "copying" && !this.#isResting && this.#isFull;
-  }
-
-  /** Pauses writes: no batch may start until the copy is complete. */
-  rest(): void {
-    this.#isResting = true;
+    return this.#at < tables.length && this.#isFull;
   }
 
   /** Called when the engine has completed a batch. */
   onBatch({ puts, deletes }: EngineBatch): void {
     for (const { table, key } of puts) this.#note(table, key);
     for (const { table, key } of deletes) this.#note(table, key);
-    if (this.#step !== "copying" && this.#isFull) this.#isResting = true;
   }
 
-  /** @param isStoreIdle whether the store has finished all batches. */
-  turn(isStoreIdle: boolean): void {
-    if (this.#isBusy) return;
-    if (this.#step === "copying") this.#copy();
-    else if (this.#step === "catchingUp") this.#catchUp(isStoreIdle);
-    else if (this.#step === "finished") this.#replace();
+  /** Copies and replaces the store. If it fails or is cancelled before that, nothing changes. */
+  *run(): CopyTask {
+    try {
+      return (yield* this.#copy()) ?? (yield* this.#catchUp()) ?? (yield* this.#replace());
+    } finally {
+      this.#parts.locks.exclude();
+      if (!this.#isReplacing) this.#parts.incoming.abandon();
+    }
   }
 
-  /** Removes the new store. Possible until it replaces the old one. */
-  abandon(): void {
-    if (this.#step === "over") return;
-    this.#step = "over";
-    this.#parts.incoming.abandon();
+  /** Compacted rows stay meanwhile, since each deleted one would have to be looked up again. */
+  *#copy(): CopyTask {
+    const { locks } = this.#parts;
+    locks.exclude("sweep");
+    while (this.#at < tables.length) {
+      // After the rows that existed at the start, new ones may be written as fast as they are read.
+      if (this.#rowsLeft < 0 || this.#isFull) locks.exclude("sweep", "write");
+      const error = yield* this.#write(this.#readNext());
+      if (error !== undefined) return error;
+    }
+    return undefined;
+  }
+
+  /** Keeps the copy current until few changes are left and no reader has the store pinned. */
+  *#catchUp(): CopyTask {
+    const { locks } = this.#parts;
+    for (let steps = 0; ; ) {
+      if (this.#mayEnd) {
+        const isLast = this.#changed.size <= copyRowsMax || ++steps > catchUpStepsMax;
+        if (isLast || this.#isFull) return undefined;
+        locks.exclude("sweep");
+      } else if (this.#isFull) locks.exclude("write");
+      // A reader may take minutes, and only a sweep can end a NOSPACE alarm.
+      else locks.exclude();
+      if (this.#changed.size === 0) yield () => this.#changed.size > 0 || this.#mayEnd;
+      else {
+        const error = yield* this.#write(this.#takeChanged());
+        if (error !== undefined) return error;
+      }
+    }
+  }
+
+  *#replace(): CopyTask {
+    const { engine, incoming, locks, scheduler, fail } = this.#parts;
+    locks.exclude("sweep", "write", "pin");
+    yield locks.isWriterIdle;
+    while (this.#changed.size > 0) {
+      const error = yield* this.#write(this.#takeChanged());
+      if (error !== undefined) return error;
+    }
+    const saved = engine.get(Table.meta, savedStateKey);
+    const { applied } = saved ? decodeSavedState(saved) : freshState;
+    const error = yield* scheduler.callback<Error | undefined>((done) =>
+      incoming.finish(applied, done),
+    );
+    if (error !== undefined) return error;
+    this.#isReplacing = true;
+    return yield* scheduler.callback<undefined>((done) =>
+      incoming.replace((fatal) => (fatal === undefined ? done(undefined) : fail(fatal))),
+    );
+  }
+
+  #write(batch: EngineBatch): CopyTask {
+    return this.#parts.scheduler.callback<Error | undefined>((done) =>
+      this.#parts.incoming.change(batch, done),
+    );
   }
 
   get #isFull(): boolean {
@@ -126,8 +159,8 @@ export class StoreCopy {
 
   /** Whether no reader would be cut off, or the wait for readers was long enough. */
   get #mayEnd(): boolean {
-    const { clock, isHeld } = this.#parts;
-    if (!isHeld()) return true;
+    const { clock, locks } = this.#parts;
+    if (!locks.isPinned()) return true;
     this.#heldSinceMs ??= clock.nowMs();
     return clock.nowMs() - this.#heldSinceMs >= heldMsMax;
   }
@@ -145,13 +178,12 @@ export class StoreCopy {
     return this.#lastKey !== undefined && compareBytes(key, this.#lastKey) <= 0;
   }
 
-  #copy(): void {
-    const { clock, engine } = this.#parts;
-    const untilMs = clock.nowMs() + copyBudgetMs;
+  #readNext(): EngineBatch {
+    const { scheduler, engine } = this.#parts;
     const rows: TableRow[] = [];
     let bytes = 0;
     const isFull = (): boolean =>
-      rows.length >= copyRowsMax || bytes >= copyBytesMax || clock.nowMs() >= untilMs;
+      rows.length >= copyRowsMax || bytes >= copyBytesMax || !scheduler.hasTime();
     for (let table = tables[this.#at]; table !== undefined; table = tables[++this.#at]) {
       const last = this.#lastKey;
       const from = last ?? Buffer.of(0);
@@ -166,22 +198,8 @@ export class StoreCopy {
       this.#lastKey = isCut ? rows.at(-1)?.key : undefined;
       if (isCut) break;
     }
-    // All rows that existed at the start are read. The rest are new revisions, which may be written
-    // as fast as they are read.
     this.#rowsLeft -= rows.length;
-    if (this.#rowsLeft < 0 && this.#mayEnd) this.#isResting = true;
-    if (this.#at === tables.length) this.#step = "catchingUp";
-    this.#bring({ puts: rows, deletes: [] });
-  }
-
-  #catchUp(isStoreIdle: boolean): void {
-    if (this.#mayEnd) {
-      this.#catchUpSteps++;
-      const isLast = this.#changed.size <= copyRowsMax || this.#catchUpSteps > catchUpStepsMax;
-      if (isLast) this.#isResting = true;
-    }
-    if (this.#changed.size > 0) this.#bring(this.#takeChanged());
-    else if (this.#isResting && isStoreIdle) this.#finish();
+    return { puts: rows, deletes: [] };
   }
 
   #takeChanged(): EngineBatch {
@@ -198,43 +216,6 @@ export class StoreCopy {
       if (puts.length + deletes.length >= copyRowsMax || bytes >= copyBytesMax) break;
     }
     return { puts, deletes };
-  }
-
-  #bring(batch: EngineBatch): void {
-    this.#isBusy = true;
-    this.#parts.incoming.change(batch, (error) => this.#onDone(error));
-  }
-
-  #finish(): void {
-    const { engine, incoming } = this.#parts;
-    const saved = engine.get(Table.meta, savedStateKey);
-    const { index, term } = saved ? decodeSavedState(saved).applied : freshState.applied;
-    this.#step = "finishing";
-    this.#isBusy = true;
-    incoming.finish({ index, term }, (error) => {
-      if (this.#step === "finishing") this.#step = "finished";
-      this.#onDone(error);
-    });
-  }
-
-  #onDone(error: Error | undefined): void {
-    if (this.#step === "over") return;
-    this.#isBusy = false;
-    if (error !== undefined) {
-      this.abandon();
-      this.#parts.onFailed(error);
-    }
-    this.#parts.wake();
-  }
-
-  #replace(): void {
-    this.#step = "replacing";
-    this.#isBusy = true;
-    this.#parts.incoming.replace((error) => {
-      this.#step = "over";
-      this.#parts.onReplaced(error);
-      this.#parts.wake();
-    });
   }
 }
 

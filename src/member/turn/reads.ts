@@ -2,6 +2,7 @@
 // served once the index from that round is applied on this member.
 import type { LogIndex } from "../../base/brand.ts";
 import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../../base/errors.ts";
+import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
 import type { ReadCompletion } from "../service.ts";
 
@@ -68,7 +69,12 @@ export class Reads {
 
   /** Whether `serveDue` has something to do. */
   get hasDue(): boolean {
-    return this.#due.length > 0 || this.#long.length > 0;
+    return this.#due.length > 0;
+  }
+
+  /** Whether `serveLong` has something to do. */
+  get hasLong(): boolean {
+    return this.#long.length > 0;
   }
 
   /** Rounds that were repeated because no answer came in time. */
@@ -144,8 +150,19 @@ export class Reads {
    */
   serveDue(hasTime: () => boolean): boolean {
     this.#serveShort(hasTime);
-    this.#serveLong();
     return this.hasDue;
+  }
+
+  /** Continues the reads that take several steps, one after the other. */
+  *serveLong(): Task {
+    for (let read = this.#long[0]; read !== undefined; read = this.#long[0]) {
+      serve(read);
+      if (read.hasMore !== true) {
+        this.#long.shift();
+        this.#count--;
+      }
+      if (this.hasLong) yield;
+    }
   }
 
   /** Repeats the rounds of the old leader at once. */
@@ -218,15 +235,6 @@ export class Reads {
     if (this.#dueFrom < this.#due.length) return;
     this.#due = [];
     this.#dueFrom = 0;
-  }
-
-  #serveLong(): void {
-    const read = this.#long[0];
-    if (read === undefined) return;
-    serve(read);
-    if (read.hasMore === true) return;
-    this.#long.shift();
-    this.#count--;
   }
 
   #isLate({ bornTick }: { readonly bornTick: number }): boolean {

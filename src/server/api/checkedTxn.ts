@@ -49,7 +49,7 @@ export class CheckedTxn implements ReadCompletion {
   #step(): boolean {
     const { member, message, completion } = this.#parts;
     this.#compares ??= longComparesOf(message);
-    const findings = member.state.stepCompares(this.#compares);
+    const findings = member.state.step(this.#compares);
     if (findings === undefined) return true;
     member.propose(CommandKind.txn, withFindings(message, findings), completion);
     return false;

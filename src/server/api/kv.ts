@@ -116,7 +116,11 @@ export class KvService {
     const refusal = checkSize(message, this.#limits.requestBytesMax);
     if (refusal !== undefined) return call.fail(refusal);
     const completion = request.physical
-      ? new PhysicalCompaction(this.#member, this.#answers, call)
+      ? new PhysicalCompaction(
+          (done) => this.#member.compactionSettled(request.revision, done),
+          this.#answers,
+          call,
+        )
       : new Proposal(this.#answers, call);
     this.#member.propose(CommandKind.compact, message, completion);
   };
@@ -165,12 +169,12 @@ class Proposal implements ProposalCompletion {
  * Answers when the store has deleted the compacted rows, even if the compaction was made earlier.
  */
 class PhysicalCompaction implements ProposalCompletion {
-  readonly #member: MemberService;
+  readonly #whenSettled: (done: () => void) => void;
   readonly #answers: Answers;
   readonly #call: UnaryCall;
 
-  constructor(member: MemberService, answers: Answers, call: UnaryCall) {
-    this.#member = member;
+  constructor(whenSettled: (done: () => void) => void, answers: Answers, call: UnaryCall) {
+    this.#whenSettled = whenSettled;
     this.#answers = answers;
     this.#call = call;
   }
@@ -178,7 +182,7 @@ class PhysicalCompaction implements ProposalCompletion {
   onOutcome(outcome: Outcome): void {
     const settled = () => this.#answers.outcome(this.#call, outcome);
     if (outcome.kind === "refused" && outcome.error !== errCompacted) settled();
-    else this.#member.compactionSettled(settled);
+    else this.#whenSettled(settled);
   }
 
   onRefused(error: EtcdError): void {

@@ -31,7 +31,7 @@ export class RangeRead extends Read {
     const begun = member.state.beginRange(this.#request, this.call.answerBytesMax);
     if ("kind" in begun) return this.#encode(begun);
     const step = (): Answer | undefined => {
-      const result = member.state.stepRange(begun);
+      const result = member.state.step(begun);
       if (result === undefined) return undefined;
       const parts = encodeRangeParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countText(result.rowCount) };
@@ -79,7 +79,7 @@ export class TxnRead extends Read {
       return { bytes, counts: () => countsText(txnCounts(begun)) };
     }
     const step = (): Answer | undefined => {
-      const result = member.state.stepTxn(begun);
+      const result = member.state.step(begun);
       if (result === undefined) return undefined;
       const parts = encodeTxnParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countsText(result.results.map(({ rowCount }) => rowCount)) };

@@ -15,6 +15,7 @@ import { encodeRangeStreamResponse } from "../../protocol/proto/encodeResponses.
 import { type RangeRequest, SortOrder, SortTarget } from "../../protocol/proto/kv.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { RangePart } from "../../state/apply/outcome.ts";
+import { StreamedRange } from "../../state/apply/streamedRange.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
 import { type Reading, refusalOf } from "./read.ts";
 import { checkRange } from "./validate.ts";
@@ -41,8 +42,8 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     const refusal = member.isLearner ? errLearnerRefusesStream : refusalOfStream(request);
     if (refusal !== undefined) this.onRefused(refusal);
     else if (!(request instanceof Malformed)) {
-      const range = member.state.beginStream(request);
-      this.#next = () => member.state.stepStream(range);
+      const range = new StreamedRange(request);
+      this.#next = () => member.state.step(range);
       if (request.serializable) member.readOn(this);
       else member.readIndex(this);
     }

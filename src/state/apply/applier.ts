@@ -13,7 +13,6 @@ import {
   errMemberNotFound,
   errUnknownAlarm,
 } from "../../base/errors.ts";
-import type { Findings } from "../../protocol/proto/compareResults.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -56,25 +55,18 @@ import { Downgrade } from "./downgrade.ts";
 import { type Command, firstRefusal, type Gate, type Gates, orderedGates } from "./gates.ts";
 import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseDuties.ts";
 import { checkpoint, expire, grant, grantRefusal, revoke } from "./leases.ts";
-import { hasLongCompares, type LongCompares } from "./longCompares.ts";
+import { hasLongCompares } from "./longCompares.ts";
 import { beginRange, type LongRange } from "./longRange.ts";
 import { beginTxn, type LongTxn } from "./longTxn.ts";
 import { type ChangeContext, decodeAttributes } from "./memberRecord.ts";
 import { Members, type StageRow } from "./members.ts";
 import { Origins } from "./origins.ts";
-import type {
-  LongRangeOutcome,
-  LongTxnOutcome,
-  Outcome,
-  RangeOutcome,
-  RangePart,
-  TxnOutcome,
-} from "./outcome.ts";
+import type { Outcome, RangeOutcome, TxnOutcome } from "./outcome.ts";
 import { PermissionGate } from "./permissionGate.ts";
 import { range } from "./range.ts";
 import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
+import type { IncrementalRead } from "./readTask.ts";
 import type { ApplyTimes } from "./slowCommand.ts";
-import { StreamedRange } from "./streamedRange.ts";
 import { txn } from "./txn.ts";
 import { deleteRange, keyRefusal, leaseRefusal, put, putPlain } from "./writes.ts";
 
@@ -223,34 +215,17 @@ export class Applier {
     return beginRange(this.store, request, { bytesMax, bounds: this.#readBounds });
   }
 
-  /** @returns the answer after the last step, undefined before. */
-  stepRange(range: LongRange): LongRangeOutcome | undefined {
-    return range.step(this.store);
-  }
-
-  beginStream(request: RangeRequest): StreamedRange {
-    return new StreamedRange(request, this.#readBounds.step);
-  }
-
-  stepStream(range: StreamedRange): RangePart {
-    return range.step(this.store);
-  }
-
   /** The same for a txn that only reads. */
   beginTxn(request: TxnRequest, bytesMax = sendBytesMax): TxnOutcome | LongTxn {
     return beginTxn(this.store, request, { bytesMax, bounds: this.#readBounds });
-  }
-
-  stepTxn(txn: LongTxn): LongTxnOutcome | undefined {
-    return txn.step(this.store);
   }
 
   hasLongCompares(request: TxnRequest): boolean {
     return hasLongCompares(this.store, request, this.#readBounds);
   }
 
-  stepCompares(compares: LongCompares): Findings | undefined {
-    return compares.step(this.store, this.#readBounds.step);
+  step<T>(read: IncrementalRead<T>): T {
+    return read.step(this.store, this.#readBounds.step);
   }
 
   /**

@@ -3,6 +3,7 @@
 import { noLease } from "../../base/brand.ts";
 import { compareBytes, emptyBytes } from "../../base/bytes.ts";
 import type { Interval } from "../../base/rangeTree.ts";
+import type { Task } from "../../base/task.ts";
 import {
   type Compare,
   CompareResult,
@@ -21,67 +22,43 @@ export function allHold(store: Store, guards: readonly Compare[]): boolean {
   return true;
 }
 
-/** The same at one revision, in steps with writes in between. */
-export class GuardRun {
-  readonly #store: Store;
-  readonly #guards: readonly Compare[];
-  readonly #revision: number;
-  #guard = 0;
-  /**
-   * For a compare over a range: the key at which it continues, the versions found, and how many of
-   * them were checked.
-   */
-  #next: Uint8Array | undefined;
-  #found: readonly KeyVersion[] = [];
-  #judged = 0;
-  #isEmpty = true;
-
-  /** @param revision must be held by the caller. */
-  constructor(store: Store, guards: readonly Compare[], revision: number) {
-    this.#store = store;
-    this.#guards = guards;
-    this.#revision = revision;
-    this.#next = guards[0]?.key;
-  }
-
-  /** @returns whether all compares hold; undefined until that is known. */
-  step(bounds: StepBounds): boolean | undefined {
-    const guard = this.#guards[this.#guard];
-    if (guard === undefined) return true;
-    if (this.#judged === this.#found.length && this.#next !== undefined) {
-      this.#look(guard, this.#next, bounds.keys);
+/** The same in steps, at a revision that the caller holds. */
+export function* allHoldAt(
+  store: Store,
+  guards: readonly Compare[],
+  { revision, step }: { revision: number; step: StepBounds },
+): Task<boolean> {
+  for (const guard of guards) {
+    const { to } = keyRange(guard.key, guard.rangeEnd);
+    const at = { revision, keysMax: step.keys };
+    let isEmpty = true;
+    for (let from: Uint8Array | undefined = guard.key; from !== undefined; yield) {
+      const { versions, next } = store.read.someVersions({ from, to }, at);
+      if (!(yield* holdsForAll(store, guard, { versions, step }))) return false;
+      isEmpty &&= versions.length === 0;
+      from = next;
     }
-    if (!this.#judge(guard, bounds)) return false;
-    if (this.#judged < this.#found.length || this.#next !== undefined) return undefined;
-    if (this.#isEmpty && !holdsForNone(guard)) return false;
-    this.#guard++;
-    this.#next = this.#guards[this.#guard]?.key;
-    this.#isEmpty = true;
-    return this.#guard === this.#guards.length ? true : undefined;
+    if (isEmpty && !holdsForNone(guard)) return false;
   }
+  return true;
+}
 
-  #look({ key, rangeEnd }: Compare, from: Uint8Array, keysMax: number): void {
-    const { to } = keyRange(key, rangeEnd);
-    const at = { revision: this.#revision, keysMax };
-    const { versions, next } = this.#store.read.someVersions({ from, to }, at);
-    this.#found = versions;
-    this.#judged = 0;
-    this.#next = next;
-    if (versions.length > 0) this.#isEmpty = false;
+function* holdsForAll(
+  store: Store,
+  guard: Compare,
+  { versions, step }: { versions: readonly KeyVersion[]; step: StepBounds },
+): Task<boolean> {
+  if (!readsRows(guard)) return versions.every((version) => holdsFor(store, guard, version));
+  let [rows, bytes] = [0, 0];
+  for (const version of versions) {
+    const row = store.read.rowOf(version);
+    if (!holdsForRow(guard, row)) return false;
+    bytes += row.length;
+    if (++rows < step.rows && bytes < step.bytes) continue;
+    rows = bytes = 0;
+    yield;
   }
-
-  #judge(guard: Compare, { rows, bytes }: StepBounds): boolean {
-    const to = readsRows(guard) ? this.#judged + rows : this.#found.length;
-    let readBytes = 0;
-    while (this.#judged < Math.min(to, this.#found.length) && readBytes < bytes) {
-      const version = this.#found[this.#judged++];
-      if (version === undefined) continue;
-      const row = readsRows(guard) ? this.#store.read.rowOf(version) : undefined;
-      readBytes += row?.length ?? 0;
-      if (!(row ? holdsForRow(guard, row) : holdsFor(this.#store, guard, version))) return false;
-    }
-    return true;
-  }
+  return true;
 }
 
 /** A compare over a range must hold for every key in it. */

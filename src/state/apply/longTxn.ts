@@ -1,118 +1,54 @@
 // A txn with many reads, executed in steps: its compares and ranges all see the state at one
 // revision.
 
-import type { Revision } from "../../base/brand.ts";
+import type { Task } from "../../base/task.ts";
 import type { Compare, RangeRequest, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
-import type { StepBounds } from "../mvcc/rangeSteps.ts";
 import { ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
-import { GuardRun } from "./compare.ts";
+import { allHoldAt } from "./compare.ts";
 import { hasLongCompares, mayHaveLongCompares } from "./longCompares.ts";
-import { keysToLookAt, RangeReading } from "./longRange.ts";
+import { keysToLookAt, type LongReadLimits, readRange } from "./longRange.ts";
 import type { LongRangeOutcome, LongTxnOutcome, TxnOutcome } from "./outcome.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
+import { ReadTask } from "./readTask.ts";
 import { readTxn, revisionRefusal } from "./txn.ts";
 
-interface LongTxnParts {
-  readonly bytesMax: number;
-  readonly step: StepBounds;
-}
+export type LongTxn = ReadTask<LongTxnOutcome>;
 
-export class LongTxn {
-  readonly request: TxnRequest;
-  readonly #parts: LongTxnParts;
-  #run: TxnRun | undefined;
-  #letGo = (): void => {};
+const taskOf = (request: TxnRequest, limits: LongReadLimits): LongTxn =>
+  new ReadTask(
+    (store) => longTxn(store, request, limits),
+    (access) => access.refusal ?? access.txn(request),
+  );
 
-  constructor(request: TxnRequest, parts: LongTxnParts) {
-    this.request = request;
-    this.#parts = parts;
-  }
-
-  /** Like `LongRange.step`. */
-  step(store: Store): LongTxnOutcome | undefined {
-    const run = this.#run?.store === store ? this.#run : this.#begin(store);
-    return run.step(this.#parts.step);
-  }
-
-  /** Like `LongRange.end`. */
-  end(): void {
-    this.#letGo();
-  }
-
-  #begin(store: Store): TxnRun {
-    this.#letGo();
-    const run = new TxnRun(store, this.request, this.#parts.bytesMax);
-    this.#letGo = store.hold(run.oldestRevision);
-    this.#run = run;
-    return run;
-  }
-}
-
-class TxnRun {
-  readonly store: Store;
-  readonly #request: TxnRequest;
-  readonly #answer: ResponseBytes;
-  readonly #revision: Revision;
-  readonly #compacted: number;
-  readonly #results: LongRangeOutcome[] = [];
-  #guards: GuardRun | undefined;
-  #ranges: readonly RangeRequest[] = [];
-  #reading: RangeReading | undefined;
-  #succeeded = true;
-
-  constructor(store: Store, request: TxnRequest, bytesMax: number) {
-    this.store = store;
-    this.#request = request;
-    this.#answer = new ResponseBytes(bytesMax);
-    this.#revision = store.revision;
-    this.#compacted = store.compactedRevision;
-    this.#guards = new GuardRun(store, request.compare, store.revision);
-  }
-
-  /** The oldest revision that the txn may have to read. */
-  get oldestRevision(): number {
-    const { success, failure } = this.#request;
-    const asked = [...rangesOf(success), ...rangesOf(failure)]
-      .map(({ revision }) => revision)
-      .filter((revision) => revision > 0 && revision >= this.#compacted);
-    return Math.min(this.#revision, ...asked);
-  }
-
-  step(bounds: StepBounds): LongTxnOutcome | undefined {
-    if (this.#guards !== undefined) this.#guard(this.#guards, bounds);
-    else this.#read(bounds);
-    if (this.#guards !== undefined || this.#results.length < this.#ranges.length) return undefined;
-    const revision = this.#revision;
-    return { kind: "longTxn", revision, succeeded: this.#succeeded, results: this.#results };
-  }
-
-  #guard(guards: GuardRun, bounds: StepBounds): void {
-    const holds = guards.step(bounds);
-    if (holds === undefined) return;
-    this.#guards = undefined;
-    this.#succeeded = holds;
-    this.#ranges = rangesOf(holds ? this.#request.success : this.#request.failure);
-    const floor = { revision: this.#revision, compactedRevision: this.#compacted };
-    for (const { revision } of this.#ranges) {
-      const refusal = revisionRefusal(floor, revision);
-      if (refusal !== undefined) throw refusal;
+function* longTxn(
+  store: Store,
+  { compare, success, failure }: TxnRequest,
+  { bytesMax, step }: LongReadLimits,
+): Task<LongTxnOutcome> {
+  const { revision, compactedRevision } = store;
+  const requested = rangesOf([...success, ...failure])
+    .map((range) => range.revision)
+    .filter((at) => at > 0 && at >= compactedRevision);
+  const release = store.hold(Math.min(revision, ...requested));
+  try {
+    const succeeded = yield* allHoldAt(store, compare, { revision, step });
+    const ranges = rangesOf(succeeded ? success : failure);
+    for (const range of ranges) {
+      const error = revisionRefusal({ revision, compactedRevision }, range.revision);
+      if (error !== undefined) throw error;
     }
-  }
-
-  #read(bounds: StepBounds): void {
-    const request = this.#ranges[this.#results.length];
-    if (request === undefined) return;
-    this.#reading ??= new RangeReading(
-      this.store.read.steps(request, request.revision > 0 ? request.revision : this.#revision),
-      { revision: this.#revision, answer: this.#answer },
-    );
-    const result = this.#reading.step(bounds);
-    if (result === undefined) return;
-    this.#results.push(result);
-    this.#reading = undefined;
+    const size = new ResponseBytes(bytesMax);
+    const results: LongRangeOutcome[] = [];
+    for (const range of ranges) {
+      yield;
+      results.push(yield* readRange(store, range, { revision, step, size }));
+    }
+    return { kind: "longTxn", revision, succeeded, results };
+  } finally {
+    release();
   }
 }
 
@@ -129,13 +65,13 @@ export function beginTxn(
   const isLong =
     txnKeysToLookAt(store, request) >= bounds.keysAtOnce ||
     (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
-  if (isLong) return new LongTxn(request, parts);
+  if (isLong) return taskOf(request, parts);
   const answer = bytesOfAttempt(parts.bytesMax, bounds);
   try {
     return readTxn(store, request, answer);
   } catch (error) {
     if (!answer.isOver || parts.bytesMax <= bounds.bytesAtOnce) throw error;
-    return new LongTxn(request, parts);
+    return taskOf(request, parts);
   }
 }
 

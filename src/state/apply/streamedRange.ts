@@ -1,9 +1,10 @@
 // A range that is read in parts, all of which show one revision. Nothing is held between two parts,
 // so a slow client keeps neither memory nor history. As in etcd, a compaction of the revision ends
 // the stream.
-import { errCompacted, errLeaderChanged } from "../../base/errors.ts";
+import { type EtcdError, errCompacted, errLeaderChanged } from "../../base/errors.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { withoutLease } from "../../protocol/proto/row.ts";
+import type { Access } from "../auth/access.ts";
 import { Order, Target } from "../mvcc/rangeQuery.ts";
 import type { RangeSteps, StepBounds } from "../mvcc/rangeSteps.ts";
 import type { Store } from "../mvcc/store.ts";
@@ -19,26 +20,28 @@ interface Begun {
 
 export class StreamedRange {
   readonly request: RangeRequest;
-  readonly #bounds: StepBounds;
   #begun: Begun | undefined;
 
-  constructor(request: RangeRequest, bounds: StepBounds) {
+  constructor(request: RangeRequest) {
     this.request = { ...request, sortOrder: Order.none, sortTarget: Target.key };
-    this.#bounds = bounds;
+  }
+
+  authorize(access: Access): EtcdError | undefined {
+    return access.read(this.request);
   }
 
   /**
    * @param store the current store.
    * @throws {EtcdError} if the revision is compacted or in the future.
    */
-  step(store: Store): RangePart {
+  step(store: Store, bounds: StepBounds): RangePart {
     this.#begun ??= this.#begin(store);
     const { steps, at, revision, ...begun } = this.#begun;
     // A snapshot has replaced the store after parts of the old one were sent.
     if (store !== begun.store) throw errLeaderChanged;
     if (at < store.compactedRevision) throw errCompacted;
     const rows: Uint8Array[] = [];
-    const hasMore = steps.step(this.#bounds, rows);
+    const hasMore = steps.step(bounds, rows);
     const end = hasMore ? undefined : { revision, more: steps.more, count: steps.count };
     return { rows: this.request.keysOnly ? rows.map(withoutLease) : rows, end };
   }

@@ -40,10 +40,10 @@ export class Index {
   readonly #owed: LongDeletes;
 
   /** @param seed for the hashes; it has no visible effect. */
-  constructor(seed: HashSeed = noSeed) {
+  constructor(seed: HashSeed = noSeed, chunkKeys?: number) {
     this.#table = new KeyTable(seed);
     this.#histories = new KeyHistories(this.#table, this.#runs);
-    this.#sorted = new SortedKeys(this.#table, (slot) => this.#owed.seemsAlive(slot));
+    this.#sorted = new SortedKeys(this.#table, (slot) => this.#owed.seemsAlive(slot), chunkKeys);
     this.#owed = new LongDeletes(this.#table, this.#sorted);
   }
 

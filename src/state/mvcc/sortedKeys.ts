@@ -20,12 +20,13 @@ export interface KeyBounds {
 }
 
 export const chunkSlotsMax = 256;
-/** Chunks start three quarters full, so that new keys do not split them at once. */
-const sealedSlots = (chunkSlotsMax * 3) / 4;
 
 export class SortedKeys {
   readonly #table: KeyTable;
   readonly #isAlive: (slot: number) => boolean;
+  readonly #slotsMax: number;
+  /** Chunks start three quarters full, so that new keys do not split them at once. */
+  readonly #sealedSlots: number;
   #chunks: Chunk[] = [];
   /** First slot of each chunk, so that the search uses a single array. */
   #firsts: number[] = [];
@@ -37,7 +38,9 @@ export class SortedKeys {
   #sharedHigh = 0;
 
   /** @param isAlive is asked only about keys of chunks that no deletion has yet to mark. */
-  constructor(table: KeyTable, isAlive: (slot: number) => boolean) {
+  constructor(table: KeyTable, isAlive: (slot: number) => boolean, slotsMax = chunkSlotsMax) {
+    this.#slotsMax = Math.min(slotsMax, chunkSlotsMax);
+    this.#sealedSlots = Math.ceil((this.#slotsMax * 3) / 4);
     this.#table = table;
     this.#isAlive = isAlive;
   }
@@ -58,7 +61,7 @@ export class SortedKeys {
     chunk.slots[position] = slot;
     chunk.count++;
     if (position === 0) this.#firsts[at] = slot;
-    if (chunk.count > chunkSlotsMax) this.#split(at, chunk, position);
+    if (chunk.count > this.#slotsMax) this.#split(at, chunk, position);
   }
 
   /** Removes a deleted key, which must still be in the table. */
@@ -203,8 +206,8 @@ export class SortedKeys {
   fill(slots: Uint32Array, isDead: Uint8Array): void {
     this.#chunks = [];
     this.#firsts = [];
-    for (let from = 0; from < slots.length; from += sealedSlots) {
-      const part = slots.subarray(from, from + sealedSlots);
+    for (let from = 0; from < slots.length; from += this.#sealedSlots) {
+      const part = slots.subarray(from, from + this.#sealedSlots);
       let dead = 0;
       for (const slot of part) dead += isDead[slot] ?? 0;
       this.#chunks.push(chunkOf(part, dead));
@@ -250,7 +253,7 @@ export class SortedKeys {
     const chunk = this.#chunks[at];
     const next = this.#chunks[at + 1];
     if (chunk === undefined || next === undefined) return;
-    if (chunk.count + next.count > chunkSlotsMax / 2) return;
+    if (chunk.count + next.count > this.#slotsMax / 2) return;
     chunk.ending?.mark(chunk);
     next.ending?.mark(next);
     chunk.slots.set(next.slots.subarray(0, next.count), chunk.count);

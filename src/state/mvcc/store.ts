@@ -38,6 +38,8 @@ export interface StoreOptions {
   readonly leases?: LeaseIndex;
   readonly recentBytesMax?: number;
   readonly longDeletes?: LongDeleteBounds;
+  /** Most keys in a chunk of the sorted index. */
+  readonly chunkKeys?: number;
   /** Secret bits for the hash function of keys, since clients choose the keys. */
   readonly hashSeed?: HashSeed;
   /** Called with the number of rows read from the engine. */
@@ -104,7 +106,11 @@ export class Store {
     const bytes = engine.get(Table.meta, savedStateKey);
     const saved = bytes === undefined ? freshState : decodeSavedState(bytes);
     const leases = options.leases ?? noLeases;
-    const plan = { revision: saved.revision, hashSeed: options.hashSeed };
+    const plan = {
+      revision: saved.revision,
+      hashSeed: options.hashSeed,
+      chunkKeys: options.chunkKeys,
+    };
     const builder = options.builder ?? IndexBuilder.read(engine, plan, options.onProgress);
     const fits = builder.revision === saved.revision && builder.rows === engine.rowCount(Table.key);
     assert(fits, "the index was built from the rows of this engine");
@@ -205,7 +211,7 @@ export class Store {
   /**
    * Keeps everything that is visible at a revision, even if it is compacted meanwhile.
    *
-   * @param revision must not be compacted.
+   * @param revision must not be compacted, unless its rows are certain to exist still.
    * @returns a function that ends the hold. It must be called, or rows are never deleted again.
    */
   hold(revision: number): () => void {
@@ -238,6 +244,11 @@ export class Store {
     }
     this.#putsAtSettle = index.isSettled ? undefined : counters.puts;
     return !index.isSettled;
+  }
+
+  /** Whether `settle` has nothing to do. */
+  get isSettled(): boolean {
+    return this.#state.index.isSettled;
   }
 
   /** Sets who is called again and again within a command that works through many keys. */

@@ -33,6 +33,8 @@ export interface CatchUpHost {
   send(watcher: Watcher, messages: readonly EventMessage[]): number;
   onCompacted(watcher: Watcher, floor: number): void;
   onCaughtUp(watcher: Watcher): void;
+  /** Called after watchers have advanced. */
+  onDistributed(): void;
 }
 
 /** A part of the history: the revisions from `from` to `last`. */
@@ -96,6 +98,10 @@ export class CatchUp {
     this.#host = host;
   }
 
+  get hasWork(): boolean {
+    return this.#queue.size > 0 || this.#piece !== undefined;
+  }
+
   add(watcher: Watcher): void {
     this.#queue.add(watcher);
     this.#piece?.late.add(watcher);
@@ -123,6 +129,7 @@ export class CatchUp {
     const isServed = this.#distribute(piece, store.revision);
     // Keep a long piece for the remaining watchers, since reading it again takes many rounds.
     if (isServed || !piece.isLong) this.#drop(piece);
+    this.#host.onDistributed();
     return this.#queue.size > 0;
   }
 

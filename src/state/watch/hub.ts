@@ -16,6 +16,7 @@ import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { Change, LongChange } from "../mvcc/state.ts";
 import type { Store } from "../mvcc/store.ts";
 import { bytesAtOnceMax, CatchUp, roundRowsMax } from "./catchUp.ts";
+import { Deferrals } from "./deferrals.ts";
 import { type EncodeEvent, type EventCoding, KeyEvent } from "./event.ts";
 import { Backlog, type EventMessage } from "./message.ts";
 import {
@@ -42,6 +43,8 @@ export const defaultWatchLimits: WatchLimits = {
   keyBytesMax: 256 << 20,
 };
 
+const stalledTicksDefault = 50;
+
 export interface WatchHubOptions {
   readonly store: Store;
   readonly encode: EncodeEvent;
@@ -53,6 +56,10 @@ export interface WatchHubOptions {
   readonly limits?: Partial<WatchLimits>;
   /** Most rows of history read in one turn. Default: the hub's own limit. */
   readonly roundRowsMax?: number;
+  /** Most bytes of previous key-values read for one delivery. Default: the hub's own limit. */
+  readonly bytesAtOnceMax?: number;
+  /** How long a client that does not read its deferred events may delay a compaction. */
+  readonly stalledTicksMax?: number;
   /**
    * Size of a message from which on it is fragmented, for watchers that allow it; default as in
    * etcd.
@@ -61,7 +68,7 @@ export interface WatchHubOptions {
 }
 
 export class WatchHub implements WatchStreamHost {
-  /** Called before events are sent in the middle of applying: the owner calls `judge` if permissions have changed. */
+  /** Called before events are sent in the middle of applying: the owner calls `reauthorize` if permissions have changed. */
   beforeSending: () => void = () => {};
   readonly #options: WatchHubOptions;
   readonly #limits: WatchLimits;
@@ -70,6 +77,7 @@ export class WatchHub implements WatchStreamHost {
   /** Streams with watchers that want progress messages. */
   readonly #notified = new Set<WatchStream>();
   readonly #behind: CatchUp;
+  readonly #deferrals: Deferrals;
   readonly #coding: EventCoding;
   #store: Store;
   #stopListening: (() => void) | undefined;
@@ -83,7 +91,8 @@ export class WatchHub implements WatchStreamHost {
   #delivered = 0;
   /** Size of the previous pairs that were read for this delivery. */
   #previousBytes = 0;
-  readonly #mayReadPrevious = (): boolean => this.#previousBytes < bytesAtOnceMax;
+  readonly #mayReadPrevious = (): boolean =>
+    this.#previousBytes < (this.#options.bytesAtOnceMax ?? bytesAtOnceMax);
   #ticks = 0;
   #progressDue = Number.POSITIVE_INFINITY;
 
@@ -91,6 +100,7 @@ export class WatchHub implements WatchStreamHost {
     this.#options = options;
     this.#limits = { ...defaultWatchLimits, ...options.limits };
     this.#store = options.store;
+    this.#deferrals = new Deferrals(options.stalledTicksMax ?? stalledTicksDefault);
     this.#coding = {
       encode: options.encode,
       readRow: (key, revision) => this.#readRow(key, revision),
@@ -102,6 +112,7 @@ export class WatchHub implements WatchStreamHost {
       send: (watcher, messages) => this.#send(watcher, messages),
       onCompacted: (watcher, floor) => this.#onCompacted(watcher, floor),
       onCaughtUp: (watcher) => this.#goLive(watcher),
+      onDistributed: () => this.#deferrals.update(this.#store),
       coding: this.#coding,
     });
   }
@@ -127,6 +138,11 @@ export class WatchHub implements WatchStreamHost {
     return count;
   }
 
+  /** Whether `turn` has history to read or to release. */
+  get isCatchingUp(): boolean {
+    return this.#behind.hasWork;
+  }
+
   get watcherCount(): number {
     return this.#watcherCount;
   }
@@ -138,8 +154,8 @@ export class WatchHub implements WatchStreamHost {
     return count;
   }
 
-  /** @param guard checks the stream's watchers whenever `judge` is called. */
-  open(sink: WatchSink, guard: WatchGuard = everybody): WatchStream {
+  /** @param guard checks the stream's watchers whenever `reauthorize` is called. */
+  open(sink: WatchSink, guard: WatchGuard = allowAll): WatchStream {
     const stream = new WatchStream(this, sink, guard);
     this.#streams.add(stream);
     return stream;
@@ -150,20 +166,21 @@ export class WatchHub implements WatchStreamHost {
    * @returns true if there is more to do now.
    */
   turn(): boolean {
-    this.#deliver();
+    this.deliver();
     return this.#behind.round(this.#store);
   }
 
   /** Counts one tick of the member, and sends progress messages to idle watchers that are due. */
   tick(): void {
     this.#ticks++;
+    this.deliver();
+    this.#deferrals.tick(this.#store);
     if (this.#ticks < this.#progressDue) return;
-    this.#deliver();
     this.#progressDue = Number.POSITIVE_INFINITY;
     for (const stream of this.#notified) {
       if (stream.progressDue <= this.#ticks) {
         stream.progressDue += this.#options.progressTicks;
-        this.#tellProgress(stream);
+        this.#notifyProgress(stream);
       }
       this.#progressDue = Math.min(this.#progressDue, stream.progressDue);
     }
@@ -176,6 +193,7 @@ export class WatchHub implements WatchStreamHost {
     this.#stopListening?.();
     this.#stopListening = undefined;
     this.#store = store;
+    this.#deferrals.clear(store);
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers.values()) {
         if (watcher.pace === Pace.live) this.#fallBehind(watcher, this.#delivered + 1);
@@ -190,7 +208,7 @@ export class WatchHub implements WatchStreamHost {
    * Call it after users or roles changed: removes watchers that may no longer see their keys, and
    * tells their clients.
    */
-  judge(): void {
+  reauthorize(): void {
     for (const stream of [...this.#streams]) {
       for (const watcher of [...stream.watchers.values()]) {
         const error = stream.guard(watcher.span.interval);
@@ -222,7 +240,7 @@ export class WatchHub implements WatchStreamHost {
     ) {
       return "tooMany";
     }
-    this.#deliver();
+    this.deliver();
     const revision = this.#store.revision;
     const next = spec.start === 0 ? revision + 1 : spec.start;
     const id = spec.id === 0 ? stream.pickId() : spec.id;
@@ -249,6 +267,7 @@ export class WatchHub implements WatchStreamHost {
     if (watcher.pace !== Pace.live) {
       stream.behindCount--;
       stream.parked.delete(watcher);
+      this.#deferrals.delete(watcher);
       this.#behind.delete(watcher);
     }
     if (span.isEmpty) this.#tree.delete(span.interval);
@@ -262,8 +281,9 @@ export class WatchHub implements WatchStreamHost {
 
   /** @see WatchStream.requestProgress */
   requestProgress(stream: WatchStream): void {
-    this.#deliver();
+    this.deliver();
     const { revision } = this.#store;
+    this.#deferrals.queueProgress(stream);
     if (stream.behindCount > 0 || stream.watchers.size === 0) return;
     if (stream.latestStart > revision + 1) {
       // The watcher with this start may be gone: compute it again.
@@ -332,16 +352,16 @@ export class WatchHub implements WatchStreamHost {
   #onLongChange(revision: number, { changes, deleted }: LongChange): void {
     // Deliver earlier events first, so that no watcher gets them again.
     this.beforeSending();
-    this.#deliver();
+    this.deliver();
     const spans = new Set<WatchedRange>();
     for (const keys of deleted) this.#tree.visitWithin(keys, (span) => spans.add(span));
     for (const { key } of changes) this.#tree.visit(key, (span) => spans.add(span));
-    for (const { live } of spans)
-      for (const watcher of [...live]) this.#fallBehind(watcher, revision);
+    for (const { live } of spans) for (const watcher of [...live]) this.#defer(watcher, revision);
     this.#heard = this.#delivered = revision;
   }
 
-  #deliver(): void {
+  /** Sends the changes of this turn to the live watchers. */
+  deliver(): void {
     if (this.#fresh.length > 0) {
       const spans = this.#fresh;
       this.#fresh = [];
@@ -362,7 +382,7 @@ export class WatchHub implements WatchStreamHost {
         (watcher.wants & Want.prevKv) === 0 ||
         backlog.readPrevious(watcher, this.#coding, this.#mayReadPrevious);
       if (isShort) this.#send(watcher, backlog.messages(watcher, this.#coding, undefined));
-      else this.#fallBehind(watcher, this.#delivered + 1);
+      else this.#defer(watcher, this.#delivered + 1);
       if (span.live[i] === watcher) i++;
     }
   }
@@ -390,12 +410,19 @@ export class WatchHub implements WatchStreamHost {
     return bytes;
   }
 
+  /** Postpones events that are too large for one turn. */
+  #defer(watcher: Watcher, next: number): void {
+    this.#deferrals.begin(watcher.stream);
+    this.#fallBehind(watcher, next);
+  }
+
   /** Keeps only the revision that the watcher needs next. */
   #fallBehind(watcher: Watcher, next: number): void {
     watcher.next = Math.max(watcher.next, next);
     if (watcher.pace === Pace.live) {
       watcher.span.remove(watcher);
       this.#addBehind(watcher);
+      this.#deferrals.add(watcher, this.#store);
     } else {
       this.#behind.delete(watcher);
       this.#queue(watcher);
@@ -424,9 +451,11 @@ export class WatchHub implements WatchStreamHost {
     watcher.pace = Pace.live;
     watcher.span.add(watcher);
     watcher.stream.behindCount--;
+    this.#deferrals.delete(watcher);
   }
 
   #onCompacted(watcher: Watcher, floor: number): void {
+    if (this.#deferrals.has(watcher)) return;
     this.remove(watcher);
     const { stream, id } = watcher;
     stream.compacted.add(id);
@@ -444,7 +473,7 @@ export class WatchHub implements WatchStreamHost {
     this.#progressDue = Math.min(this.#progressDue, stream.progressDue);
   }
 
-  #tellProgress(stream: WatchStream): void {
+  #notifyProgress(stream: WatchStream): void {
     const { revision } = this.#store;
     for (const watcher of stream.notified) {
       if (stream.stalled) return;
@@ -456,14 +485,15 @@ export class WatchHub implements WatchStreamHost {
   }
 
   #readRow(key: string, revision: number): Uint8Array | undefined {
-    if (revision <= 0 || this.#store.read.refusalAt(revision) !== undefined) return undefined;
+    const oldest = Math.min(this.#store.compactedRevision, this.#deferrals.heldRevision);
+    if (revision <= 0 || revision < oldest) return undefined;
     const row = this.#store.read.rowAt(key, Revision(revision));
     this.#previousBytes += row?.length ?? 0;
     return row;
   }
 }
 
-const everybody: WatchGuard = () => undefined;
+const allowAll: WatchGuard = () => undefined;
 
 const keyBytesOf = ({ from, to }: Interval): number => from.length + (to?.length ?? 0);
 

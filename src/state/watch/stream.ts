@@ -107,7 +107,7 @@ export class WatchStream {
     return true;
   }
 
-  /** Requests one progress message, which is sent at once if no watcher of the stream is behind. */
+  /** Requests one progress message, which follows any deferred events. Ignored if the client lags. */
   requestProgress(): void {
     this.#host.requestProgress(this);
   }

@@ -20,25 +20,18 @@ import type {
 } from "../../../src/member/service.ts";
 import type { BackupRequests } from "../../../src/member/snapshots/backupRequests.ts";
 import type { Watches } from "../../../src/member/watches.ts";
-import type { Findings } from "../../../src/protocol/proto/compareResults.ts";
 import type { RangeRequest, TxnRequest } from "../../../src/protocol/proto/kv.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
 import type { AlarmRecord } from "../../../src/state/apply/alarms.ts";
 import type { CommandKind } from "../../../src/state/apply/command.ts";
-import { hasLongCompares, type LongCompares } from "../../../src/state/apply/longCompares.ts";
+import { hasLongCompares } from "../../../src/state/apply/longCompares.ts";
 import { beginRange, type LongRange } from "../../../src/state/apply/longRange.ts";
 import { beginTxn, type LongTxn } from "../../../src/state/apply/longTxn.ts";
-import type {
-  LongRangeOutcome,
-  LongTxnOutcome,
-  RangeOutcome,
-  RangePart,
-  TxnOutcome,
-} from "../../../src/state/apply/outcome.ts";
+import type { RangeOutcome, TxnOutcome } from "../../../src/state/apply/outcome.ts";
 import { range } from "../../../src/state/apply/range.ts";
 import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
+import type { IncrementalRead } from "../../../src/state/apply/readTask.ts";
 import { RequestCounters } from "../../../src/state/apply/requestCounters.ts";
-import { StreamedRange } from "../../../src/state/apply/streamedRange.ts";
 import { Access, anonymous } from "../../../src/state/auth/access.ts";
 import { AuthState } from "../../../src/state/auth/authState.ts";
 import type { Store } from "../../../src/state/mvcc/store.ts";
@@ -152,7 +145,7 @@ export class FakeMember implements MemberService {
     this.defragments.push(completion);
   }
 
-  compactionSettled(done: () => void): void {
+  compactionSettled(_revision: number, done: () => void): void {
     this.compactions.push(done);
   }
 
@@ -218,37 +211,16 @@ class FakeState implements StateReader {
     return store !== undefined && hasLongCompares(store, request, defaultReadBounds);
   }
 
-  stepCompares(compares: LongCompares): Findings | undefined {
-    const { store } = this.#member;
-    return store && compares.step(store, defaultReadBounds.step);
-  }
-
-  stepRange(long: LongRange): LongRangeOutcome | undefined {
-    const { store } = this.#member;
-    if (store === undefined) throw new Error("no range is long here");
-    return long.step(store);
-  }
-
-  beginStream(request: RangeRequest): StreamedRange {
-    return new StreamedRange(request, defaultReadBounds.step);
-  }
-
-  stepStream(range: StreamedRange): RangePart {
-    const { store } = this.#member;
-    if (store === undefined) throw new Error("no stream is read here");
-    return range.step(store);
-  }
-
   beginTxn(request: TxnRequest, bytesMax: number): TxnOutcome | LongTxn {
     this.#member.txns.push(request);
     const { store } = this.#member;
     return store === undefined ? this.#member.txnResult() : beginTxn(store, request, { bytesMax });
   }
 
-  stepTxn(long: LongTxn): LongTxnOutcome | undefined {
+  step<T>(read: IncrementalRead<T>): T {
     const { store } = this.#member;
-    if (store === undefined) throw new Error("no txn is long here");
-    return long.step(store);
+    if (store === undefined) throw new Error("an incremental read needs a store");
+    return read.step(store, defaultReadBounds.step);
   }
 }
 

@@ -122,8 +122,8 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
     close: record,
   };
   member.watches = { open: () => ({ ...calls, cancel: (id) => record(id) > 0 }) };
-  member.state.stepStream = (range) => {
-    record(range.request);
+  member.state.step = (read) => {
+    record("request" in read && read.request);
     throw errCanceled;
   };
   return member;

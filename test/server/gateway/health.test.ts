@@ -75,13 +75,9 @@ function sourceOf(ailment: Ailment, tally: HealthCounters): HealthSource {
       return { kind: "range", revision: Revision(1), rows: [], more: false, count: 0 };
     },
     beginRange: () => assert.fail(),
-    stepRange: () => assert.fail(),
+    step: () => assert.fail(),
     beginTxn: () => assert.fail(),
-    stepTxn: () => assert.fail(),
     hasLongCompares: () => assert.fail(),
-    stepCompares: () => assert.fail(),
-    beginStream: () => assert.fail(),
-    stepStream: () => assert.fail(),
   };
   return {
     tally,

@@ -42,8 +42,8 @@ const snapshots: readonly Mutant[] = [
     name: "the log lets go of what the store has not written",
     trap: "own",
     file: "src/member/member.ts",
-    find: `      this.#compaction.onFlushed(this.#applier.store.savedApplied.index);`,
-    replace: `      this.#compaction.onFlushed(this.#applier.applied);
+    find: `    this.#compaction.onFlushed(this.#applier.store.savedApplied.index);`,
+    replace: `    this.#compaction.onFlushed(this.#applier.applied);
       this.#compaction.onFlushed(this.#applier.applied);`,
     focus: { ...lagging, disk: { storeUsMax: 500_000 } },
   },

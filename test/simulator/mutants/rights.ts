@@ -25,7 +25,7 @@ export const rightsMutants: readonly Mutant[] = [
     name: "a watch goes on without the right to it",
     trap: "own",
     file: "src/member/member.ts",
-    find: `    this.#hub.judge();\n`,
+    find: `    this.#hub.reauthorize();\n`,
     replace: ``,
     focus,
   },

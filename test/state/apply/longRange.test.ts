@@ -10,10 +10,11 @@ import {
 import type { RangeRequest } from "../../../src/protocol/proto/kv.ts";
 import { encodeRangeParts } from "../../../src/protocol/proto/rangeParts.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
-import { beginRange, LongRange } from "../../../src/state/apply/longRange.ts";
+import { beginRange, type LongRange } from "../../../src/state/apply/longRange.ts";
 import type { LongRangeOutcome } from "../../../src/state/apply/outcome.ts";
 import { range } from "../../../src/state/apply/range.ts";
 import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
+import { ReadTask } from "../../../src/state/apply/readTask.ts";
 import { bytes, query, StoreHarness } from "../mvcc/support.ts";
 import { aged, change, keyOf, small } from "./agedStore.ts";
 
@@ -32,7 +33,7 @@ function begun(
   { bytesMax = unbounded, bounds = small } = {},
 ): LongRange {
   const long = beginRange(harness.store, request, { bytesMax, bounds });
-  assert.ok(long instanceof LongRange);
+  assert.ok(long instanceof ReadTask);
   return long;
 }
 
@@ -102,7 +103,7 @@ test("whatever is asked, steps tell its revision, however much is written and co
     const request = anyRequest(random, harness);
     const want = range(harness.store, request);
     const long = beginRange(harness.store, request, { bytesMax: unbounded, bounds: small });
-    if (!(long instanceof LongRange)) {
+    if (!(long instanceof ReadTask)) {
       assert.deepEqual(long, want);
       continue;
     }
@@ -209,13 +210,13 @@ test("reads that look at few keys and short rows are done at once", () => {
   ];
   for (const fields of long) {
     const range = begin(fields);
-    assert.ok(range instanceof LongRange, JSON.stringify(fields));
+    assert.ok(range instanceof ReadTask, JSON.stringify(fields));
     range.end();
   }
   for (let i = 0; i < 2 * keysAtOnce; i++) harness.delete(keyOf(i));
-  assert.ok(begin({ limit: 1 }) instanceof LongRange, "dead keys have to be passed");
+  assert.ok(begin({ limit: 1 }) instanceof ReadTask, "dead keys have to be passed");
   for (let i = 0; i < 8; i++) harness.put(keyOf(i), "v".repeat(bytesAtOnce / 4));
   const few = { rangeEnd: bytes(keyOf(100)) };
-  assert.ok(begin(few) instanceof LongRange, "long rows");
+  assert.ok(begin(few) instanceof ReadTask, "long rows");
   assert.throws(() => begin(few, bytesAtOnce), { code: 8 });
 });

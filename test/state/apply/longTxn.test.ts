@@ -8,8 +8,9 @@ import { encodeHeaderIds, encodeTxnResponse } from "../../../src/protocol/proto/
 import type { Compare, RequestOp, TxnRequest } from "../../../src/protocol/proto/kv.ts";
 import { encodeTxnParts } from "../../../src/protocol/proto/rangeParts.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
-import { beginTxn, LongTxn } from "../../../src/state/apply/longTxn.ts";
+import { beginTxn, type LongTxn } from "../../../src/state/apply/longTxn.ts";
 import type { LongTxnOutcome } from "../../../src/state/apply/outcome.ts";
+import { ReadTask } from "../../../src/state/apply/readTask.ts";
 import { readTxn } from "../../../src/state/apply/txn.ts";
 import { ResponseBytes } from "../../../src/state/mvcc/responseBytes.ts";
 import { bytes, query, type StoreHarness } from "../mvcc/support.ts";
@@ -85,7 +86,7 @@ test("a txn in steps tells what one look tells, however much is written and comp
     };
     const want = readTxn(harness.store, request, new ResponseBytes(unbounded));
     const begun = beginTxn(harness.store, request, { bytesMax: unbounded, bounds: small });
-    if (!(begun instanceof LongTxn)) {
+    if (!(begun instanceof ReadTask)) {
       assert.deepEqual(begun, want);
       continue;
     }
@@ -117,7 +118,7 @@ test("its ranges are refused together, and by the floor of its first step", () =
   };
   const begin = (bytesMax = unbounded): LongTxn => {
     const begun = beginTxn(harness.store, request, { bytesMax, bounds: small });
-    assert.ok(begun instanceof LongTxn);
+    assert.ok(begun instanceof ReadTask);
     return begun;
   };
   const one = readTxn(harness.store, { ...request, success: [range(0)] }, new ResponseBytes(1e9));

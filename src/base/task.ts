@@ -1,0 +1,18 @@
+// The interface of all incremental work: a generator that yields after each bounded step.
+
+/**
+ * `next()` runs one step and `return()` cancels the task. A task releases what it holds (revisions,
+ * pins, locks) in `finally`, which runs in either case.
+ */
+export type Task<T = void> = Generator<Wait, T, void>;
+
+/**
+ * What a task needs before its next step:
+ * - undefined: nothing; it requests another turn at once.
+ * - a number: it continues in the next turn, and requests one after that many milliseconds.
+ * - a condition: it continues when that holds. Nothing runs between the check and the step.
+ */
+export type Wait = undefined | number | (() => boolean);
+
+/** Continues in the next turn without requesting one. */
+export const nextEvent: Wait = Number.POSITIVE_INFINITY;

@@ -1,0 +1,106 @@
+// Runs the member's background tasks. In each turn, every task that is ready takes one step and gets
+// an equal share of the remaining time budget.
+import type { Task, Wait } from "../base/task.ts";
+import type { MemberPorts } from "./memberParts.ts";
+
+/** Time for all tasks in one turn. A step always makes some progress, even after it. */
+export const backgroundBudgetMs = 5;
+
+/** A task that can be started repeatedly, and runs at most once at a time. */
+export interface Job {
+  /** Does nothing while the task runs. */
+  start(): void;
+  /** Ends the task: at once, or after its step if called from within. */
+  cancel(): void;
+}
+
+interface Running {
+  readonly task: Task;
+  wait: Wait;
+}
+
+type Ports = Pick<MemberPorts, "clock" | "requestTurn" | "requestTurnIn">;
+
+export class Scheduler {
+  readonly #ports: Ports;
+  readonly #stepRowsMax: number;
+  readonly #running = new Set<Running>();
+  #current: Running | undefined;
+  #deadlineMs = 0;
+  #rows = 0;
+
+  /** @param stepRowsMax also ends a step after so many rows, for clocks that stand still in a turn. */
+  constructor(ports: Ports, stepRowsMax = Number.POSITIVE_INFINITY) {
+    this.#ports = ports;
+    this.#stepRowsMax = stepRowsMax;
+  }
+
+  /** Called by a task after each row: whether its step may continue. */
+  readonly hasTime = (): boolean =>
+    ++this.#rows < this.#stepRowsMax && this.#ports.clock.nowMs() < this.#deadlineMs;
+
+  job(create: () => Task): Job {
+    let running: Running | undefined;
+    return {
+      start: () => {
+        if (running !== undefined && this.#running.has(running)) return;
+        running = { task: create(), wait: undefined };
+        this.#running.add(running);
+        this.#ports.requestTurn();
+      },
+      cancel: () => running && this.#cancel(running),
+    };
+  }
+
+  /** Starts an asynchronous operation and waits for its callback. */
+  *callback<T>(begin: (done: (result: T) => void) => void): Task<T | undefined> {
+    let isDone = false;
+    let result: T | undefined;
+    begin((value) => {
+      isDone = true;
+      result = value;
+      this.#ports.requestTurn();
+    });
+    yield () => isDone;
+    return result;
+  }
+
+  turn(): void {
+    if (this.#running.size === 0) return;
+    const { clock, requestTurn, requestTurnIn = requestTurn } = this.#ports;
+    const ready = [...this.#running].filter(isReady);
+    const endMs = clock.nowMs() + backgroundBudgetMs;
+    for (const [position, running] of ready.entries()) {
+      const nowMs = clock.nowMs();
+      this.#deadlineMs = nowMs + (endMs - nowMs) / (ready.length - position);
+      // An earlier step may have taken what this task needs.
+      if (isReady(running)) this.#step(running);
+    }
+    for (const { wait } of this.#running) {
+      if (typeof wait === "number") {
+        if (Number.isFinite(wait)) requestTurnIn(wait);
+      } else if (wait === undefined || wait()) requestTurn();
+    }
+  }
+
+  /** Cancels all tasks. */
+  stop(): void {
+    for (const running of this.#running) this.#cancel(running);
+  }
+
+  #step(running: Running): void {
+    this.#rows = 0;
+    this.#current = running;
+    const step = running.task.next();
+    this.#current = undefined;
+    if (step.done || !this.#running.has(running)) this.#cancel(running);
+    else running.wait = step.value;
+  }
+
+  #cancel(running: Running): void {
+    this.#running.delete(running);
+    if (running !== this.#current) running.task.return();
+  }
+}
+
+const isReady = ({ wait }: Running): boolean => typeof wait !== "function" || wait();

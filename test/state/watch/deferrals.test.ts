@@ -1,0 +1,73 @@
+// A client that keeps up cannot see that the events of a large deletion were deferred.
+import assert from "node:assert/strict";
+import test from "node:test";
+import { Want } from "../../../src/state/watch/wants.ts";
+import { spec, WatchHarness } from "./support.ts";
+
+function afterLargeDeletion() {
+  const longDeletes = { keysMin: 2, stepKeys: 1, batchRowsMax: 8 };
+  const harness = new WatchHarness({ longDeletes, roundRowsMax: 1 });
+  for (const key of "bcd") harness.put(key, key);
+  const { sink, stream } = harness.open();
+  stream.create(spec("a..", { wants: Want.prevKv }));
+  harness.deleteFrom("b");
+  const writeAndCompact = (): void => {
+    harness.put("a", "1");
+    harness.put("a", "2");
+    harness.hub.deliver();
+    harness.compact(harness.store.revision);
+  };
+  const isSwept = (): boolean => {
+    harness.compact(harness.store.revision);
+    return harness.store.compactionSettled;
+  };
+  return { harness, sink, stream, writeAndCompact, isSwept };
+}
+
+test("a compaction takes neither events nor previous values from a deferred watcher", () => {
+  const { harness, sink, writeAndCompact, isSwept } = afterLargeDeletion();
+  writeAndCompact();
+  harness.settle();
+  assert.deepEqual(
+    sink.events(0).map(({ prev }) => prev),
+    ["b", "c", "d", undefined, "1"],
+  );
+  assert.ok(isSwept());
+});
+
+test("each progress request gets its response after the deferred events", () => {
+  const { harness, sink, stream } = afterLargeDeletion();
+  const eventsBefore: number[] = [];
+  sink.onProgressHeard = () => void eventsBefore.push(sink.events(0).length);
+  stream.requestProgress();
+  stream.requestProgress();
+  harness.settle();
+  assert.deepEqual(eventsBefore, [3, 3]);
+});
+
+test("a client may delay a compaction while it reads the large message, but not for long", () => {
+  for (const [ticks, isCancelled] of [
+    [50, false],
+    [51, true],
+  ] as const) {
+    const { harness, sink, stream, writeAndCompact, isSwept } = afterLargeDeletion();
+    sink.open = false;
+    harness.settle();
+    writeAndCompact();
+    for (let i = 0; i < ticks; i++) harness.hub.tick();
+    assert.equal(isSwept(), isCancelled);
+    sink.open = true;
+    stream.drained();
+    harness.settle();
+    assert.equal(stream.compacted.has(0), isCancelled);
+    assert.equal(sink.events(0).length, isCancelled ? 3 : 5);
+  }
+});
+
+test("closing the stream releases the history", () => {
+  const { harness, stream, writeAndCompact, isSwept } = afterLargeDeletion();
+  writeAndCompact();
+  stream.close();
+  harness.hub.tick();
+  assert.ok(isSwept());
+});
