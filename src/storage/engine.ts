@@ -48,6 +48,11 @@ export interface EngineSize {
 export interface Engine {
   /** Value of `key` after the last completed batch; the bytes belong to the caller. */
   get(table: Table, key: Uint8Array): Uint8Array | undefined;
+  /**
+   * A faster way to an existing row of the key table, for reads of many rows.
+   * @returns bytes that are valid until the next call; undefined if `get` must be used.
+   */
+  peekKeyRow?(key: Uint8Array): Uint8Array | undefined;
   /** Number of rows in a table after the last completed batch. */
   rowCount(table: Table): number;
   /**

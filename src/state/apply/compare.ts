@@ -28,11 +28,13 @@ export function* allHoldAt(
   guards: readonly Compare[],
   { revision, step }: { revision: number; step: StepBounds },
 ): Task<boolean> {
+  let steps = 0;
   for (const guard of guards) {
     const { to } = keyRange(guard.key, guard.rangeEnd);
     const at = { revision, keysMax: step.keys };
     let isEmpty = true;
-    for (let from: Uint8Array | undefined = guard.key; from !== undefined; yield) {
+    for (let from: Uint8Array | undefined = guard.key; from !== undefined; ) {
+      if (steps++ > 0) yield;
       const { versions, next } = store.read.someVersions({ from, to }, at);
       if (!(yield* holdsForAll(store, guard, { versions, step }))) return false;
       isEmpty &&= versions.length === 0;
@@ -51,12 +53,14 @@ function* holdsForAll(
   if (!readsRows(guard)) return versions.every((version) => holdsFor(store, guard, version));
   let [rows, bytes] = [0, 0];
   for (const version of versions) {
-    const row = store.read.rowOf(version);
+    if (rows >= step.rows || bytes >= step.bytes) {
+      rows = bytes = 0;
+      yield;
+    }
+    const row = store.read.rowInBulk(version);
     if (!holdsForRow(guard, row)) return false;
     bytes += row.length;
-    if (++rows < step.rows && bytes < step.bytes) continue;
-    rows = bytes = 0;
-    yield;
+    rows++;
   }
   return true;
 }

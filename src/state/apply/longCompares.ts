@@ -161,7 +161,7 @@ class Scan {
 
   #passes(version: KeyVersion, left: Left): boolean {
     if (!readsRows(this.#guard)) return holdsFor(this.#store, this.#guard, version);
-    const row = this.#store.read.rowOf(version);
+    const row = this.#store.read.rowInBulk(version);
     left.rows--;
     left.bytes -= row.length;
     return holdsForRow(this.#guard, row);

@@ -82,7 +82,7 @@ export class PreviousRows {
       const change = { main, sub: sub + unread.next };
       const version = state.index.before(slots.at(unread.next) ?? 0, change);
       if (version === undefined) continue;
-      const row = state.rows.read(version.modified, version.sub);
+      const row = state.rows.readInBulk(version.modified, version.sub);
       bytes += row.length;
       this.rows.push(row);
     }

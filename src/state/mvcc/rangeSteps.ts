@@ -1,12 +1,12 @@
 // Reads a range at one revision in steps, with writes in between. In the order of keys, each step
 // returns rows; with another order, rows follow after all keys were visited. The caller must hold
 // the revision (revisionHolds.ts).
-import { copyOf, emptyBytes } from "../../base/bytes.ts";
+import { copyOf } from "../../base/bytes.ts";
 import { rowValue, withoutValue } from "../../protocol/proto/row.ts";
 import type { KeyVersion } from "./keyHistory.ts";
 import { hasFilter, keyRange, Order, passes, type RangeQuery, Target } from "./rangeQuery.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
-import { type Find, rankOf } from "./sortedRuns.ts";
+import { Find, rankOf } from "./sortedRuns.ts";
 import type { StoreState } from "./state.ts";
 import { TopResults } from "./topResults.ts";
 
@@ -138,17 +138,17 @@ export class RangeSteps {
     const place = this.#matched;
     switch (this.#query.sortTarget) {
       case Target.version:
-        return { rank: version.version, place, main, sub, row: emptyBytes };
+        return new Find(version.version, place, version);
       case Target.create:
-        return { rank: version.created, place, main, sub, row: emptyBytes };
+        return new Find(version.created, place, version);
       case Target.mod:
-        return { rank: main, place, main, sub, row: emptyBytes };
+        return new Find(main, place, version);
       case Target.value: {
         const row = this.#read(main, sub);
-        return { rank: rankOf(rowValue(row)), place, main, sub, row };
+        return new Find(rankOf(rowValue(row)), place, version, row);
       }
       default:
-        return { rank: place, place, main, sub, row: emptyBytes };
+        return new Find(place, place, version);
     }
   }
 
@@ -169,7 +169,7 @@ export class RangeSteps {
   }
 
   #read(main: number, sub: number): Uint8Array {
-    return this.#noted(this.#state.rows.read(main, sub));
+    return this.#noted(this.#state.rows.readInBulk(main, sub));
   }
 
   #noted(row: Uint8Array): Uint8Array {

@@ -173,6 +173,11 @@ export class ReadView {
     return this.#state.rows.read(version.modified, version.sub);
   }
 
+  /** Like `rowOf`, within a read that takes many steps. */
+  rowInBulk(version: KeyVersion): Uint8Array {
+    return this.#state.rows.readInBulk(version.modified, version.sub);
+  }
+
   #point(query: RangeQuery, revision: number, answer?: ResponseBytes): RangeRows {
     const { index, rows } = this.#state;
     const slot = index.find(spanOf(query.key));

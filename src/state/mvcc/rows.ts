@@ -11,6 +11,8 @@ const cachedRows = 4096;
 const cachedRowBytesMax = 4096;
 const largeRowBytesMin = 65_536;
 
+const slabBytes = 65_536;
+
 interface RowCache {
   readonly rows: (Uint8Array | undefined)[];
   readonly mains: Float64Array;
@@ -30,6 +32,10 @@ export class Rows {
   readonly #large = new LargeRows();
   /** Created by the first read of an older row, since many stores have none. */
   #cache: RowCache | undefined;
+  /** Memory for the rows of `readInBulk`, used up to `#slabEnd`. */
+  #slab = new Uint8Array(0);
+  #slabMemory = this.#slab.buffer;
+  #slabEnd = 0;
 
   constructor(engine: Engine, recent: RecentRows) {
     this.#engine = engine;
@@ -39,6 +45,25 @@ export class Rows {
   /** The row of a revision in the index. The bytes may be shared and must not be changed. */
   read(main: number, sub: number): Uint8Array {
     return this.recent.get(main, sub) ?? this.#readWritten(main, sub);
+  }
+
+  /** The same for a read of very many rows, which would only flush the cache. */
+  readInBulk(main: number, sub: number): Uint8Array {
+    const recent = this.recent.get(main, sub);
+    if (recent !== undefined) return recent;
+    writeKeyOf(this.#key, 0, main, sub);
+    const stored = this.#engine.peekKeyRow?.(this.#key);
+    if (stored === undefined) return this.#readWritten(main, sub);
+    if (this.#slabEnd + stored.length > this.#slab.length) {
+      this.#slab = new Uint8Array(Math.max(slabBytes, stored.length));
+      this.#slabMemory = this.#slab.buffer;
+      this.#slabEnd = 0;
+    }
+    const from = this.#slabEnd;
+    this.#slab.set(stored, from);
+    this.#slabEnd += stored.length;
+    // Without the flag, as `rowOfStored`.
+    return new Uint8Array(this.#slabMemory, from + 1, stored.length - 1);
   }
 
   #readWritten(main: number, sub: number): Uint8Array {

@@ -1,11 +1,12 @@
 // Sorts finds that arrive in steps: those of one step form a sorted run, and the runs are merged
 // while finds are taken. Runs consist of plain numbers and bytes: for the garbage collector, a
 // million finds are a few hundred objects.
-import { allocateBytes, compareBytes, emptyBytes, totalBytes } from "../../base/bytes.ts";
+import { compareBytes, emptyBytes, totalBytes } from "../../base/bytes.ts";
 import { MergedRuns, type Run } from "../../base/mergedRuns.ts";
 import { rowValue } from "../../protocol/proto/row.ts";
 
-export interface Find {
+/** A class, since V8 allocates literals slowly once a field has held both kinds of number. */
+export class Find {
   /** Sort key; for values, a number made from their first bytes. */
   readonly rank: number;
   /** Order of finds that are otherwise equal, ascending. */
@@ -14,6 +15,19 @@ export interface Find {
   readonly sub: number;
   /** Empty unless rows are sorted by value. */
   readonly row: Uint8Array;
+
+  constructor(
+    rank: number,
+    place: number,
+    at: { readonly modified: number; readonly sub: number },
+    row = emptyBytes,
+  ) {
+    this.rank = rank;
+    this.place = place;
+    this.main = at.modified;
+    this.sub = at.sub;
+    this.row = row;
+  }
 }
 
 const rankedBytes = 6;
@@ -80,7 +94,7 @@ const fields = 5;
 class PackedRun implements Run<Find> {
   /** For each find: rank, place, main, sub, and the end of its row. */
   readonly #numbers: Float64Array;
-  readonly #rows: Uint8Array;
+  readonly #rows: ArrayBuffer;
   #at = 0;
   next: Find;
 
@@ -88,10 +102,11 @@ class PackedRun implements Run<Find> {
   constructor(finds: readonly Find[]) {
     this.#numbers = new Float64Array(fields * finds.length);
     const bytes = totalBytes(finds.map(({ row }) => row));
-    this.#rows = bytes === 0 ? emptyBytes : allocateBytes(bytes);
+    this.#rows = new ArrayBuffer(bytes);
+    const rows = new Uint8Array(this.#rows);
     let end = 0;
     for (const [at, { rank, place, main, sub, row }] of finds.entries()) {
-      if (row.length > 0) this.#rows.set(row, end);
+      if (row.length > 0) rows.set(row, end);
       end += row.length;
       this.#numbers.set([rank, place, main, sub, end], fields * at);
     }
@@ -109,13 +124,9 @@ class PackedRun implements Run<Find> {
   #find(): Find {
     const from = fields * this.#at;
     const rowFrom = this.#at === 0 ? 0 : this.#number(from - 1);
-    return {
-      rank: this.#number(from),
-      place: this.#number(from + 1),
-      main: this.#number(from + 2),
-      sub: this.#number(from + 3),
-      row: this.#rows.subarray(rowFrom, this.#number(from + 4)),
-    };
+    const at = { modified: this.#number(from + 2), sub: this.#number(from + 3) };
+    const row = new Uint8Array(this.#rows, rowFrom, this.#number(from + 4) - rowFrom);
+    return new Find(this.#number(from), this.#number(from + 1), at, row);
   }
 
   #number(at: number): number {

@@ -22,6 +22,7 @@ import type { StoreEngine } from "../engineNames.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader, LmdbWriter } from "./lmdbAddon.ts";
 import { faultOf, freeBytes, fullBelowBytes } from "./lmdbFault.ts";
+import { LmdbLookup } from "./lmdbLookup.ts";
 import { checkOwner, type StoreOwner } from "./lmdbOwner.ts";
 import { dataVersionOf } from "./lmdbPages.ts";
 import { LmdbPin } from "./lmdbPin.ts";
@@ -76,6 +77,8 @@ export class LmdbEngine implements Engine {
   /** Since the last `trim`. */
   #deletedRows = 0;
   #waiting: (() => void)[] = [];
+  /** Opened by a large read, and closed after the next batch. */
+  #lookup: LmdbLookup | undefined;
   readonly #pins = new Set<LmdbPin>();
   /** Tables whose rows are unchanged since they were checked. */
   readonly #checked: Set<Table>;
@@ -98,6 +101,12 @@ export class LmdbEngine implements Engine {
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
     const framed = this.#reader.get(table, key);
     return framed && unframeValue(table, key, framed);
+  }
+
+  peekKeyRow(key: Uint8Array): Uint8Array | undefined {
+    if (this.#closed) return undefined;
+    this.#lookup ??= LmdbLookup.open(this.#file, Table.key);
+    return this.#lookup?.find(key);
   }
 
   rowCount(table: Table): number {
@@ -184,6 +193,7 @@ export class LmdbEngine implements Engine {
     assert(!this.#busy, "no batch is under way");
     if (this.#closed) return;
     this.#closed = true;
+    this.#closeLookup();
     this.#closePins();
     this.#endReader();
     this.#env.close();
@@ -261,6 +271,7 @@ export class LmdbEngine implements Engine {
 
   /** @throws {Mistake} if `error` is one. */
   #end(error: unknown, done: Done): void {
+    this.#closeLookup();
     this.#busy = false;
     try {
       if (error instanceof Mistake) throw error;
@@ -302,6 +313,11 @@ export class LmdbEngine implements Engine {
   #endReader(): void {
     if (this.#isReading) this.#reader.close();
     this.#isReading = false;
+  }
+
+  #closeLookup(): void {
+    this.#lookup?.close();
+    this.#lookup = undefined;
   }
 
   #closePins(): void {

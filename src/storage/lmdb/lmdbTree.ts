@@ -31,6 +31,9 @@ export type VisitRow = (key: Uint8Array, value: Uint8Array) => boolean;
 /** Data of this length or more have their own pages, which are read at once. */
 const longBytesMin = 32 * 1024;
 
+export type TreeLayout = Pick<TreeParts, "form" | "pageBytes" | "fileBytes"> &
+  Pick<Database, "root" | "depth">;
+
 /** The newest state of an open file. */
 export class LmdbTrees {
   readonly #fd: number;
@@ -56,6 +59,13 @@ export class LmdbTrees {
     return this.#rowsOf(tableNames[table], table, isChecked);
   }
 
+  /** Where a table's tree starts. @throws {EngineFault} damaged. */
+  layout(table: Table): TreeLayout {
+    const { form, pageBytes, fileBytes } = this.#parts(table, false);
+    const { root, depth } = this.#recordOf(tableNames[table], table);
+    return { form, pageBytes, fileBytes, root, depth };
+  }
+
   /** Rows of the owner's table (lmdbOwner.ts). */
   ownerRows(): TreeRows {
     return this.#rowsOf(ownerTableName, Table.meta, false);
@@ -77,12 +87,16 @@ export class LmdbTrees {
 
   /** @param table the table that a fault names. */
   #rowsOf(name: string, table: Table, isChecked: boolean): TreeRows {
+    return new TreeRows({ ...this.#parts(table, isChecked), record: this.#recordOf(name, table) });
+  }
+
+  #recordOf(name: string, table: Table): Database {
     let record: Database | undefined;
     this.#eachTable(table, (found, itsRecord) => {
       if (found === name) record = itsRecord;
       return record === undefined;
     });
-    return new TreeRows({ ...this.#parts(table, isChecked), record: record ?? emptyTree });
+    return record ?? emptyTree;
   }
 
   /** Visits the tables' records until `visit` returns false. */
@@ -302,5 +316,5 @@ function fail(table: Table, key: Uint8Array = emptyBytes): never {
 }
 
 // Costs a quarter of Buffer's own method, which checks its argument first.
-const readU16 = (bytes: Buffer, at: number): number =>
+export const readU16 = (bytes: Buffer, at: number): number =>
   (bytes[at] ?? 0) + ((bytes[at + 1] ?? 0) << 8);

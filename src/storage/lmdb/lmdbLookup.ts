@@ -1,0 +1,145 @@
+// Finds rows in the pages of an LMDB file, for reads of many neighbouring rows. The addon allocates
+// memory outside the heap for every row, which costs several times as much.
+//
+// A row is returned only if its key and checksum match. In every other case the caller asks LMDB.
+import fs from "node:fs";
+import { crc32c } from "../../base/crc.ts";
+import type { Table } from "../engine.ts";
+import { rowHeadBytes } from "../tables.ts";
+import { depthMax, nodeHeadBytes } from "./lmdbPages.ts";
+import { LmdbTrees, readU16, type TreeLayout } from "./lmdbTree.ts";
+
+/** Cached pages on each level of the tree, in the slot that their number selects. */
+const levelSlots = 16;
+/** A row earns one credit, and reading a page costs this many. */
+const pageCost = 3;
+const creditMax = 64;
+/** Lookups that are left to LMDB when the credit is spent, because rows are scattered or large. */
+const skippedLookups = 2_048;
+
+interface Page {
+  number: number;
+  readonly bytes: Buffer;
+  /** Kept, since asking a view for it calls the runtime. */
+  readonly memory: ArrayBuffer;
+}
+
+export class LmdbLookup {
+  readonly #fd: number;
+  readonly #layout: TreeLayout;
+  readonly #pages = new Map<number, Page>();
+  /** The position after the last row that was found. */
+  #leaf: Page | undefined;
+  #next = 0;
+  #credit = creditMax;
+  #skip = 0;
+
+  private constructor(fd: number, layout: TreeLayout) {
+    this.#fd = fd;
+    this.#layout = layout;
+  }
+
+  /** @returns undefined if the file cannot be read, for example for lack of descriptors. */
+  static open(file: string, table: Table): LmdbLookup | undefined {
+    let fd: number | undefined;
+    try {
+      fd = fs.openSync(file, "r");
+      return new LmdbLookup(fd, new LmdbTrees(fd).layout(table));
+    } catch {
+      if (fd !== undefined) fs.closeSync(fd);
+      return undefined;
+    }
+  }
+
+  /** @returns the value, valid until the next call; undefined if LMDB must be asked. */
+  find(key: Uint8Array): Uint8Array | undefined {
+    if (this.#skip-- > 0) return undefined;
+    const value = this.#take(key) ?? this.#search(key);
+    this.#credit = Math.min(creditMax, this.#credit + (value === undefined ? -1 : 1));
+    this.#skip = this.#credit < 0 ? skippedLookups : 0;
+    if (this.#skip > 0) this.#credit = creditMax;
+    return value;
+  }
+
+  close(): void {
+    fs.closeSync(this.#fd);
+  }
+
+  #search(key: Uint8Array): Uint8Array | undefined {
+    let number = this.#layout.root;
+    for (let level = Math.min(this.#layout.depth, depthMax); level > 0; level--) {
+      const page = this.#read(level, number);
+      if (page === undefined) return undefined;
+      const { bytes } = page;
+      // Find the last node at or below the key. The first node of a branch has no key.
+      let low = 0;
+      for (let high = this.#count(bytes); low + 1 < high; ) {
+        const middle = (low + high) >>> 1;
+        if (compareKey(bytes, this.#nodeAt(bytes, middle), key) <= 0) low = middle;
+        else high = middle;
+      }
+      const at = this.#nodeAt(bytes, low);
+      number = readU32(bytes, at) + readU16(bytes, at + 4) * 2 ** 32;
+      this.#leaf = level === 1 ? page : undefined;
+      this.#next = low;
+    }
+    return this.#take(key);
+  }
+
+  /** The value at the current position, if it belongs to the key and is stored in the leaf. */
+  #take(key: Uint8Array): Uint8Array | undefined {
+    if (this.#leaf === undefined || this.#next >= this.#count(this.#leaf.bytes)) return undefined;
+    const { bytes, memory } = this.#leaf;
+    const at = this.#nodeAt(bytes, this.#next);
+    const from = at + nodeHeadBytes + key.length;
+    const to = from + readU32(bytes, at);
+    const valueFrom = from + rowHeadBytes + key.length;
+    if (readU16(bytes, at + 4) !== 0 || valueFrom > to || to > bytes.length) return undefined;
+    // The frame repeats length and key under its checksum, two bytes earlier than a node has them.
+    if (compareKey(bytes, from + rowHeadBytes - nodeHeadBytes, key) !== 0) return undefined;
+    if (readU32(bytes, from) !== crc32c(bytes, from + 4, to)) return undefined;
+    this.#next++;
+    return new Uint8Array(memory, valueFrom, to - valueFrom);
+  }
+
+  #read(level: number, number: number): Page | undefined {
+    const { pageBytes, fileBytes } = this.#layout;
+    const slot = level * levelSlots + (number % levelSlots);
+    const page = this.#pages.get(slot) ?? newPage(pageBytes);
+    if (page.number === number) return page;
+    if (number < 0 || (number + 1) * pageBytes > fileBytes) return undefined;
+    this.#credit -= pageCost;
+    fs.readSync(this.#fd, page.bytes, 0, pageBytes, number * pageBytes);
+    page.number = number;
+    this.#pages.set(slot, page);
+    return page;
+  }
+
+  #count(page: Buffer): number {
+    const { flagsAt, offsetsFrom, headBytes } = this.#layout.form;
+    return (readU16(page, flagsAt + 2) + offsetsFrom - headBytes) >> 1;
+  }
+
+  #nodeAt(page: Buffer, position: number): number {
+    const { headBytes, offsetsFrom } = this.#layout.form;
+    return readU16(page, headBytes + 2 * position) + offsetsFrom;
+  }
+}
+
+function newPage(pageBytes: number): Page {
+  const memory = new ArrayBuffer(pageBytes);
+  return { number: Number.NaN, bytes: Buffer.from(memory), memory };
+}
+
+/** Compares the key of the node at an offset with `key`. */
+function compareKey(page: Buffer, at: number, key: Uint8Array): number {
+  const length = readU16(page, at + 6);
+  for (let i = 0; i < length && i < key.length; i++) {
+    const difference = (page[at + nodeHeadBytes + i] ?? 0) - (key[i] ?? 0);
+    if (difference !== 0) return difference;
+  }
+  return length - key.length;
+}
+
+const readU32 = (bytes: Buffer, at: number): number =>
+  readU16(bytes, at) + readU16(bytes, at + 2) * 65_536;
