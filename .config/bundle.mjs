@@ -94,7 +94,7 @@ const importedPack = {
 const withoutOtherVerbs = {
   name: "without other verbs",
   setup({ onResolve }) {
-    onResolve({ filter: /^\.\/(commands\/\w+|typedClient)\.js$/ }, ({ kind, path }) =>
+    onResolve({ filter: /^\.\/(commands\/\w+|typedClient|complete|execute|page)\.js$/ }, ({ kind, path }) =>
       kind === "dynamic-import" ? { path, external: true } : undefined,
     );
   },

@@ -75,12 +75,15 @@ export interface Endpoint {
  * @returns undefined if the address is invalid.
  */
 export function parseEndpoint(endpoint: string, hasTls: boolean): Endpoint | undefined {
-  const [, socketScheme, path] = /^(unixs?):(?:\/\/)?(.*)$/s.exec(endpoint) ?? [];
-  if (path !== undefined) return socketEndpoint(endpoint, path, hasTls || socketScheme === "unixs");
-  const [, scheme = hasTls ? "https" : "http", rest = ""] =
-    /^(?:(https?):\/\/)?(.*)$/is.exec(endpoint) ?? [];
-  const isSecure = scheme.toLowerCase() === "https";
-  const url = `${isSecure ? "https" : "http"}://${rest.replace(/^(?=:\d+$)/, "127.0.0.1")}`;
+  // No regular expressions on the common path: compiling them would delay every command.
+  if (endpoint.startsWith("unix:") || endpoint.startsWith("unixs:")) {
+    const path = endpoint.replace(/^unixs?:(\/\/)?/, "");
+    return socketEndpoint(endpoint, path, hasTls || endpoint.startsWith("unixs:"));
+  }
+  const scheme = ["http://", "https://"].find((start) => endpoint.toLowerCase().startsWith(start));
+  const rest = endpoint.slice(scheme?.length);
+  const isSecure = scheme === undefined ? hasTls : scheme === "https://";
+  const url = `${isSecure ? "https" : "http"}://${rest.startsWith(":") && rest !== ":" ? "127.0.0.1" : ""}${rest}`;
   if (rest === "" || rest.includes("://") || !URL.canParse(url)) return undefined;
   return { endpoint, origin: new URL(url).origin, isSecure };
 }

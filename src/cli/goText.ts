@@ -40,7 +40,7 @@ export function parseHexId(text: string): bigint {
 }
 
 function digitsOf(text: string, base: 0 | 10 | 16): bigint | undefined {
-  if (base === 16) return /^[\da-f]+$/i.test(text) ? BigInt(`0x${text}`) : undefined;
+  if (base === 16) return /^[\da-fA-F]+$/.test(text) ? BigInt(`0x${text}`) : undefined;
   if (/^\d+$/.test(text) && (base === 10 || !/^0\d/.test(text))) return BigInt(text);
   if (base === 10) return undefined;
   const plain = text.replaceAll(/(?<=\w)_(?=\w)/g, "").replace(/^0(?=\d)/, "0o");

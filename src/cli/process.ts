@@ -1,6 +1,6 @@
 // Runs the command in its own process, with real streams, signals and an exit code.
 
-import type { ClientLine } from "./clientLine.ts";
+import { type ClientLine, isKeyValueLine } from "./clientLine.ts";
 import type { CommandIo } from "./environment.ts";
 import { Failure } from "./failure.ts";
 import type { LineReader } from "./lineReader.ts";
@@ -12,7 +12,9 @@ export async function runInProcess(line: ClientLine): Promise<void> {
   const stdout = new StandardOutput();
   let code: number;
   try {
-    code = await run({ ...line, args: exactArguments(line.args) }, processIo(stdout));
+    code = await run({ ...line, args: exactArguments(line.args) }, processIo(stdout), {
+      exitsProcess: isKeyValueLine(line),
+    });
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     process.stderr.write(`Error: ${error.message}\n`);

@@ -19,8 +19,15 @@ export const helpFlag = {
   help: { kind: "bool", short: "h", help: "this text" },
 } as const satisfies FlagTable;
 
-/** @returns the exit code. */
-export async function run({ tool, args }: ClientLine, io: CommandIo): Promise<number> {
+/**
+ * @param exitsProcess skips closing the connections, which the operating system does faster.
+ * @returns the exit code.
+ */
+export async function run(
+  { tool, args }: ClientLine,
+  io: CommandIo,
+  { exitsProcess = false } = {},
+): Promise<number> {
   if (args[0] === "__complete") {
     const { completions } = await import("./complete.ts");
     for (const word of await completions(tool, args.slice(1))) io.write(`${word}\n`);
@@ -52,7 +59,7 @@ export async function run({ tool, args }: ClientLine, io: CommandIo): Promise<nu
     } else throw error;
     return error instanceof Failure ? error.exitCode : ExitCode.error;
   } finally {
-    for (const one of open.toReversed()) one.close();
+    if (!exitsProcess) for (const one of open.toReversed()) one.close();
   }
 }
 
