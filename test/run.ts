@@ -1,150 +1,185 @@
-// The test command: lists the test files, hands them to Node's own runner, says what was left out.
-//   node .build/test/run.js [part-of-a-path ...] [--quick] [--rewrite] [--seed N]
-// --quick runs the rooms that start no cluster and no client: half a minute on two cores.
-// Built, it runs what is built: three threads of a cluster start several times faster than through tsx.
-// `tsx test/run.ts` does the same with the source as it is.
-import { spawn } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+// The test command: selects test files, runs them with node:test and prints a summary.
+import { writeFileSync } from "node:fs";
+import { readdir, readFile } from "node:fs/promises";
+import { availableParallelism } from "node:os";
+import { join, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { run } from "node:test";
+import { spec, type TestEvent } from "node:test/reporters";
 import { parseArgs } from "node:util";
+import { tempDir } from "../bench/harness/tempDir.ts";
 import { costsVariable, type FileCost } from "./support/eachFile.ts";
 import { projectRoot, runnable } from "./support/paths.ts";
+import { withSourcePositions } from "./support/sourcePositions.ts";
 
-/** Files that run at the same time; the machines have two cores. */
-const concurrentFilesMax = 2;
-/** A file that takes longer is taken for hung: it is ended and named. The longest takes half of it. */
-const fileTimeoutMs = 300_000;
-/** Folders whose tests start no cluster, no client and no long search. */
-const quickRooms = /^test\/(base|protocol|raft|state|server\/(api|grpc)|cli\/serve)\//;
-/** Files that the closing lines name, by the time they took. */
+const usage = `Usage: npm test -- [PATH-PART...] [OPTIONS]
+
+Runs the test files whose path contains a PATH-PART. Without one, runs all
+files except *.slow.test.ts.
+
+  --slow        run only *.slow.test.ts, the long fault-injection tests
+  --all         run *.slow.test.ts as well
+  --quick       run only the modules whose tests start no cluster
+  --seed N      repeat a randomized test
+  --scale N     run N times as many seeds, rounds and random requests
+  --jobs N      number of files to run at a time (default: cores + 1, up to 8)
+  --costs FILE  write the duration and CPU time of each file as JSON lines
+  --rewrite     regenerate recorded transcripts and generated files`;
+
+/** A file that runs longer is assumed to hang, and is killed. */
+const fileTimeoutMs = 480_000;
 const slowestShown = 10;
-
-interface Skipped {
-  readonly name: string;
-  readonly reason: string;
-}
-
+const slowFile = /\.slow(?=\.test\.ts$)/;
+const quickFile = /^test\/(base|protocol|raft|state|server\/(api|grpc)|cli\/serve)\//;
+/** Long files start first, so that the short ones keep all cores busy until the end. */
+const startOrder = [slowFile, /^test\/(bench|simulator|ui)\//, /^test\/(cli|cluster|e2e)/, /./];
 const isBuilt = import.meta.filename.endsWith(".js");
-/** How the runner and every test process are started. */
-const nodeFlags = [
-  ...(isBuilt ? ["--enable-source-maps"] : ["--import", "tsx"]),
-  "--import",
-  runnable(new URL("support/eachFile.ts", import.meta.url)).href,
-];
+
+type Options = ReturnType<typeof parseOptions>;
+
+interface Outcome {
+  hasFailed: boolean;
+  /** Test titles by the reason for skipping them. */
+  readonly skipped: Map<string, string[]>;
+  /** The totals that node:test reports: "tests 12", "pass 12" and so on. */
+  readonly totals: string[];
+}
 
 process.exitCode = await main();
 
 async function main(): Promise<number> {
+  let options: Options;
+  try {
+    options = parseOptions();
+  } catch (error) {
+    console.error(`${error instanceof Error ? error.message : error}\n\n${usage}`);
+    return 2;
+  }
+  if (options.help) {
+    console.log(usage);
+    return 0;
+  }
+  process.chdir(projectRoot);
+  const files = await selectFiles(options);
+  const unmatched = options.filters.filter((part) => !files.some((path) => matches(path, part)));
+  if (files.length === 0 || unmatched.length > 0) {
+    console.error(`no test file matches ${unmatched.join(" or ") || "these options"}`);
+    return 2;
+  }
+  writeFileSync(options.costs, "");
+  setEnvironment(options);
+  const outcome = await runFiles(files, options);
+  const lines = (await readFile(options.costs, "utf8")).split("\n").filter((line) => line !== "");
+  const costs = lines.map((line): FileCost => JSON.parse(line));
+  // A file that was killed has written no line.
+  const passed = new Set(costs.filter(({ exitCode }) => exitCode === 0).map(({ path }) => path));
+  const failed = files.filter((path) => !passed.has(path));
+  printSummary(outcome, costs, failed);
+  return outcome.hasFailed || failed.length > 0 ? 1 : 0;
+}
+
+function parseOptions() {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      quick: { type: "boolean", default: false },
-      rewrite: { type: "boolean", default: false },
+      slow: { type: "boolean" },
+      all: { type: "boolean" },
+      quick: { type: "boolean" },
       seed: { type: "string" },
+      scale: { type: "string", default: process.env.QUORLET_TEST_SCALE ?? "1" },
+      // One more than there are cores, since many tests wait for an election or a lease.
+      jobs: { type: "string", default: `${Math.min(availableParallelism() + 1, 8)}` },
+      costs: { type: "string" },
+      rewrite: { type: "boolean" },
+      help: { type: "boolean", short: "h" },
     },
   });
-  const files = testFiles(positionals, values.quick);
-  if (files.length === 0) {
-    console.error(`no test file's path contains ${positionals.join(" or ")}`);
-    return 2;
-  }
-  const env = { ...process.env };
-  if (values.rewrite) env.QUORLET_REWRITE = "1";
-  if (values.seed !== undefined) env.QUORLET_SEED = values.seed;
-  return await runFiles(files, env);
+  return {
+    ...values,
+    filters: positionals,
+    scale: positiveInteger("--scale", values.scale),
+    jobs: positiveInteger("--jobs", values.jobs),
+    costs: resolve(values.costs ?? join(tempDir(), "costs.jsonl")),
+  };
 }
 
-function testFiles(filters: readonly string[], quick: boolean): readonly string[] {
-  return readdirSync(join(projectRoot, "test"), { recursive: true, encoding: "utf8" })
+function positiveInteger(name: string, text: string): number {
+  if (/^[1-9]\d*$/.test(text)) return Number(text);
+  throw new RangeError(`${name} must be a positive integer, got "${text}"`);
+}
+
+/** "disk.test" also matches disk.slow.test.ts. */
+function matches(path: string, part: string): boolean {
+  return path.includes(part) || path.replace(slowFile, "").includes(part);
+}
+
+async function selectFiles({ filters, slow, all, quick }: Options): Promise<readonly string[]> {
+  const rank = (path: string): number => startOrder.findIndex((pattern) => pattern.test(path));
+  return (await readdir("test", { recursive: true }))
     .filter((path) => path.endsWith(".test.ts"))
     .map((path) => join("test", path))
-    .filter((path) => !quick || quickRooms.test(path))
-    .filter((path) => filters.length === 0 || filters.some((part) => path.includes(part)))
-    .map((path) => (isBuilt ? join(".build", path.replace(/ts$/, "js")) : path))
-    .sort();
+    .filter((path) => (slowFile.test(path) ? slow || all || filters.length > 0 : !slow))
+    .filter((path) => !quick || quickFile.test(path))
+    .filter((path) => filters.length === 0 || filters.some((part) => matches(path, part)))
+    .sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
 }
 
-/** Readable lines go to stdout as they come; the exact ones to a file, for the closing lines. */
-async function runFiles(files: readonly string[], env: NodeJS.ProcessEnv): Promise<number> {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-run-"));
-  const tapPath = join(folder, "result.tap");
-  const costsPath = join(folder, "costs");
-  writeFileSync(costsPath, "");
-  try {
-    const code = await runNode(
-      [
-        ...nodeFlags,
-        "--test",
-        `--test-concurrency=${concurrentFilesMax}`,
-        `--test-timeout=${fileTimeoutMs}`,
-        "--test-reporter=spec",
-        "--test-reporter-destination=stdout",
-        "--test-reporter=tap",
-        `--test-reporter-destination=${tapPath}`,
-        ...files,
-      ],
-      { ...env, [costsVariable]: costsPath },
-    );
-    for (const line of slowest(readFileSync(costsPath, "utf8"))) console.log(line);
-    return report(readFileSync(tapPath, "utf8").split("\n"), code);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
+/** The test processes inherit the environment of this one. */
+function setEnvironment({ costs, scale, seed, rewrite }: Options): void {
+  process.env[costsVariable] = costs;
+  process.env.QUORLET_TEST_SCALE = `${scale}`;
+  if (seed !== undefined) process.env.QUORLET_SEED = seed;
+  if (rewrite) process.env.QUORLET_REWRITE = "1";
+  // Tests use only their own certificates, and loading these doubles Node's startup time.
+  delete process.env.NODE_EXTRA_CA_CERTS;
+}
+
+async function runFiles(files: readonly string[], { jobs, scale }: Options): Promise<Outcome> {
+  const execArgv = ["--import", runnable(new URL("support/eachFile.ts", import.meta.url)).href];
+  // Node 20 has no execArgv option, and passes on the flags of this process.
+  process.execArgv.push(...execArgv);
+  const settings = {
+    files: files.map((path) => resolve(isBuilt ? `.build/${path.replace(/ts$/, "js")}` : path)),
+    concurrency: jobs,
+    timeout: fileTimeoutMs * scale,
+    execArgv,
+  };
+  const outcome: Outcome = { hasFailed: false, skipped: new Map(), totals: [] };
+  await pipeline(
+    run(settings).map((event: TestEvent) => record(outcome, event)),
+    new spec(),
+    async (output) => {
+      for await (const text of output) process.stdout.write(withSourcePositions(`${text}`));
+    },
+  );
+  return outcome;
+}
+
+function record(outcome: Outcome, event: TestEvent): TestEvent {
+  const { type, data } = event;
+  if (type === "test:fail") outcome.hasFailed = true;
+  if (type === "test:diagnostic" && data.file === undefined) outcome.totals.push(data.message);
+  if (type === "test:pass" && data.skip) {
+    const reason = data.skip === true ? "no reason given" : data.skip;
+    outcome.skipped.set(reason, [...(outcome.skipped.get(reason) ?? []), data.name]);
   }
+  return event;
 }
 
-function runNode(args: readonly string[], env: NodeJS.ProcessEnv): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, args, { cwd: projectRoot, env, stdio: "inherit" });
-    child.on("error", reject);
-    child.on("exit", (code) => resolve(code ?? 1));
-  });
-}
-
-/** @returns the exit code: the runner's own, and never 0 without its closing lines. */
-function report(tap: readonly string[], code: number): number {
-  // What a test prints appears in the file as well, but never after the runner's last words.
-  const from = tap.findLastIndex((line) => /^# tests \d+$/.test(line));
-  const closing = from < 0 ? [] : tap.slice(from).filter((line) => line.startsWith("# "));
-  for (const line of leftOut(skippedIn(tap))) console.log(line);
-  for (const line of closing) console.log(line);
-  if (closing.length > 0) return code;
-  console.error("the test runner ended without its closing lines");
-  return code === 0 ? 1 : code;
-}
-
-function slowest(costLines: string): readonly string[] {
-  const costs = costLines.split("\n").filter((line) => line !== "");
-  const rows = costs.map((line): FileCost => JSON.parse(line));
-  rows.sort((a, b) => b.wallSec - a.wallSec);
-  const rounded = (sec: number): string => sec.toFixed(0).padStart(3);
-  const sum = rows.reduce((total, { cpuSec }) => total + cpuSec, 0);
-  return [
-    `Slowest files; all of them took ${rounded(sum)} s of CPU:`,
-    ...rows
-      .slice(0, slowestShown)
-      .map(
-        ({ path, wallSec, cpuSec }) =>
-          `  ${rounded(wallSec)} s, ${rounded(cpuSec)} of CPU  ${path}`,
-      ),
-  ];
-}
-
-function skippedIn(tap: readonly string[]): readonly Skipped[] {
-  return tap.flatMap((line) => {
-    const match = /^\s*ok \d+ - (.*?) # SKIP ?(.*)$/.exec(line);
-    return match ? [{ name: match[1] ?? "", reason: match[2] || "no reason given" }] : [];
-  });
-}
-
-function leftOut(skipped: readonly Skipped[]): readonly string[] {
-  if (skipped.length === 0) return ["Nothing was left out on this machine."];
-  const namesByReason = new Map<string, string[]>();
-  for (const { name, reason } of skipped) {
-    namesByReason.set(reason, [...(namesByReason.get(reason) ?? []), name]);
+function printSummary(
+  { skipped, totals }: Outcome,
+  costs: readonly FileCost[],
+  failed: readonly string[],
+): void {
+  const seconds = (count: number): string => `${count.toFixed(0).padStart(4)} s`;
+  const totalCpuSec = costs.reduce((total, { cpuSec }) => total + cpuSec, 0);
+  const slowest = costs.toSorted((a, b) => b.wallSec - a.wallSec).slice(0, slowestShown);
+  console.log(`\nTotal CPU time: ${totalCpuSec.toFixed(0)} s. Slowest files (elapsed, CPU):`);
+  for (const { path, wallSec, cpuSec } of slowest) {
+    console.log(`${seconds(wallSec)} ${seconds(cpuSec)}  ${path}`);
   }
-  return [
-    "Left out on this machine:",
-    ...[...namesByReason].map(([reason, names]) => `  ${reason}: ${names.join("; ")}`),
-  ];
+  console.log(skipped.size === 0 ? "No tests were skipped." : "Skipped tests:");
+  for (const [reason, titles] of skipped) console.log(`  ${reason}: ${titles.join("; ")}`);
+  for (const total of totals) console.log(`# ${total}`);
+  if (failed.length > 0) console.log(["Failed files:", ...failed].join("\n  "));
 }

@@ -1,4 +1,4 @@
-// Loaded before each test file: notes what the file took, and ends one that stays when its tests are over.
+// Loaded before each test file: records its cost, and fails it if it does not exit after its tests.
 import { appendFileSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { isMainThread } from "node:worker_threads";
@@ -6,17 +6,18 @@ import { projectRoot } from "./paths.ts";
 
 export interface FileCost {
   readonly path: string;
+  readonly exitCode: number;
   readonly wallSec: number;
-  /** User and system, with the processes that it started and waited for. */
+  /** User and system time, including child processes that have exited. */
   readonly cpuSec: number;
 }
 
 /** Names the file that gets a line of JSON for each test file, a `FileCost`. */
 export const costsVariable = "QUORLET_TEST_COSTS";
 
-/** What a test left open holds the process; none began for so long. Longer than any preparation between two. */
+/** How long the process may stay alive while no test runs. Longer than any setup between tests. */
 const idleMsMax = 120_000;
-/** Of the numbers in /proc/self/stat. */
+/** Unit of the times in /proc/self/stat. */
 const clockTicksPerSec = 100;
 
 // Threads of the file load this as well.
@@ -43,28 +44,30 @@ async function endWhenIdle(): Promise<void> {
 
 function giveUp(): void {
   const left = process.getActiveResourcesInfo().join(", ");
-  console.error(`${fileName()}: no test runs any more, and the process stays; open: ${left}`);
+  console.error(`${fileName()}: the process did not exit after its tests; open handles: ${left}`);
   process.exit(1);
 }
 
-function noteCost(): void {
+function noteCost(exitCode: number): void {
   const costsFile = process.env[costsVariable];
   if (costsFile === undefined) return;
   const { user, system } = process.cpuUsage();
   const cost: FileCost = {
     path: fileName(),
+    exitCode,
     wallSec: performance.now() / 1000,
     cpuSec: (user + system) / 1e6 + childrenCpuSec(),
   };
   appendFileSync(costsFile, `${JSON.stringify(cost)}\n`);
 }
 
-const fileName = (): string => relative(projectRoot, process.argv[1] ?? "");
+const fileName = (): string =>
+  relative(projectRoot, process.argv[1] ?? "").replace(/^\.build\/(.*)\.js$/, "$1.ts");
 
-/** 0 where the system does not tell. */
+/** 0 on systems without /proc. */
 function childrenCpuSec(): number {
   try {
-    // Behind the name, which may hold blanks: state is the third, the children's times are 16th and 17th.
+    // After the name, which may contain spaces: state is the third, the children's times are 16th and 17th.
     const fields = readFileSync("/proc/self/stat", "latin1").split(") ").at(-1)?.split(" ") ?? [];
     return (Number(fields[13]) + Number(fields[14])) / clockTicksPerSec;
   } catch {
