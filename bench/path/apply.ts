@@ -62,7 +62,13 @@ class ApplyPath {
     const onDone = (error: Error | undefined): void => {
       this.#fault ??= error;
     };
-    this.#writer = new StoreWriter({ clock: systemClock, engine, source: this.#applier, onDone });
+    this.#writer = new StoreWriter({
+      log: { appliedIndex: 0, durableIndex: 0 },
+      clock: systemClock,
+      engine,
+      source: this.#applier,
+      onDone,
+    });
   }
 
   get revision(): number {

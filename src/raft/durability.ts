@@ -23,6 +23,7 @@ export class Durability {
   #outstanding: Write[] = [];
   #lastNumber = 0;
   #doneNumber = 0;
+  #lastTicks = 0;
   #index: LogIndex;
   #term: Term;
   #vote: MemberId;
@@ -61,6 +62,11 @@ export class Durability {
     return oldest === undefined ? 0 : now - oldest.tick;
   }
 
+  /** Whether the current or the previous write has taken more than a whole tick. */
+  isSlow(now: number): boolean {
+    return this.#lastTicks > 1 || this.waitedTicks(now) > 1;
+  }
+
   /** @returns the number of the write, to pass to `complete`. */
   begin(write: { index: LogIndex; term: Term; vote: MemberId; tick: number }): number {
     this.#lastNumber++;
@@ -70,8 +76,9 @@ export class Durability {
   }
 
   /** @returns false for a number that is unknown or already completed. */
-  complete(number: number): boolean {
+  complete(number: number, now: number): boolean {
     if (!(number > this.#doneNumber && number <= this.#lastNumber)) return false;
+    this.#lastTicks = this.waitedTicks(now);
     let done = 0;
     for (const write of this.#outstanding) {
       if (write.number > number) break;

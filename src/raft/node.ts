@@ -126,6 +126,10 @@ export class RaftNode {
     return this.#core.leadership?.transferee ?? noMember;
   }
 
+  get appliedIndex(): LogIndex {
+    return this.#core.log.applied;
+  }
+
   /** Last index up to which the log is on this member's disk. */
   get durableIndex(): LogIndex {
     return this.#core.durability.index;
@@ -253,7 +257,7 @@ export class RaftNode {
     const core = this.#core;
     const { log, leadership, rounds } = core;
     if (!core.outbox.empty || log.hasTail || log.pendingSnapshot !== undefined) return true;
-    if (this.#committedLast() > log.handedOut || this.#hardStateDue()) return true;
+    if (this.#applicableLast() > log.handedOut || this.#hardStateDue()) return true;
     if (isRefilled(core)) return true;
     if (leadership === undefined) return false;
     if (leadership.appendsDue || leadership.heartbeatDue) return true;
@@ -300,7 +304,7 @@ export class RaftNode {
   /** A write and all earlier ones are on disk. */
   persisted({ write }: PersistMark): void {
     const core = this.#core;
-    if (!core.durability.complete(write)) return;
+    if (!core.durability.complete(write, core.now)) return;
     countOwnVote(core);
     if (core.leadership) onOwnPersisted(core, core.leadership);
   }
@@ -377,10 +381,25 @@ export class RaftNode {
     return LogIndex(Math.min(log.commit, durability.index));
   }
 
+  /**
+   * Committed entries are on the disks of a majority, so clients need not wait for a slow local
+   * disk. Once that disk stalls, applying waits, which bounds the changes held in memory.
+   */
+  #applicableLast(): LogIndex {
+    const core = this.#core;
+    const { log, durability } = core;
+    const appliesEarly =
+      durability.isSlow(core.now) &&
+      !core.diskStalls &&
+      !this.isRefilling &&
+      durability.index >= log.first - 1;
+    return appliesEarly ? log.commit : this.#committedLast();
+  }
+
   #takeCommitted(): readonly Entry[] {
     const core = this.#core;
     const bytesMax = core.config.committedBytesMax ?? committedBytesMaxDefault;
-    const committed = core.log.takeCommitted({ last: this.#committedLast(), bytesMax });
+    const committed = core.log.takeCommitted({ last: this.#applicableLast(), bytesMax });
     if (committed.length === 0) return committed;
     if (core.leadership) releaseUncommitted(core.leadership, committed);
     return committed;

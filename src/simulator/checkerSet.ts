@@ -112,6 +112,11 @@ export class CheckerSet {
     this.#committed.onSave(write.entries);
   }
 
+  onStoreWrite(id: MemberId, applier: Applier): void {
+    const { index, term } = applier.store.savedApplied;
+    this.#committed.checkStored(id, index, term);
+  }
+
   onSend(from: MemberId, to: MemberId, bytes: Uint8Array): void {
     this.#promises.onSend(from, to, bytes);
   }

@@ -168,6 +168,9 @@ export class SimCluster {
         odds: odds.disk,
         later: (delayUs, run) => member.later(delayUs, run),
         onSave: (write, log) => judges.onSave(id, write, log),
+        onStoreWrite: () => {
+          if (member.applier) judges.onStoreWrite(id, member.applier);
+        },
         mayHarm: () => this.#mayHarm(id),
         onDurable: () => judges.onDurable(id),
       },

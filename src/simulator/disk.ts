@@ -29,6 +29,8 @@ export interface DiskParts {
   readonly later: (delayUs: number, run: () => void) => void;
   /** A save was handed over; it can be read from `log`. */
   readonly onSave: (write: LogWrite, log: RaftLog) => void;
+  /** The store is given a batch. */
+  readonly onStoreWrite: () => void;
   /** So few others are harmed that the members can still help this one. */
   readonly mayHarm: () => boolean;
   /** What the disk holds for certain has changed. */
@@ -52,6 +54,7 @@ export class SimDisk {
   #storedUs = 0;
   /** Everything takes this many times longer. */
   slowness = 1;
+  #extraSyncUs = 0;
 
   constructor(parts: DiskParts, membership: Membership) {
     this.#parts = parts;
@@ -146,10 +149,21 @@ export class SimDisk {
     });
   }
 
+  /** Each sync of the log takes `us` longer. */
+  delaySyncs(us: number): void {
+    this.#extraSyncUs = us;
+  }
+
+  /** No further sync of the log completes during the next `us`. */
+  hang(us: number): void {
+    this.#syncedUs = Math.max(this.#syncedUs, this.#parts.queue.nowUs + us);
+  }
+
   heal(): void {
     this.#odds = { ...this.#odds, ...healed };
     this.#store.makeRoom();
     this.slowness = 1;
+    this.#extraSyncUs = 0;
   }
 
   #newStore(membership: Membership): LogStore {
@@ -167,7 +181,10 @@ export class SimDisk {
   /** Saves become durable in order. */
   #syncDelayUs(): number {
     const { nowUs } = this.#parts.queue;
-    this.#syncedUs = Math.max(this.#syncedUs, nowUs + this.#delayUs(this.#odds.syncUsMax));
+    this.#syncedUs = Math.max(
+      this.#syncedUs,
+      nowUs + this.#extraSyncUs + this.#delayUs(this.#odds.syncUsMax),
+    );
     return this.#syncedUs - nowUs;
   }
 
@@ -189,6 +206,7 @@ export class SimDisk {
       scan: (range, visit) => engine.scan(range, visit),
       submit: (batch, done) => {
         pass("store.submit");
+        this.#parts.onStoreWrite();
         const { random, sites, later } = this.#parts;
         if (random.oneIn(this.#odds.fail)) {
           sites.count("store.fail");

@@ -2,11 +2,13 @@
 import type { MemberId } from "../base/brand.ts";
 import type { Network } from "./network.ts";
 import { type FaultKind, faultKinds } from "./odds.ts";
+import { PartialFaults } from "./partialFaults.ts";
 import type { SimMember, World } from "./simMember.ts";
 import { crashSites, snapshotSites } from "./sites.ts";
 
 /** A member told to crash at a site does so within this many passages. */
 const passagesMax = 30;
+const slowSyncUsMax = 600_000;
 const slownessMax = 400;
 /** Longer than an election: what arrives is news of another time. */
 const slowLinkUsMax = 4_000_000;
@@ -20,6 +22,7 @@ const loopLifeUsMax = 400_000;
 const loopCrashesMax = 6;
 
 export class Faults {
+  readonly partial: PartialFaults;
   readonly #world: World;
   readonly #members: readonly SimMember[];
   readonly #network: Network;
@@ -49,6 +52,27 @@ export class Faults {
     slowDisk: (member) => this.#slowDown(member),
     fullDisk: (member) => member.disk.fill(),
     clock: (member) => this.#skew(member),
+    falseExit: (member) => {
+      const leader = this.#leader() ?? member;
+      this.partial.reportExit(leader);
+      if (this.#world.random.oneIn(2)) this.#split((each) => each === leader);
+    },
+    flapLeader: (member) => this.partial.flap(this.#leader() ?? member, this.#durationUs()),
+    dropLargeFrames: (member) => {
+      const direction = this.#world.random.oneIn(2) ? "inbound" : "outbound";
+      this.partial.dropLargeFrames(this.#leader() ?? member, direction);
+      this.#mendLater();
+    },
+    partitionFromLeader: (member) => {
+      this.partial.partition(this.#leader() ?? member, [member]);
+      this.#mendLater();
+    },
+    slowLeaderDisk: (member) => {
+      const { disk } = this.#leader() ?? member;
+      disk.delaySyncs(this.#upTo(slowSyncUsMax));
+      this.#undoLater(this.#durationUs(), () => disk.delaySyncs(0));
+    },
+    hangDisk: ({ disk }) => disk.hang(this.#upTo(this.#world.odds.faults.pauseUsMax)),
   };
   #running = true;
   #hasLeader = false;
@@ -57,6 +81,7 @@ export class Faults {
     this.#world = world;
     this.#members = members;
     this.#network = network;
+    this.partial = new PartialFaults(world, members, network);
     const { weights } = world.odds.faults;
     this.#lots = faultKinds.flatMap((kind) => Array.from({ length: weights[kind] }, () => kind));
   }
@@ -91,6 +116,7 @@ export class Faults {
     const { trace, sites } = this.#world;
     if (trace.on) trace.line("heal");
     this.#network.heal();
+    this.partial.end();
     for (const member of this.#members) {
       sites.disarm(member.id);
       member.disk.heal();
@@ -135,6 +161,8 @@ export class Faults {
   #crash(member: SimMember): void {
     if (!member.isUp) return;
     member.crash("fault");
+    // Peers notice the exit of a process, but not the failure of its machine.
+    if (this.#world.random.oneIn(2)) this.partial.reportExit(member);
     member.restartLater(this.#upTo(this.#world.odds.faults.downUsMax));
   }
 
@@ -234,8 +262,18 @@ export class Faults {
   }
 
   #mendLater(): void {
-    const us = this.#upTo(this.#world.odds.faults.cutUsMax);
-    this.#world.queue.after(us, () => this.#network.mend());
+    this.#undoLater(this.#durationUs(), () => this.#network.mend());
+  }
+
+  #durationUs(): number {
+    return this.#upTo(this.#world.odds.faults.cutUsMax);
+  }
+
+  /** Does nothing after `end`, when it could undo the fault of a scenario. */
+  #undoLater(us: number, undo: () => void): void {
+    this.#world.queue.after(us, () => {
+      if (this.#running) undo();
+    });
   }
 
   #slowDown({ disk }: SimMember): void {

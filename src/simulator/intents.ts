@@ -60,6 +60,10 @@ export class Intents {
     return { kind: "put", key: this.#key(), value: this.#value() };
   }
 
+  largePut(): Action {
+    return { kind: "put", key: this.#key(), value: this.#value().padEnd(largeValueBytes, ".") };
+  }
+
   /** What a client read, it may build upon. */
   learn(client: number, op: Operation): void {
     const { action, seen, revision } = op;

@@ -29,6 +29,8 @@ interface Lane {
   cut: boolean;
   /** Every frame takes so much longer; still in order. */
   slowUs: number;
+  /** Larger frames are lost. */
+  frameBytesMax: number;
   underWay: number;
   lastArrivalUs: number;
 }
@@ -46,7 +48,11 @@ export class Network {
     this.#odds = parts.odds;
     for (const from of ids) {
       const lanes = ids.map(
-        (to) => [to, { cut: false, slowUs: 0, underWay: 0, lastArrivalUs: 0 }] as const,
+        (to) =>
+          [
+            to,
+            { cut: false, slowUs: 0, frameBytesMax: Infinity, underWay: 0, lastArrivalUs: 0 },
+          ] as const,
       );
       this.#lanes.set(from, new Map(lanes));
     }
@@ -54,11 +60,14 @@ export class Network {
 
   /** The link of one life of a member. */
   linkOf(from: MemberId): PeerLink {
+    const send = (to: MemberId, bytes: Uint8Array): void => {
+      this.#parts.sites.pass(from, "link.send");
+      this.#send(from, to, bytes);
+    };
     return {
-      send: (to, bytes) => {
-        this.#parts.sites.pass(from, "link.send");
-        this.#send(from, to, bytes);
-      },
+      send,
+      // As on sockets, log entries do not share a frame with heartbeats.
+      sendLong: send,
       sendBulk: (to, bytes) => {
         this.#parts.sites.pass(from, "link.send");
         this.#send(from, to, copyBytes(bytes));
@@ -82,6 +91,18 @@ export class Network {
     if (lane !== undefined) lane.slowUs = us;
   }
 
+  /** Frames sent during the next `us` arrive after that time. */
+  stall(from: MemberId, to: MemberId, us: number): void {
+    const lane = this.#lanes.get(from)?.get(to);
+    if (lane === undefined) return;
+    lane.lastArrivalUs = Math.max(lane.lastArrivalUs, this.#parts.queue.nowUs + us);
+  }
+
+  limitFrames(from: MemberId, to: MemberId, bytesMax: number): void {
+    const lane = this.#lanes.get(from)?.get(to);
+    if (lane !== undefined) lane.frameBytesMax = bytesMax;
+  }
+
   isCut(from: MemberId, to: MemberId): boolean {
     return this.#lanes.get(from)?.get(to)?.cut === true;
   }
@@ -91,6 +112,7 @@ export class Network {
       for (const lane of lanes.values()) {
         lane.cut = false;
         lane.slowUs = 0;
+        lane.frameBytesMax = Infinity;
       }
     }
   }
@@ -108,6 +130,7 @@ export class Network {
     if (lane === undefined || lane.underWay >= underWayMax) return;
     if (trace.on) trace.line(`m${from} sends ${describeFrame(from, to, bytes)}`);
     if (lane.cut) sites.count("network.cut");
+    else if (bytes.length > lane.frameBytesMax) sites.count("network.tooLarge");
     else if (random.oneIn(this.#odds.loss)) sites.count("network.loss");
     else {
       if (random.oneIn(this.#odds.double)) {

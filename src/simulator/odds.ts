@@ -1,5 +1,6 @@
 // Everything that one seed decides beforehand: size, network, disks, faults and load.
 import type { Prng } from "../base/prng.ts";
+import { type ScenarioName, scenarioNames } from "./scenarios.ts";
 
 /** Parts of 1000 by which clocks may differ where leases answer reads: two ticks of eight allow for more. */
 const leaseDriftMax = 10;
@@ -8,6 +9,8 @@ const leaseDriftMax = 10;
 export interface Odds {
   readonly members: number;
   readonly faultsUs: number;
+  /** The single fault that follows once the cluster has healed. */
+  readonly scenario: ScenarioName;
   readonly network: NetworkOdds;
   readonly disk: DiskOdds;
   readonly faults: FaultOdds;
@@ -110,6 +113,12 @@ export const faultKinds = [
   "slowDisk",
   "fullDisk",
   "clock",
+  "falseExit",
+  "flapLeader",
+  "dropLargeFrames",
+  "partitionFromLeader",
+  "slowLeaderDisk",
+  "hangDisk",
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -201,6 +210,7 @@ function drawAll(random: Prng): Odds {
       watchClients: pick(0, 1, 2, 3),
       readUsMax: pick(1_000, 50_000, 700_000),
     },
+    scenario: scenarioNames[random.integer(scenarioNames.length)] ?? "leaderExits",
     driftMax: pick(0, 10, 150),
     recentBytesMax: pick(0, 2_000, 16 << 20),
     longDeleteKeysMin: pick(1, 2, 2_048),
@@ -252,13 +262,19 @@ function drawWeights(random: Prng): Readonly<Record<FaultKind, number>> {
     slowDisk: draw(),
     fullDisk: random.integer(2),
     clock: random.integer(2),
+    falseExit: random.integer(2),
+    flapLeader: random.integer(2),
+    dropLargeFrames: random.integer(2),
+    partitionFromLeader: random.integer(2),
+    slowLeaderDisk: random.integer(2),
+    hangDisk: random.integer(2),
   };
 }
 
 /** One line per group, for a failing seed. */
 export function describeOdds(odds: Odds): readonly string[] {
   return Object.entries(odds).map(([name, value]) =>
-    typeof value === "number" ? `${name} ${value}` : `${name} ${describeGroup(value)}`,
+    typeof value !== "object" ? `${name} ${value}` : `${name} ${describeGroup(value)}`,
   );
 }
 

@@ -1,5 +1,6 @@
 // One seed from beginning to end: faults and load, then healing, then the last checks.
 import { Prng } from "../base/prng.ts";
+import { checkAvailability } from "./checkers/availability.ts";
 import { checkProgress } from "./checkers/progress.ts";
 import { SimCluster } from "./cluster.ts";
 import type { Doubles } from "./doubles.ts";
@@ -49,6 +50,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): Verdict {
     cluster.run(odds.faultsUs);
     cluster.heal();
     checkProgress(cluster);
+    checkAvailability(cluster, random);
     cluster.judges.finish();
     const { operations, keys } = cluster.workload;
     checkRegisters(operations, keys, (op) => cluster.judges.writes.revisionOf(op));

@@ -2,6 +2,7 @@
 // at its n-th passage of one, in the middle of whatever it is doing there.
 import type { MemberId } from "../base/brand.ts";
 import { faultKinds } from "./odds.ts";
+import { scenarioNames } from "./scenarios.ts";
 
 /** Steps of a member between which it may die. */
 export const crashSites = [
@@ -33,6 +34,7 @@ const otherSites = [
   "network.double",
   "network.loss",
   "network.reorder",
+  "network.tooLarge",
   "disk.stall",
   "disk.fail",
   "disk.flip",
@@ -75,6 +77,7 @@ const otherSites = [
 export const allSites: readonly string[] = [
   ...crashSites.map((site) => `crash at ${site}`),
   ...faultKinds,
+  ...scenarioNames.map((name) => `scenario.${name}`),
   ...otherSites,
 ];
 

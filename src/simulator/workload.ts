@@ -74,8 +74,9 @@ export class Workload {
   }
 
   /** One put at one member, by nobody in particular. */
-  probe(member: SimMember, onEnd: (state: OperationState) => void): void {
-    this.#issue({ client: prober, action: this.#intents.put(), member, onEnd });
+  probe(member: SimMember, onEnd: (state: OperationState) => void, { isLarge = false } = {}): void {
+    const action = isLarge ? this.#intents.largePut() : this.#intents.put();
+    this.#issue({ client: prober, action, member, onEnd });
   }
 
   #think(client: Client): void {

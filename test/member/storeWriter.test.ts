@@ -9,6 +9,8 @@ function writer(wakeIn?: () => void) {
   const state = {
     nowMs: 1000,
     rows: 0,
+    appliedIndex: 0,
+    durableIndex: 0,
     bytes: 0,
     isAhead: false,
     done: (_error?: Error): void => {},
@@ -19,6 +21,7 @@ function writer(wakeIn?: () => void) {
     },
   } as Pick<Engine, "submit"> as Engine;
   const writer = new StoreWriter({
+    log: state,
     clock: { nowMs: () => state.nowMs },
     engine,
     source: {
@@ -52,6 +55,20 @@ function writer(wakeIn?: () => void) {
   };
   return { state, writer, leavesAfter };
 }
+
+test("a batch waits until the log holds its entries, but not for later ones", () => {
+  const { state, writer: store, leavesAfter } = writer();
+  state.appliedIndex = 5;
+  state.durableIndex = 4;
+  leavesAfter(4_000);
+  state.done();
+  assert.deepEqual([store.written, store.isIdle], [0, false]);
+  state.appliedIndex = 9;
+  state.durableIndex = 5;
+  store.turn();
+  state.done();
+  assert.equal(store.written, 1);
+});
 
 test("few rows wait 200 ms, two thousand 40, four thousand not at all", () => {
   const { state, leavesAfter } = writer();
@@ -122,6 +139,7 @@ test("a batch for which the disk has no room is tried again until it has", () =>
       void submitted.push({ batch, done }),
   } as Pick<Engine, "submit"> as Engine;
   const writer = new StoreWriter({
+    log: { appliedIndex: 0, durableIndex: 0 },
     clock: { nowMs: () => state.nowMs },
     engine,
     source: {

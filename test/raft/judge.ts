@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { LogIndex, type MemberId, type Term } from "../../src/base/brand.ts";
 import { changed, decodeChange } from "../../src/raft/membership.ts";
+import { areQuorum } from "../../src/raft/quorum.ts";
 import type { Ready } from "../../src/raft/ready.ts";
 import { type Entry, EntryKind, type Membership } from "../../src/raft/types.ts";
 import type { TestMember } from "./testMember.ts";
@@ -83,8 +84,10 @@ export class Judge {
     const before = this.#applied.get(id) ?? 0;
     assert.equal(entry.index, before + 1, `${id} applies out of order`);
     this.#applied.set(id, entry.index);
-    assert.equal(log.durableTerm(entry.index), entry.term, `${id} applies what its disk lacks`);
     const known = this.#committed[entry.index - 1];
+    if (entry.index <= member.node.durableIndex)
+      assert.equal(log.durableTerm(entry.index), entry.term, `${id} may store what its disk lacks`);
+    else if (!known) assert.ok(this.#isOnQuorum(entry), `${id} applies what no quorum has on disk`);
     if (known) {
       assert.equal(entry.term, known.entry.term, `${id} applies another ${entry.index}`);
       assert.deepEqual(entry.data, known.entry.data, `${id} applies another ${entry.index}`);
@@ -92,6 +95,13 @@ export class Judge {
     }
     assert.equal(this.#committed.length, entry.index - 1, "commits have no gaps");
     this.#committed.push({ entry, membership: this.#membershipAfter(entry, member) });
+  }
+
+  /** By the membership of any member, since the one that committed the entry is not known. */
+  #isOnQuorum({ index, term }: Entry): boolean {
+    const members = [...this.#members.values()];
+    const ids = members.filter(({ log }) => log.durableTerm(index) === term).map(({ id }) => id);
+    return members.some(({ node }) => areQuorum(ids, node.latestMembership));
   }
 
   #membershipAfter(entry: Entry, member: TestMember): Membership {

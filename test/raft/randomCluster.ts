@@ -105,6 +105,7 @@ export class RandomCluster {
     else if (kind < 90) this.#proposeSomewhere();
     else if (kind < 94) this.#readSomewhere();
     else if (random.oneIn(8)) this.#transferSomewhere();
+    else if (random.oneIn(7)) this.#reportLeaderGone();
     if (random.oneIn(crash)) this.#crashOne();
     if (random.oneIn(partition)) this.#repartition();
     if (random.oneIn(change)) this.#changeMembership();
@@ -200,6 +201,13 @@ export class RandomCluster {
     // A follower that is told to campaign outruns leases, which stop for the rest of the term.
     if (from.node.transferLeadership(to.id)) this.#trace.push(`${from.id} transfers to ${to.id}`);
     this.#pump(from);
+  }
+
+  #reportLeaderGone(): void {
+    const member = this.#anyMember();
+    this.#trace.push(`${member.id} believes that its leader has exited`);
+    member.node.reportGone(member.node.leader);
+    this.#pump(member);
   }
 
   #crashOne(): void {

@@ -103,6 +103,7 @@ export class StoreMaintenance {
       clock,
       engine: home.engine,
       source: this.#parts.applier(),
+      log: this.#parts.raft,
       onDone: (error, batch) => (error === undefined ? this.#onWritten(batch) : fail(error)),
       flushSec: this.#parts.tally.storeFlushSec,
       wakeIn: requestTurnIn,

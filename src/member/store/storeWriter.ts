@@ -37,6 +37,12 @@ export interface ChangeSource {
   batchWritten(): void;
 }
 
+/** A member could not restart from a store that is ahead of the log on its disk. */
+interface LogPosition {
+  readonly appliedIndex: number;
+  readonly durableIndex: number;
+}
+
 export class StoreWriter {
   readonly #clock: Clock;
   readonly #engine: Engine;
@@ -53,11 +59,15 @@ export class StoreWriter {
   /** The disk had no room for it. */
   #waiting: EngineBatch | undefined;
   #isUnderWay = false;
+  readonly #log: LogPosition;
+  /** A batch that waits until the log is durable up to `index`. */
+  #held: { readonly batch: EngineBatch; readonly index: number } | undefined;
 
   constructor(parts: {
     clock: Clock;
     engine: Engine;
     source: ChangeSource;
+    log: LogPosition;
     /** Called when the engine has completed the batch or failed. */
     onDone: (error: Error | undefined, batch: EngineBatch) => void;
     /** Records the duration of each batch. */
@@ -70,6 +80,7 @@ export class StoreWriter {
     this.#clock = parts.clock;
     this.#engine = parts.engine;
     this.#source = parts.source;
+    this.#log = parts.log;
     this.#onDone = parts.onDone;
     this.#lastFlushMs = parts.clock.nowMs();
   }
@@ -97,6 +108,7 @@ export class StoreWriter {
   /** Called once per turn and per tick. */
   turn(): void {
     if (this.#waiting !== undefined) this.#tryAgain(this.#waiting);
+    this.#submitHeld();
     // One batch at a time.
     if (this.#isBusy) return;
     const nowMs = this.#clock.nowMs();
@@ -115,7 +127,15 @@ export class StoreWriter {
     if (batch === undefined) return;
     this.#taken++;
     this.#lastBytes = this.#source.unflushedBytes;
-    this.#submit(batch, nowMs);
+    this.#held = { batch, index: this.#log.appliedIndex };
+    this.#submitHeld();
+  }
+
+  #submitHeld(): void {
+    const held = this.#held;
+    if (held === undefined || held.index > this.#log.durableIndex) return;
+    this.#held = undefined;
+    this.#submit(held.batch, this.#clock.nowMs());
   }
 
   /** Not while later changes pile up behind the deletion. */

@@ -24,7 +24,7 @@ interface Unsaved {
 }
 
 export interface PumpHooks {
-  /** Receives committed entries in order, each exactly once. They are durable on this member. */
+  /** Receives committed entries in order, each exactly once. */
   apply(entries: readonly Entry[]): void;
   onReads(ready: Ready): void;
   /**

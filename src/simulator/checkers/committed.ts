@@ -83,7 +83,6 @@ export class Committed {
     life.led = role === "leader" ? term : 0;
     if (applied > commit)
       throw new Violation(name, `m${id} applied ${applied}, committed ${commit}`);
-    this.#checkApplied(id, applied, log.term(applied));
     const { seen } = life;
     if (commit < seen)
       throw new Violation(name, `m${id} went from commit ${seen} back to ${commit}`);
@@ -124,11 +123,11 @@ export class Committed {
     return true;
   }
 
-  /** A store that is ahead of the log on disk could not be gone on from. */
-  #checkApplied(id: MemberId, applied: LogIndex, term: Term | undefined): void {
-    const isKept = term === undefined || this.#disks.get(id)?.holds(applied, term) === true;
+  /** A member could not restart from a store that is ahead of the log on its disk. */
+  checkStored(id: MemberId, applied: LogIndex, term: Term): void {
+    const isKept = this.#disks.get(id)?.holds(applied, term) === true;
     if (!isKept) {
-      throw new Violation(name, `m${id} applied ${applied}@${term} before its disk held it`);
+      throw new Violation(name, `m${id} stored ${applied}@${term} before its log held it`);
     }
   }
 

@@ -71,6 +71,17 @@ export function checkProgress(cluster: SimCluster): void {
   }
 }
 
+/** Runs until all requests have ended and all members have applied the same entries. */
+export function checkConverges(cluster: SimCluster): void {
+  const { workload, members } = cluster;
+  waitFor(
+    cluster,
+    requestsEndUs,
+    () => workload.openCount === 0 && haveAppliedAlike(members),
+    () => "the members do not converge",
+  );
+}
+
 function checkLeasesEnd(cluster: SimCluster): void {
   const { judges, members } = cluster;
   const livingKeys = (): readonly string[] => [

@@ -1,4 +1,5 @@
 // The list, in the order of the table.
+import { failoverMutants } from "./failover.ts";
 import { memberMutants } from "./member.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
@@ -10,6 +11,7 @@ import { watchMutants } from "./watch.ts";
 
 export const allMutants: readonly Mutant[] = [
   ...raftMutants,
+  ...failoverMutants,
   ...membershipMutants,
   ...memberMutants,
   ...storeMutants,

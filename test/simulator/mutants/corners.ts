@@ -3,7 +3,7 @@ import type { Focus } from "../../../src/simulator/focus.ts";
 import { type FaultKind, faultKinds } from "../../../src/simulator/odds.ts";
 
 /** No other faults than these. */
-const only = (weights: Partial<Record<FaultKind, number>>): Record<FaultKind, number> => ({
+export const only = (weights: Partial<Record<FaultKind, number>>): Record<FaultKind, number> => ({
   ...(Object.fromEntries(faultKinds.map((kind) => [kind, 0])) as Record<FaultKind, number>),
   ...weights,
 });

@@ -154,11 +154,11 @@ const replication: readonly Mutant[] = [
     focus: { members: 1 },
   },
   {
-    name: "committed entries are applied before they are on disk",
+    name: "the store is written before its entries are in the log",
     trap: "own",
-    file: "src/raft/node.ts",
-    find: `    return LogIndex(Math.min(log.commit, durability.index));\n  }\n\n  #takeCommitted`,
-    replace: `    return LogIndex(Math.max(log.commit, durability.index * 0));\n  }\n\n  #takeCommitted`,
+    file: "src/member/store/storeWriter.ts",
+    find: " || held.index > this.#log.durableIndex",
+    replace: "",
   },
   {
     name: "a cut end of the log still counts as on disk",

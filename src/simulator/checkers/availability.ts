@@ -1,0 +1,66 @@
+// Injects one fault into the healed cluster. Liveness: a healthy majority commits within the
+// scenario's bound. Churn: there are no more elections than the fault requires.
+import type { Prng } from "../../base/prng.ts";
+import type { SimCluster } from "../cluster.ts";
+import { type Scenario, scenarios } from "../scenarios.ts";
+import type { SimMember } from "../simMember.ts";
+import { check } from "../violation.ts";
+import { checkConverges } from "./progress.ts";
+
+/** Not a multiple of the tick, so that writes meet all of its phases. */
+const writeGapUs = 130_000;
+const normalLatencyUs = 50_000;
+/** Observation after the recovery is due, and in total if there is no healthy majority. */
+const afterRecoveryUs = 1_500_000;
+const observeUs = 7_000_000;
+/** Time for measurements of earlier faults to be discarded. */
+const settleUs = 3_000_000;
+
+export function checkAvailability(cluster: SimCluster, random: Prng): void {
+  const { members, odds, faults, queue } = cluster;
+  const scenario: Scenario = scenarios[odds.scenario];
+  if (cluster.judges.membership.voters.length < 3 || scenario.requires?.(odds) === false) return;
+  for (const { clock } of members) clock.setRate(1);
+  cluster.run(settleUs + random.integer(writeGapUs));
+  const leader = members.find(({ member }) => member?.status().role === "leader");
+  const followers = members.filter((each) => each !== leader && !each.member?.isLearner);
+  const follower = followers[random.integer(followers.length)];
+  check(leader !== undefined && follower !== undefined, "liveness", () => "there is no leader");
+  const roles = { leader, follower };
+  const { recoveryMs, unavailable, largeWrites, elections } = scenario;
+  const serving = members.filter((each) => each !== (unavailable && roles[unavailable]));
+  const termBefore = highestTerm(members);
+
+  cluster.sites.count(`scenario.${odds.scenario}`);
+  scenario.inject({ ...roles, faults: faults.partial, all: members });
+  if (largeWrites) cluster.workload.probe(roles[largeWrites], () => {}, { isLarge: true });
+  const recoveredUs = queue.nowUs + 1_000 * (recoveryMs ?? Number.POSITIVE_INFINITY);
+  const endUs = recoveryMs === undefined ? queue.nowUs + observeUs : recoveredUs + afterRecoveryUs;
+  for (let i = 0; queue.nowUs < endUs; i++) {
+    write(cluster, serving[i % serving.length] ?? leader, recoveredUs);
+    cluster.run(writeGapUs);
+  }
+
+  const held = highestTerm(members) - termBefore;
+  const describe = (): string => `${odds.scenario}: ${held} elections, expected ${elections}`;
+  check(held <= elections, "churn", describe);
+  check(held >= elections, "liveness", describe);
+  faults.end();
+  checkConverges(cluster);
+}
+
+/** A write may be rejected before `recoveredUs`, but must not remain open after it. */
+function write(cluster: SimCluster, member: SimMember, recoveredUs: number): void {
+  const { queue, workload, odds } = cluster;
+  let isSettled = false;
+  workload.probe(member, (state) => {
+    isSettled = state === "done" || queue.nowUs < recoveredUs;
+  });
+  if (!Number.isFinite(recoveredUs)) return;
+  queue.after(Math.max(normalLatencyUs, recoveredUs - queue.nowUs), () =>
+    check(isSettled, "liveness", () => `${odds.scenario}: a write at m${member.id} is overdue`),
+  );
+}
+
+const highestTerm = (members: readonly SimMember[]): number =>
+  Math.max(...members.map(({ member }) => member?.term ?? 0));

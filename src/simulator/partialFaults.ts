@@ -1,0 +1,89 @@
+// Faults that degrade a member or its links without stopping it, and reports of exited processes.
+import type { Network } from "./network.ts";
+import type { SimMember, World } from "./simMember.ts";
+
+const packetBytesMax = 1_400;
+const flapUs = 500_000;
+/** From the exit of a process until a peer has evidence of it. */
+const evidenceUsMax = 100_000;
+
+export class PartialFaults {
+  readonly #world: World;
+  readonly #members: readonly SimMember[];
+  readonly #network: Network;
+  /** Incremented to end the repeating faults. */
+  #generation = 0;
+
+  constructor(world: World, members: readonly SimMember[], network: Network) {
+    this.#world = world;
+    this.#members = members;
+    this.#network = network;
+  }
+
+  end(): void {
+    this.#generation++;
+  }
+
+  /** The observers conclude that the process of `member` has exited, whether or not it has. */
+  reportExit(member: SimMember, observers = this.#peersOf(member)): void {
+    for (const observer of observers) {
+      observer.later(this.#world.random.integer(evidenceUsMax), () =>
+        observer.handle({ kind: "peerGone", peer: member.id }),
+      );
+    }
+  }
+
+  partition(member: SimMember, peers = this.#peersOf(member)): void {
+    for (const { id } of peers) {
+      this.#network.cut(member.id, id);
+      this.#network.cut(id, member.id);
+    }
+  }
+
+  delay(member: SimMember, oneWayUs: number): void {
+    for (const { id } of this.#peersOf(member)) {
+      this.#network.slow(member.id, id, oneWayUs);
+      this.#network.slow(id, member.id, oneWayUs);
+    }
+  }
+
+  dropLargeFrames(member: SimMember, direction: "outbound" | "inbound"): void {
+    for (const { id } of this.#peersOf(member)) {
+      if (direction === "outbound") this.#network.limitFrames(member.id, id, packetBytesMax);
+      else this.#network.limitFrames(id, member.id, packetBytesMax);
+    }
+  }
+
+  /** The member's links are down for half of each second. Frames arrive afterwards, as with TCP. */
+  flap(member: SimMember, forUs = Number.POSITIVE_INFINITY): void {
+    this.#repeat(forUs, () => {
+      for (const { id } of this.#peersOf(member)) {
+        this.#network.stall(member.id, id, flapUs);
+        this.#network.stall(id, member.id, flapUs);
+      }
+      return 2 * flapUs;
+    });
+  }
+
+  /** The member's event loop runs only briefly between long pauses. */
+  overload(member: SimMember): void {
+    this.#repeat(Number.POSITIVE_INFINITY, () => {
+      const us = 50_000 + this.#world.random.integer(250_000);
+      member.pause(us);
+      return us + this.#world.odds.turnUsMax + 1;
+    });
+  }
+
+  /** @param act returns the time until its next call. */
+  #repeat(forUs: number, act: () => number): void {
+    const generation = this.#generation;
+    const us = act();
+    this.#world.queue.after(us, () => {
+      if (generation === this.#generation && us < forUs) this.#repeat(forUs - us, act);
+    });
+  }
+
+  #peersOf(member: SimMember): readonly SimMember[] {
+    return this.#members.filter((each) => each !== member);
+  }
+}

@@ -1,0 +1,147 @@
+// Single faults in an otherwise healthy cluster, each with the recovery that it must have.
+import type { Odds } from "./odds.ts";
+import type { PartialFaults } from "./partialFaults.ts";
+import type { SimMember } from "./simMember.ts";
+
+export interface ScenarioContext {
+  readonly faults: PartialFaults;
+  readonly leader: SimMember;
+  readonly follower: SimMember;
+  readonly all: readonly SimMember[];
+}
+
+export interface Scenario {
+  readonly inject: (context: ScenarioContext) => void;
+  /** The exact number of new terms. */
+  readonly elections: 0 | 1;
+  /** From then on, writes have normal latency. Missing: there is no healthy majority. */
+  readonly recoveryMs?: number;
+  /** The member that need not serve its clients. */
+  readonly unavailable?: "leader" | "follower";
+  readonly largeWrites?: "leader" | "follower";
+  readonly requires?: (odds: Odds) => boolean;
+}
+
+const slowSyncUs = 300_000;
+const hangUs = 4_000_000;
+const slowLinkUs = 100_000;
+
+/** An inline sync takes no virtual time. */
+const hasTimedDisk = ({ disk }: Odds): boolean => disk.log !== "inline";
+const replaced = { elections: 1, unavailable: "leader" } as const;
+
+export const scenarios = {
+  leaderExits: {
+    ...replaced,
+    recoveryMs: 500,
+    requires: ({ leaseReads }) => leaseReads === 0,
+    inject: ({ faults, leader }) => {
+      leader.crash("scenario");
+      faults.reportExit(leader);
+    },
+  },
+  leaderUnreachable: {
+    ...replaced,
+    recoveryMs: 1_200,
+    inject: ({ faults, leader }) => faults.partition(leader),
+  },
+  leaderCannotSendLargeFrames: {
+    ...replaced,
+    recoveryMs: 4_000,
+    largeWrites: "leader",
+    inject: ({ faults, leader }) => faults.dropLargeFrames(leader, "outbound"),
+  },
+  leaderCannotReceiveLargeFrames: {
+    ...replaced,
+    recoveryMs: 4_000,
+    largeWrites: "follower",
+    inject: ({ faults, leader }) => faults.dropLargeFrames(leader, "inbound"),
+  },
+  leaderLinksFlap: {
+    ...replaced,
+    recoveryMs: 10_000,
+    inject: ({ faults, leader }) => faults.flap(leader),
+  },
+  leaderLinksSlow: {
+    ...replaced,
+    recoveryMs: 10_000,
+    inject: ({ faults, leader }) => faults.delay(leader, slowLinkUs),
+  },
+  leaderDiskSlow: {
+    elections: 1,
+    recoveryMs: 5_000,
+    requires: hasTimedDisk,
+    inject: ({ leader }) => leader.disk.delaySyncs(slowSyncUs),
+  },
+  leaderDiskHangs: {
+    ...replaced,
+    recoveryMs: 2_000,
+    requires: hasTimedDisk,
+    inject: ({ leader }) => leader.disk.hang(hangUs),
+  },
+  leaderDiskStallsOnce: {
+    elections: 0,
+    recoveryMs: 1_000,
+    requires: hasTimedDisk,
+    inject: ({ leader }) => leader.disk.hang(700_000),
+  },
+  leaderLinksFlapTwice: {
+    elections: 0,
+    recoveryMs: 4_000,
+    inject: ({ faults, leader }) => faults.flap(leader, 2_000_000),
+  },
+  followerDiskHangs: {
+    elections: 0,
+    recoveryMs: 0,
+    unavailable: "follower",
+    requires: hasTimedDisk,
+    inject: ({ follower }) => follower.disk.hang(hangUs),
+  },
+  followerPartitionedFromLeader: {
+    elections: 0,
+    recoveryMs: 3_000,
+    unavailable: "follower",
+    inject: ({ faults, leader, follower }) => faults.partition(leader, [follower]),
+  },
+  falseExitAtOneFollower: {
+    elections: 0,
+    recoveryMs: 300,
+    inject: ({ faults, leader, follower }) => faults.reportExit(leader, [follower]),
+  },
+  allDisksSlow: {
+    elections: 0,
+    requires: hasTimedDisk,
+    inject: ({ all }) => {
+      for (const { disk } of all) disk.delaySyncs(slowSyncUs);
+    },
+  },
+  allLinksSlow: {
+    elections: 0,
+    inject: ({ faults, all }) => {
+      for (const member of all) faults.delay(member, slowLinkUs);
+    },
+  },
+  allLinksFlap: {
+    elections: 0,
+    inject: ({ faults, all }) => {
+      for (const member of all) faults.flap(member);
+    },
+  },
+  allLinksDropLargeFrames: {
+    elections: 0,
+    largeWrites: "leader",
+    inject: ({ faults, all }) => {
+      for (const member of all) faults.dropLargeFrames(member, "outbound");
+    },
+  },
+  allOverloaded: {
+    elections: 0,
+    inject: ({ faults, all }) => {
+      for (const member of all) faults.overload(member);
+    },
+  },
+  leaderOverloaded: { elections: 0, inject: ({ faults, leader }) => faults.overload(leader) },
+} as const satisfies Record<string, Scenario>;
+
+export type ScenarioName = keyof typeof scenarios;
+export const scenarioNames = Object.keys(scenarios) as readonly ScenarioName[];
