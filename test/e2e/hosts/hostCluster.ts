@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
-import { Child } from "../../../bench/harness/child.ts";
+import { Child, type Environment } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { serverEntry } from "../../support/paths.ts";
@@ -48,12 +48,14 @@ export class HostCluster implements Reachable, AsyncDisposable {
   readonly names: readonly string[];
   readonly #site: Site;
   readonly #timing: HostTiming;
+  readonly #environment: (host: number) => Environment;
   readonly #folder = tempDir();
   readonly #hosts: readonly Host[];
   /** Lives of all processes. */
   starts = 0;
 
-  constructor(site: Site, timing: HostTiming) {
+  constructor(site: Site, timing: HostTiming, environment = (_host: number): Environment => ({})) {
+    this.#environment = environment;
     this.#site = site;
     this.#timing = timing;
     this.#hosts = Array.from({ length: site.count }, (_, i) => {
@@ -172,6 +174,14 @@ export class HostCluster implements Reachable, AsyncDisposable {
     return count > 0 ? host : 0;
   }
 
+  /** Whether the member on this host considers itself the leader. */
+  async leads(host: number): Promise<boolean> {
+    const response = await this.call(host, "/etcdserverpb.Maintenance/Status", Buffer.alloc(0));
+    if (response.kind !== "ok") return false;
+    const { header, leader } = decodeMessage("StatusResponse", response.message);
+    return `${leader}` === `${fieldsOf(header).member_id}`;
+  }
+
   async members(): Promise<readonly HostMember[]> {
     const request = encodeMessage("MemberListRequest", { linearizable: true });
     const answer = decodeMessage("MemberListResponse", await this.change("MemberList", request));
@@ -190,7 +200,7 @@ export class HostCluster implements Reachable, AsyncDisposable {
     for (let i = 0; ; i++) {
       const hosts = this.inhabited;
       const host = hosts[i % hosts.length] ?? 0;
-      const answer = await this.#call(host, `/etcdserverpb.Cluster/${method}`, request);
+      const answer = await this.call(host, `/etcdserverpb.Cluster/${method}`, request);
       if (answer.kind === "ok") return answer.message;
       const isRefused = answer.kind === "refused";
       // Asked again, because an answer was lost on the way.
@@ -245,18 +255,18 @@ export class HostCluster implements Reachable, AsyncDisposable {
       "--election-timeout",
       `${this.#timing.electionMs}`,
     ]);
-    return new Child({ command, args });
+    return new Child({ command, args, env: this.#environment(host) });
   }
 
   async #leaderAt(host: number): Promise<bigint> {
     if (!this.isRunning(host) || this.#of(host).isStopped) return 0n;
     const path = "/etcdserverpb.Maintenance/Status";
-    const answer = await this.#call(host, path, encodeMessage("StatusRequest", {}));
+    const answer = await this.call(host, path, encodeMessage("StatusRequest", {}));
     if (answer.kind !== "ok") return 0n;
     return BigInt(`${decodeMessage("StatusResponse", answer.message).leader ?? 0}`);
   }
 
-  async #call(host: number, path: string, message: Uint8Array): ReturnType<GrpcSession["call"]> {
+  async call(host: number, path: string, message: Uint8Array): ReturnType<GrpcSession["call"]> {
     const session = new GrpcSession(this.#site.endpoint(host));
     try {
       return await session.call(path, message, callMsMax);

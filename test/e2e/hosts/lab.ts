@@ -28,7 +28,7 @@ export function noLabReason(): string | false {
 }
 
 /** Programs for the socket filter machine; see `man bpf` for the numbers. */
-const op = { load: 32, isEqual: 21, isAtLeast: 53, end: 6 } as const;
+const op = { load: 32, loadByte: 48, loadLength: 128, isEqual: 21, isAtLeast: 53, end: 6 } as const;
 /** Where the destination lies in an IPv4 frame. */
 const destinationOffset = 30;
 /** The machine's own random number. */
@@ -36,7 +36,17 @@ const randomOffset = 0xfffff038;
 const drop = 2;
 const goOn = 0xffffffff;
 
+/** Two instructions for each kind of packet; they skip the following one for any other packet. */
+const packetTests = {
+  /** More than 1,400 bytes after the Ethernet header. */
+  large: [`${op.loadLength} 0 0 0`, `${op.isAtLeast} 0 1 1415`],
+  /** The TCP flags request a new connection. */
+  syn: [`${op.loadByte} 0 0 47`, `${op.isEqual} 0 1 2`],
+} as const;
+type PacketKind = keyof typeof packetTests;
+
 interface Harm {
+  dropped: { readonly kind: PacketKind; readonly to: number }[];
   /** Hosts that what this one says does not reach. */
   readonly mutedTo: Set<number>;
   lossPercent: number;
@@ -94,6 +104,12 @@ export class Lab implements Site {
     await this.#apply(from);
   }
 
+  /** Drops one kind of packet in one direction. */
+  async drop(kind: PacketKind, from: number, to: number): Promise<void> {
+    this.#of(from).dropped.push({ kind, to });
+    await this.#apply(from);
+  }
+
   async lose(from: number, percent: number): Promise<void> {
     this.#of(from).lossPercent = percent;
     await this.#apply(from);
@@ -113,6 +129,7 @@ export class Lab implements Site {
     for (const [host, harm] of this.#harm) {
       harm.mutedTo.clear();
       harm.lossPercent = 0;
+      harm.dropped = [];
       await this.#apply(host);
       if (this.#hasNetem === true) {
         await run("tc", ["qdisc", "del", "dev", this.#veth(host), "root"]).catch(() => {});
@@ -163,7 +180,7 @@ export class Lab implements Site {
         ["-n", namespace],
       );
       await run("tc", ["qdisc", "add", "dev", veth, "clsact"]);
-      this.#harm.set(host, { mutedTo: new Set(), lossPercent: 0 });
+      this.#harm.set(host, { dropped: [], mutedTo: new Set(), lossPercent: 0 });
     }
   }
 
@@ -189,13 +206,18 @@ export class Lab implements Site {
 
 /** @returns undefined when there is nothing to drop. */
 function filter(
-  { mutedTo, lossPercent }: Harm,
+  { dropped, mutedTo, lossPercent }: Harm,
   addressOf: (host: number) => string,
 ): string | undefined {
   const lines: string[] = [];
   for (const to of mutedTo) {
     lines.push(`${op.load} 0 0 ${destinationOffset}`);
     lines.push(`${op.isEqual} 0 1 ${numberOf(addressOf(to))}`, `${op.end} 0 0 ${drop}`);
+  }
+  for (const { kind, to } of dropped) {
+    lines.push(`${op.load} 0 0 ${destinationOffset}`);
+    lines.push(`${op.isEqual} 0 3 ${numberOf(addressOf(to))}`);
+    lines.push(...packetTests[kind], `${op.end} 0 0 ${drop}`);
   }
   if (lossPercent > 0) {
     const from = Math.round(2 ** 32 * (1 - lossPercent / 100));
