@@ -68,7 +68,7 @@ export class PartialFaults {
   /** The member's event loop runs only briefly between long pauses. */
   overload(member: SimMember): void {
     this.#repeat(Number.POSITIVE_INFINITY, () => {
-      const us = 50_000 + this.#world.random.integer(250_000);
+      const us = 50_000 + this.#world.random.integer(150_000);
       member.pause(us);
       return us + this.#world.odds.turnUsMax + 1;
     });

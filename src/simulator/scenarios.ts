@@ -33,7 +33,7 @@ const replaced = { elections: 1, unavailable: "leader" } as const;
 export const scenarios = {
   leaderExits: {
     ...replaced,
-    recoveryMs: 500,
+    recoveryMs: 250,
     requires: ({ leaseReads }) => leaseReads === 0,
     inject: ({ faults, leader }) => {
       leader.crash("scenario");

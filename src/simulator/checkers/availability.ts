@@ -12,7 +12,7 @@ const writeGapUs = 130_000;
 const normalLatencyUs = 50_000;
 /** Observation after the recovery is due, and in total if there is no healthy majority. */
 const afterRecoveryUs = 1_500_000;
-const observeUs = 7_000_000;
+const observeUs = 9_000_000;
 /** Time for measurements of earlier faults to be discarded. */
 const settleUs = 3_000_000;
 
@@ -20,7 +20,11 @@ export function checkAvailability(cluster: SimCluster, random: Prng): void {
   const { members, odds, faults, queue } = cluster;
   const scenario: Scenario = scenarios[odds.scenario];
   if (cluster.judges.membership.voters.length < 3 || scenario.requires?.(odds) === false) return;
-  for (const { clock } of members) clock.setRate(1);
+  for (const member of members) {
+    member.clock.setRate(1);
+    // Members that started together would otherwise tick together.
+    member.pause(random.integer(2 * writeGapUs));
+  }
   cluster.run(settleUs + random.integer(writeGapUs));
   const leader = members.find(({ member }) => member?.status().role === "leader");
   const followers = members.filter((each) => each !== leader && !each.member?.isLearner);

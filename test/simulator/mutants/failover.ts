@@ -46,7 +46,7 @@ export const failoverMutants: readonly Mutant[] = [
     file: "src/raft/step.ts",
     find: "if (message.pre) core.deferredPreVote = message;",
     replace: "",
-    focus: onlyScenario("leaderUnreachable"),
+    focus: onlyScenario("leaderExits"),
   },
   {
     name: "a voter trusts the evidence of a candidate",
