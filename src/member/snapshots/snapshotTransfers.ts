@@ -249,7 +249,7 @@ export class SnapshotTransfers {
       this.#parts.log.info("sent a snapshot", { peer, index: meta.index, bytes: sender.sentBytes });
       return true;
     }
-    this.#parts.log.warn("could not send a snapshot", { peer, index: meta.index, why: end.why });
+    this.#parts.log.warn("failed to send a snapshot", { peer, index: meta.index, why: end.why });
     this.#parts.link.send(peer, encodeSnapshotFrame({ kind: "abort", transfer }));
     return true;
   }
@@ -323,7 +323,7 @@ export class SnapshotTransfers {
       const { from, why } = receiver;
       SnapshotCounters.add(this.#parts.tally.receiveFailures, from);
       if (why !== "") {
-        this.#parts.oddities.warn(`${from} ${why}`, "gave up a snapshot", { from, why });
+        this.#parts.oddities.warn(`${from} ${why}`, "failed to receive a snapshot", { from, why });
       }
       this.#receiver = undefined;
     }

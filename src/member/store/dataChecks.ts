@@ -89,7 +89,7 @@ export class DataChecks {
   tick(): void {
     const nowMs = this.#parts.clock.nowMs();
     if (this.#comparison !== undefined) {
-      if (nowMs >= this.#comparison.untilMs) this.#judge(this.#comparison);
+      if (nowMs >= this.#comparison.untilMs) this.#evaluate(this.#comparison);
     } else if (!this.#isHashing) {
       const cause = this.#doubted ?? this.#due(nowMs);
       if (cause !== undefined) this.#begin(cause);
@@ -105,7 +105,7 @@ export class DataChecks {
       const comparison = this.#comparison;
       if (comparison?.request !== frame.request || !comparison.waiting.delete(from)) return true;
       if (frame.found !== undefined) comparison.answers.set(from, frame.found);
-      if (comparison.waiting.size === 0) this.#judge(comparison);
+      if (comparison.waiting.size === 0) this.#evaluate(comparison);
     }
     return true;
   }
@@ -167,7 +167,7 @@ export class DataChecks {
     });
   }
 
-  #judge({ cause, own, answers }: Comparison): void {
+  #evaluate({ cause, own, answers }: Comparison): void {
     this.#comparison = undefined;
     const comparable = [...answers].filter(([, { revision, compactRevision }]) => {
       return revision === own.revision && compactRevision === own.compactRevision;
@@ -187,7 +187,7 @@ export class DataChecks {
     const { log, self, fail, raise } = this.#parts;
     const wrong = minorityOf(hashes);
     const members = wrong.map((id) => id.toString(16)).join();
-    log.error("members hold different data", { revision, members });
+    log.error("data inconsistency detected between members", { revision, members });
     if (cause !== "start") {
       for (const member of wrong) raise(member, () => undefined);
     } else if (wrong.includes(self) || wrong.includes(noMember)) {

@@ -21,7 +21,7 @@ export const noQuota: QuotaSettings = { bytes: Number.POSITIVE_INFINITY };
  * The alarm ends when less than this share of the quota is used. The margin keeps the member from
  * raising it again at once.
  */
-const roomyPart = 0.9;
+const recoveryShare = 0.9;
 /**
  * etcd's default quota. Without a quota, a warning is logged when the store reaches this size, and
  * each time it doubles.
@@ -64,7 +64,7 @@ export interface QuotaNumbers {
 export class Quota {
   readonly #settings: QuotaSettings;
   readonly #parts: QuotaParts;
-  readonly #oddities: RateLimitedLog;
+  readonly #warnings: RateLimitedLog;
   readonly #growth = new Growth();
   #storeBytes: number;
   #lookedMs: number;
@@ -78,11 +78,11 @@ export class Quota {
   constructor(settings: QuotaSettings, parts: QuotaParts) {
     this.#settings = settings;
     this.#parts = parts;
-    this.#oddities = new RateLimitedLog(parts.log, parts.clock);
+    this.#warnings = new RateLimitedLog(parts.log, parts.clock);
     this.#storeBytes = parts.storeBytes();
     this.#lookedMs = parts.clock.nowMs();
     this.#growth.note(this.#lookedMs, this.#storeBytes);
-    this.#isOutdated = !this.#hasQuota && this.#healsItself && this.#isRaised;
+    this.#isOutdated = !this.#hasQuota && this.#clearsAutomatically && this.#isRaised;
   }
 
   get numbers(): QuotaNumbers {
@@ -101,7 +101,7 @@ export class Quota {
    */
   refuse(refuse: (error: EtcdError) => void): void {
     // Do not raise the alarm if only this request is too large for the free space.
-    const isTooLarge = this.#healsItself && this.#isRoomy;
+    const isTooLarge = this.#clearsAutomatically && this.#isBelowRecoveryShare;
     if (isTooLarge || this.#isRaised || this.#refused.length >= refusedMax) {
       refuse(errNoSpace);
       return;
@@ -125,8 +125,8 @@ export class Quota {
     }
     if (!this.#isRaised) {
       if (!this.hasRoom(0)) this.#change(true);
-    } else if (this.#healsItself && this.#isRoomy) this.#change(false);
-    if (this.#healsItself) this.#endLeftBehind();
+    } else if (this.#clearsAutomatically && this.#isBelowRecoveryShare) this.#change(false);
+    if (this.#clearsAutomatically) this.#endLeftBehind();
   }
 
   /** Called when the member stops. */
@@ -144,11 +144,11 @@ export class Quota {
     return this.#storeBytes + this.#parts.unflushedBytes();
   }
 
-  get #isRoomy(): boolean {
-    return this.#usedBytes < roomyPart * this.#settings.bytes;
+  get #isBelowRecoveryShare(): boolean {
+    return this.#usedBytes < recoveryShare * this.#settings.bytes;
   }
 
-  get #healsItself(): boolean {
+  get #clearsAutomatically(): boolean {
     return this.#settings.isManual !== true;
   }
 
@@ -165,9 +165,9 @@ export class Quota {
       if (error === undefined) this.#isOutdated = false;
       const numbers = { quota: this.#settings.bytes, used: this.#usedBytes };
       // Without a leader, writes are impossible anyway. A later tick tries again.
-      if (error !== undefined) log.debug("could not change alarm NOSPACE", { why: error.message });
-      else if (isOn) log.warn("database space exceeded: alarm NOSPACE refuses writes", numbers);
-      else log.warn("there is free space again: alarm NOSPACE ends", numbers);
+      if (error !== undefined) log.debug("failed to update the NOSPACE alarm", { why: error.message });
+      else if (isOn) log.warn("database space exceeded: raised the NOSPACE alarm", numbers);
+      else log.warn("database is below its quota: cleared the NOSPACE alarm", numbers);
       this.refuseAll();
     });
   }
@@ -188,7 +188,7 @@ export class Quota {
     this.#storeBytes = this.#parts.storeBytes();
     const usedBytes = this.#usedBytes;
     this.#growth.note(nowMs, usedBytes);
-    if (this.#hasQuota) this.#foretell(this.#settings.bytes, usedBytes);
+    if (this.#hasQuota) this.#forecast(this.#settings.bytes, usedBytes);
     else this.#remark(usedBytes);
   }
 
@@ -200,10 +200,10 @@ export class Quota {
     });
   }
 
-  #foretell(bytes: number, usedBytes: number): void {
+  #forecast(bytes: number, usedBytes: number): void {
     const secondsLeft = this.#growth.secondsUntil(bytes);
     if (secondsLeft > forecastSec || !this.hasRoom(0)) return;
-    this.#oddities.warn("forecast", "at this rate the database reaches its quota within the hour", {
+    this.#warnings.warn("forecast", "at this rate the database reaches its quota within the hour", {
       in: `${Math.ceil(secondsLeft / 60)}m`,
       quota: bytes,
       used: usedBytes,
