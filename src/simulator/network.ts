@@ -5,6 +5,7 @@ import { copyBytes } from "../base/bytes.ts";
 import type { Prng } from "../base/prng.ts";
 import { decodeFrame, FrameKind, frameKind } from "../member/peer/frame.ts";
 import type { PeerLink } from "../member/peer/link.ts";
+import { decodeRelayFrame } from "../member/peer/relayFrames.ts";
 import { describeMessage } from "../raft/describe.ts";
 import type { EventQueue } from "./eventQueue.ts";
 import type { NetworkOdds } from "./odds.ts";
@@ -125,7 +126,10 @@ export class Network {
 
   #send(from: MemberId, to: MemberId, bytes: Uint8Array): void {
     const { sites, random, trace, onSend } = this.#parts;
-    onSend(from, to, bytes);
+    const relayed = decodeRelayFrame(bytes);
+    if (relayed?.type === "forward") onSend(from, relayed.member, relayed.frame);
+    else if (relayed?.type === "deliver") sites.count("network.relayed");
+    else onSend(from, to, bytes);
     const lane = this.#lanes.get(from)?.get(to);
     if (lane === undefined || lane.underWay >= underWayMax) return;
     if (trace.on) trace.line(`m${from} sends ${describeFrame(from, to, bytes)}`);

@@ -11,6 +11,8 @@ export interface Odds {
   readonly faultsUs: number;
   /** The single fault that follows once the cluster has healed. */
   readonly scenario: ScenarioName;
+  /** 1: members relay around failed links, as processes do; 0: they do not, like threads. */
+  readonly relay: number;
   readonly network: NetworkOdds;
   readonly disk: DiskOdds;
   readonly faults: FaultOdds;
@@ -146,7 +148,9 @@ export interface LoadOdds {
 }
 
 export function drawOdds(random: Prng): Odds {
-  return agreed(drawAll(random));
+  const odds = drawAll(random);
+  // One seed in three. A further draw would change what every seed does.
+  return agreed({ ...odds, relay: Number(odds.recentBytesMax === 0) });
 }
 
 /** Without what cannot be had together. */
@@ -155,6 +159,7 @@ export function agreed(odds: Odds): Odds {
   const { weights } = faults;
   return {
     ...odds,
+    ...(odds.scenario === "followerPartitionedFromLeader" && { relay: 1 }),
     // Which minority may be harmed is not decided while the members change.
     disk: operator.gapUs === 0 ? disk : { ...disk, harm: 0 },
     // A lease trusts the clocks of all: that they keep pace, and that nobody campaigns before its time.
@@ -165,7 +170,7 @@ export function agreed(odds: Odds): Odds {
   };
 }
 
-function drawAll(random: Prng): Odds {
+function drawAll(random: Prng): Omit<Odds, "relay"> {
   const pick = (...values: readonly number[]): number => values[random.integer(values.length)] ?? 0;
   const weights = drawWeights(random);
   return {

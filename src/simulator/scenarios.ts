@@ -100,7 +100,6 @@ export const scenarios = {
   followerPartitionedFromLeader: {
     elections: 0,
     recoveryMs: 3_000,
-    unavailable: "follower",
     inject: ({ faults, leader, follower }) => faults.partition(leader, [follower]),
   },
   falseExitAtOneFollower: {

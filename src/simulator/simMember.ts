@@ -9,6 +9,8 @@ import { defaultTiming, type MemberEvent } from "../member/events.ts";
 import type { Member } from "../member/member.ts";
 import type { MemberConfig } from "../member/memberParts.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
+import type { PeerLink } from "../member/peer/link.ts";
+import { RelayLink } from "../member/peer/relay.ts";
 import type { MemberService } from "../member/service.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import { memberItself } from "../state/auth/access.ts";
@@ -72,6 +74,7 @@ export class SimMember implements EventOwner {
   readonly #world: World;
   readonly #parts: SimMemberParts;
   #life: Life | undefined;
+  #relay: RelayLink | undefined;
   /** Counts births and deaths: what was to happen in an earlier life does not. */
   #lifeNumber = 0;
   #incarnation = 0;
@@ -81,6 +84,7 @@ export class SimMember implements EventOwner {
   readonly #tick = (): void => {
     this.#tickLater();
     this.#ticks++;
+    this.#relay?.tick();
     this.handle({ kind: "tick" });
   };
 
@@ -122,7 +126,9 @@ export class SimMember implements EventOwner {
     this.#lifeNumber++;
     const { log, home } = disk.open();
     const raftLog = doubles.log?.(log, (us, run) => this.later(us, run)) ?? log;
-    const link = network.linkOf(this.id);
+    const direct = network.linkOf(this.id);
+    this.#relay = odds.relay > 0 ? this.#newRelay(direct) : undefined;
+    const link = this.#relay ?? direct;
     let applier: Applier | undefined;
     const member = bootMember(this.#config(), {
       clock: this.clock,
@@ -142,6 +148,7 @@ export class SimMember implements EventOwner {
       onRemoved: () => this.#onRemoved(),
       onLinks: (members) => {
         for (const { id } of members) this.#parts.onNamed(id);
+        this.#relay?.setPeers(members.map(({ id }) => id).filter((id) => id !== this.id));
       },
     });
     if (applier === undefined) throw new Mistake("a member has a state");
@@ -232,10 +239,22 @@ export class SimMember implements EventOwner {
 
   receive(from: MemberId, bytes: Uint8Array): void {
     if (this.#life === undefined) return;
-    const event = { kind: "frame", from, bytes } as const;
-    const sleepUs = this.#pausedUntilUs - this.#world.queue.nowUs;
-    if (sleepUs > 0) this.later(sleepUs, () => this.handle(event));
-    else this.handle(event);
+    this.onDue(this.#lifeNumber, () => {
+      if (this.#relay === undefined) this.handle({ kind: "frame", from, bytes });
+      else this.#relay.receive(from, bytes);
+    });
+  }
+
+  #newRelay(link: PeerLink): RelayLink {
+    const relay = new RelayLink(link, {
+      clock: this.clock,
+      log: silentLog,
+      timeoutTicks: defaultTiming.electionTicks,
+      logId: 0,
+      accepts: () => true,
+    });
+    relay.onFrame = (from, bytes) => this.handle({ kind: "frame", from, bytes });
+    return relay;
   }
 
   /** Something outside of the member happens to its service, in its thread. */
