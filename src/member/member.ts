@@ -3,7 +3,13 @@
 // turn.
 
 import { type MemberId, noMember, type Term } from "../base/brand.ts";
-import { errNoLeader, errNoSpace, errStopped, errTooManyRequests } from "../base/errors.ts";
+import {
+  errNoLeader,
+  errNoSpace,
+  errStopped,
+  errTimeout,
+  errTooManyRequests,
+} from "../base/errors.ts";
 import { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import type { Task } from "../base/task.ts";
 import type { RaftNode } from "../raft/node.ts";
@@ -46,6 +52,7 @@ import type {
   TransferCompletion,
 } from "./service.ts";
 import type { Backups } from "./snapshots/backups.ts";
+import { Stalls } from "./stalls.ts";
 import { statusOf } from "./status.ts";
 import { DiskSpace } from "./store/diskSpace.ts";
 import { defaultCompactionBounds, LogCompaction } from "./store/logCompaction.ts";
@@ -112,6 +119,7 @@ export class Member implements MemberService {
   #leader: MemberId = noMember;
   #leaderTerm = -1;
   readonly #rounds: Rounds;
+  readonly #stalls: Stalls;
   readonly #cutOff: QuorumLoss;
   #stopped = false;
 
@@ -177,6 +185,7 @@ export class Member implements MemberService {
     });
     this.#diskSpace = new DiskSpace({
       raftLog: ports.raftLog,
+      isStalled: () => this.#stalls.rejectsRequests,
       isStoreFull: () => this.#store.isOutOfSpace,
       isBacklogFull: () => this.#applier.unflushedBytes > unflushedBytesMax,
       log: ports.log,
@@ -229,6 +238,7 @@ export class Member implements MemberService {
     });
     const isDiskFull = (): boolean => this.#diskSpace.isFull;
     this.#monitor = new LeaderMonitor(config, ports, { raft, pending, isDiskFull });
+    this.#stalls = this.#newStalls();
     this.#inbox = this.#newInbox();
   }
 
@@ -481,6 +491,11 @@ export class Member implements MemberService {
     this.#pending.observer = observer;
   }
 
+  /** Why a write through this member would not commit; undefined if there is no sign of that. */
+  get writeObstacle(): string | undefined {
+    return this.#diskSpace.isFull ? "disk full" : this.#stalls.reason;
+  }
+
   alarms(): readonly AlarmRecord[] {
     return this.#applier.alarms.list();
   }
@@ -548,6 +563,23 @@ export class Member implements MemberService {
     if (this.#reads.serveDue(() => clock.nowMs() < untilMs)) requestTurn();
   }
 
+  #newStalls(): Stalls {
+    const { log, raftLog } = this.#ports;
+    return new Stalls(this.#config.timing, log, {
+      logWrite: () => (this.#pump.unsavedCount > 0 ? this.#raft.durableIndex : undefined),
+      storeWrite: () => this.#store.batchInProgress,
+      unapplied: () =>
+        raftLog.lastIndex() > this.#applier.applied ? this.#applier.applied : undefined,
+      isProposalOverdue: (ticks) => this.#pending.isOverdue(ticks),
+      hasPeers: () => this.#raft.membership.voters.some((id) => id !== this.id),
+      onRejecting: () => {
+        // Other members may still commit these writes.
+        this.#pending.refuseAll(errTimeout);
+        this.#reads.refuseAll(errNoLeader);
+      },
+    });
+  }
+
   #newInbox(): Inbox {
     return new Inbox({
       self: this.id,
@@ -581,13 +613,15 @@ export class Member implements MemberService {
     this.#compaction.tick(this.#store.snapshots.oldestIndex);
     this.#maintenance.tick();
     this.#diskSpace.tick();
-    this.#leaderLoss.tick(this.#raft.leader !== noMember);
+    this.#stalls.tick();
+    this.#leaderLoss.tick(this.#raft.leader !== noMember && !this.#stalls.rejectsRequests);
     this.#cutOff.judge(this.#leaderLoss.isOver);
     this.#cluster.tick();
   }
 
-  /** Whether there is no leader and none can be elected. */
+  /** Whether no leader can be elected, or this member cannot follow one. */
   get #hasNoLeader(): boolean {
+    if (this.#stalls.rejectsRequests) return true;
     return (this.#cutOff.isOn && this.#raft.leader === noMember) || this.#raft.isRefilling;
   }
 

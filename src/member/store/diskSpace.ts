@@ -9,6 +9,8 @@ export interface DiskSpaceParts {
   readonly isStoreFull: () => boolean;
   /** Too much waits for the store. */
   readonly isBacklogFull: () => boolean;
+  /** The disk hangs, so further entries would only accumulate in memory. */
+  readonly isStalled?: () => boolean;
   readonly log: Log;
   /** There is no room any more. Another member may have some, and should lead. */
   readonly onFull: () => void;
@@ -32,6 +34,7 @@ export class DiskSpace {
    * its sender tries again until there is room.
    */
   accepts(datas: readonly Uint8Array[]): boolean {
+    if (this.#parts.isStalled?.() === true) return false;
     if (!this.isFull || datas.length === 0) return true;
     const { raftLog, isStoreFull, isBacklogFull } = this.#parts;
     const bytes = datas.reduce((sum, { length }) => sum + length, 0);
@@ -45,8 +48,8 @@ export class DiskSpace {
     if (isFull === this.#wasFull) return;
     this.#wasFull = isFull;
     if (isFull) {
-      log.warn("no space left on the disk: reads are answered, writes are refused");
+      log.warn("no space left on the disk: serving reads and rejecting writes");
       onFull();
-    } else log.warn("there is room on the disk again: writes are taken");
+    } else log.warn("disk space is available again: accepting writes");
   }
 }

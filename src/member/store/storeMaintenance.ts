@@ -69,6 +69,10 @@ export class StoreMaintenance {
     return this.#writer.isOutOfSpace;
   }
 
+  get batchInProgress(): number | undefined {
+    return this.#writer.batchInProgress;
+  }
+
   /** Starts the next batch if one is due. */
   write(): void {
     if (this.#locks.canWrite()) this.#writer.turn();

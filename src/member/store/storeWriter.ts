@@ -100,6 +100,11 @@ export class StoreWriter {
     return !this.#isBusy && !this.#source.isAhead;
   }
 
+  /** Number of the batch that the engine is writing, if any. */
+  get batchInProgress(): number | undefined {
+    return this.#isUnderWay ? this.#taken : undefined;
+  }
+
   /** The disk had no room for the last batch. */
   get isOutOfSpace(): boolean {
     return this.#waiting !== undefined;

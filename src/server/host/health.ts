@@ -2,7 +2,7 @@
 // per check.
 
 import { noMember } from "../../base/brand.ts";
-import { EtcdError } from "../../base/errors.ts";
+import { EtcdError, errTimeout } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { type RangeRequest, SortOrder, SortTarget } from "../../protocol/proto/kv.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
@@ -27,13 +27,18 @@ export class HealthCounters {
 export interface HealthSource {
   readonly member: Pick<MemberService, "status" | "readIndex" | "as" | "alarms">;
   readonly tally: HealthCounters;
+  /** Why a write through this member would not commit, if there is a sign of that. */
+  readonly writeObstacle: () => string | undefined;
 }
+
+/** Time for the quorum read, so that a probe gets its response within a second. */
+export const healthReadMsMax = 800;
 
 /**
  * Called once, at once or later: undefined if the check passed, else the reason for its failure.
  */
-type Verdict = (why: string | undefined) => void;
-type Check = (source: HealthSource, done: Verdict) => void;
+type CheckDone = (why: string | undefined) => void;
+type Check = (source: HealthSource, done: CheckDone) => void;
 
 const textFields: Fields = [["Content-Type", "text/plain; charset=utf-8"]];
 /** The cheapest range: one key without its value. */
@@ -64,10 +69,25 @@ const serializableRead: Check = ({ member }, done) => {
 };
 
 const linearizableRead: Check = (source, done) => {
+  let isDone = false;
+  const finish: CheckDone = (why) => {
+    if (isDone) return;
+    isDone = true;
+    clearTimeout(timer);
+    done(why);
+  };
+  const timer = setTimeout(() => finish(errTimeout.message), healthReadMsMax);
   source.member.readIndex({
-    onReady: () => serializableRead(source, done),
-    onRefused: (error) => done(error.message),
+    onReady: () => serializableRead(source, finish),
+    onRefused: (error) => finish(error.message),
   });
+};
+
+/** Heartbeats confirm reads even when nothing commits, so a read alone proves too little. */
+const consensus: Check = (source, done) => {
+  const obstacle = source.member.status().leader === noMember ? undefined : source.writeObstacle();
+  if (obstacle === undefined) linearizableRead(source, done);
+  else done(obstacle);
 };
 
 const dataCorruption: Check = (source, done) => {
@@ -93,7 +113,7 @@ const checks: Readonly<Record<"livez" | "readyz", ReadonlyMap<string, Check>>> =
   readyz: new Map([
     ["data_corruption", dataCorruption],
     ["serializable_read", serializableRead],
-    ["linearizable_read", linearizableRead],
+    ["linearizable_read", consensus],
     ["non_learner", nonLearner],
   ]),
 };
@@ -114,18 +134,21 @@ export function healthPages(source: HealthSource): ReadonlyMap<string, Page> {
 function healthPage(source: HealthSource): Page {
   return (request, reply) => {
     const answer = (reason: string): void => {
-      const isWell = reason === "";
-      if (isWell) source.tally.successes++;
+      const isHealthy = reason === "";
+      if (isHealthy) source.tally.successes++;
       else source.tally.failures++;
-      const body = JSON.stringify({ health: `${isWell}`, reason });
-      if (isWell) reply.whole(200, textFields, body);
+      const body = JSON.stringify({ health: `${isHealthy}`, reason });
+      if (isHealthy) reply.whole(200, textFields, body);
       else reply.whole(503, plainType, `${body}\n`);
     };
     const excluded = request.query.getAll("exclude");
     const alarm = alarmNames(source).find((name) => !excluded.includes(name));
     const isLocal = request.query.get("serializable") === "true";
+    const obstacle = isLocal ? undefined : source.writeObstacle();
+    const isTolerated = obstacle === "disk full" && excluded.includes("NOSPACE");
     if (alarm !== undefined) answer(`ALARM ${alarm}`);
     else if (!isLocal && source.member.status().leader === noMember) answer("RAFT NO LEADER");
+    else if (obstacle !== undefined && !isTolerated) answer(obstacle.toUpperCase());
     else {
       const read = isLocal ? serializableRead : linearizableRead;
       read(source, (why) => answer(why === undefined ? "" : `RANGE ERROR:${why}`));
@@ -163,16 +186,16 @@ function answerChecks(
   const lines = [...reasons].map(([name, why]) =>
     why === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${why}\n`,
   );
-  const isWell = [...reasons.values()].every((why) => why === undefined);
-  if (!isWell) reply.whole(503, plainType, `${lines.join("")}\n`);
+  const isHealthy = [...reasons.values()].every((why) => why === undefined);
+  if (!isHealthy) reply.whole(503, plainType, `${lines.join("")}\n`);
   else if (request.query.has("verbose")) reply.whole(200, textFields, `${lines.join("")}ok\n`);
   else reply.whole(200, textFields, "ok\n");
 }
 
-function count({ checks: counted }: HealthCounters, key: string, isWell: boolean): void {
-  const check = counted.get(key) ?? { last: isWell, successes: 0, errors: 0 };
+function count({ checks: counted }: HealthCounters, key: string, isHealthy: boolean): void {
+  const check = counted.get(key) ?? { last: isHealthy, successes: 0, errors: 0 };
   counted.set(key, check);
-  check.last = isWell;
-  if (isWell) check.successes++;
+  check.last = isHealthy;
+  if (isHealthy) check.successes++;
   else check.errors++;
 }

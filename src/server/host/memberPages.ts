@@ -65,7 +65,8 @@ export class MemberPages {
   /** All pages, by path. */
   open(member: Member, id: MemberId, dataChecks?: GatedChecks): ReadonlyMap<string, Page> {
     const link = this.#link;
-    const pages = new Map(healthPages({ member, tally: this.#health }));
+    const writeObstacle = (): string | undefined => member.writeObstacle;
+    const pages = new Map(healthPages({ member, tally: this.#health, writeObstacle }));
     if (link === undefined) return pages;
     const metrics = new MetricsPage({
       numbers: () => member.numbers(),

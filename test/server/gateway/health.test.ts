@@ -6,7 +6,12 @@ import { type EtcdError, errNoLeader, errTimeout } from "../../../src/base/error
 import type { MemberService, MemberStatus, StateReader } from "../../../src/member/service.ts";
 import { AlarmKind } from "../../../src/protocol/proto/maintenanceCodec.ts";
 import type { HttpReply } from "../../../src/server/gateway/exchange.ts";
-import { HealthCounters, type HealthSource, healthPages } from "../../../src/server/host/health.ts";
+import {
+  HealthCounters,
+  type HealthSource,
+  healthPages,
+  healthReadMsMax,
+} from "../../../src/server/host/health.ts";
 
 const kinds = { NOSPACE: AlarmKind.noSpace, CORRUPT: AlarmKind.corrupt } as const;
 
@@ -15,6 +20,9 @@ interface Ailment {
   readonly leader?: MemberId;
   readonly isLearner?: boolean;
   readonly quorum?: EtcdError;
+  readonly obstacle?: string;
+  /** Receives the completion of a quorum read that does not finish. */
+  readonly hold?: (ready: () => void) => void;
   readonly local?: EtcdError;
 }
 
@@ -81,11 +89,13 @@ function sourceOf(ailment: Ailment, tally: HealthCounters): HealthSource {
   };
   return {
     tally,
+    writeObstacle: () => ailment.obstacle,
     member: {
       alarms: () => (ailment.alarms ?? []).map((name) => ({ memberId: 1n, kind: kinds[name] })),
       status: () => status,
       readIndex(completion) {
-        if (ailment.quorum === undefined) completion.onReady();
+        if (ailment.hold) ailment.hold(() => completion.onReady());
+        else if (ailment.quorum === undefined) completion.onReady();
         else completion.onRefused(ailment.quorum);
       },
       // Nothing else of it is asked.
@@ -167,4 +177,24 @@ test("livez and readyz say which check", () => {
   const { checks } = ask(noLeader, "/readyz").tally;
   const { last, errors } = checks.get("readyz linearizable_read") ?? {};
   assert.deepEqual([last, errors], [false, 1]);
+});
+
+test("a member that can read but not commit is alive, but neither healthy nor ready", () => {
+  const stalled = { obstacle: "commit stalled" };
+  assert.equal(ask(stalled, "/health").body, '{"health":"false","reason":"COMMIT STALLED"}\n');
+  assert.match(ask(stalled, "/readyz").body, /linearizable_read failed: commit stalled/);
+  for (const url of ["/livez", "/health?serializable=true"])
+    assert.equal(ask(stalled, url).status, 200);
+});
+
+test("a quorum read that hangs fails the check once, at its timeout", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  for (const url of ["/health", "/readyz"]) {
+    const held: (() => void)[] = [];
+    const response = ask({ hold: (ready) => held.push(ready) }, url);
+    t.mock.timers.tick(healthReadMsMax);
+    for (const ready of held) ready();
+    assert.equal(response.status, 503);
+    assert.match(response.body, /request timed out/);
+  }
 });
