@@ -1,7 +1,10 @@
 // Every availability scenario, with three and with five members.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Prng } from "../../src/base/prng.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
+import { drawOdds } from "../../src/simulator/odds.ts";
 import { runSeed } from "../../src/simulator/runSeed.ts";
 import { scenarioNames } from "../../src/simulator/scenarios.ts";
 import { onlyScenario } from "./mutants/failover.ts";
@@ -19,3 +22,22 @@ for (const scenario of scenarioNames) {
     }
   });
 }
+
+test("transfers become rare if the links of every new leader turn slow", () => {
+  const random = new Prng(seedFirst);
+  const odds = withFocus(drawOdds(random), onlyScenario("leaderLinksSlow"));
+  const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: undefined });
+  cluster.heal();
+  const terms = Array.from({ length: 300 }, () => {
+    const leader = cluster.members.find(({ member }) => member?.status().role === "leader");
+    cluster.network.heal();
+    if (leader !== undefined) {
+      cluster.faults.partial.delay(leader, 100_000);
+      cluster.workload.probe(leader, () => {});
+    }
+    cluster.run(1_000_000);
+    return cluster.members[0]?.member?.term;
+  });
+  const [early, late] = [new Set(terms.slice(0, 100)).size, new Set(terms.slice(200)).size];
+  assert.ok(early > 4 && late <= 4, `seed ${seedFirst}: ${early} terms at first, ${late} later`);
+});
