@@ -15,7 +15,7 @@ import type { RaftLog } from "../storage/wal/log.ts";
 import type { MemberCounters } from "./counters.ts";
 import type { MemberTiming, SlowMs } from "./events.ts";
 import type { ChangePolicy } from "./membership/changeRequest.ts";
-import type { MemberTold } from "./membership/clusterDuties.ts";
+import type { PublishedAttributes } from "./membership/clusterDuties.ts";
 import type { Births, LinkInfo } from "./membership/memberDirectory.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
 import type { PeerLink } from "./peer/link.ts";
@@ -48,7 +48,7 @@ export interface MemberConfig {
   /** The initial members of the cluster, or for a joining member those that it was told. */
   readonly members: readonly MemberInfo[];
   /** Attributes that this member publishes to the others. Default: none. */
-  readonly told?: MemberTold;
+  readonly told?: PublishedAttributes;
   readonly changePolicy?: Partial<ChangePolicy>;
   /**
    * Continue without the other members, which are lost permanently (etcd's --force-new-cluster).

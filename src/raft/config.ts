@@ -1,4 +1,4 @@
-// Configuration of a raft node. Every bound of this room has its name here.
+// Configuration of a raft node. Every bound of this module has its name here.
 import { assert } from "../base/assert.ts";
 import { type LogIndex, type MemberId, noMember } from "../base/brand.ts";
 import type { Configuration } from "./types.ts";
@@ -47,7 +47,7 @@ export const termMax = 2 ** 52;
 
 /** @throws {Mistake} if a value makes no sense. */
 export function checkConfig(config: RaftConfig): void {
-  assert(config.id !== noMember, "a member has an id");
+  assert(config.id !== noMember, "a member ID must not be 0");
   assert(config.electionTicksMin >= 3, "electionTicksMin is at least 3");
   assert(config.heartbeatTicks >= 1, "heartbeatTicks is at least 1");
   assert(config.heartbeatTicks < config.electionTicksMin, "heartbeats outpace elections");

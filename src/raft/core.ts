@@ -1,4 +1,4 @@
-// State that the functions of this room share: term, role, log, outgoing messages.
+// State that the functions of this module share: term, role, log, outgoing messages.
 import { LogIndex, type MemberId, noMember, type Term } from "../base/brand.ts";
 import type { Random } from "../base/ports.ts";
 import type { RaftConfig } from "./config.ts";
@@ -56,7 +56,7 @@ export interface LeaderState {
   leaseTick: number;
 }
 
-/** Mutable on purpose; only the files of this room see it. */
+/** Mutable on purpose; only the files of this module see it. */
 export class Core {
   readonly config: RaftConfig;
   readonly id: MemberId;

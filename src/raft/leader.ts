@@ -119,7 +119,7 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
   }
   if (core.electionElapsed >= core.config.electionTicksMin) {
     core.electionElapsed = 0;
-    if (!judgePeers(core, leadership)) return;
+    if (!checkQuorum(core, leadership)) return;
     // Give up a transfer that takes longer than an election timeout (thesis 3.10).
     leadership.transferee = noMember;
   }
@@ -145,7 +145,7 @@ export function resign(core: Core, leadership: LeaderState, to?: MemberId): void
  * Checks, once per election timeout, which peers were heard from.
  * @returns false if they are no quorum and this member stepped down (thesis 6.2).
  */
-function judgePeers(core: Core, { peers }: LeaderState): boolean {
+function checkQuorum(core: Core, { peers }: LeaderState): boolean {
   const heard = new Map<MemberId, boolean>([[core.id, true]]);
   for (const peer of peers.values()) {
     heard.set(peer.id, peer.active);

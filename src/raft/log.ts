@@ -230,7 +230,7 @@ const scanBytes = 1024 * 1024;
 
 export const noEntries: readonly Entry[] = Object.freeze([]);
 
-/** Total data bytes: the measure of every limit in this room. */
+/** Total data bytes: the measure of every limit in this module. */
 export function dataBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (const entry of entries) bytes += entry.data.length;

@@ -43,7 +43,7 @@ export function changed(before: Membership, change: MembershipChange): Membershi
 function apply(before: Membership, change: MembershipChange): Membership | string {
   const joint = before.outgoing.length > 0;
   if (change.kind === "leave") return joint ? { ...before, outgoing: [] } : "not in a joint change";
-  if (joint) return "a joint change is under way";
+  if (joint) return "a joint change is in progress";
   switch (change.kind) {
     case "addVoter":
       return added(before, change.id, "voter");
@@ -54,7 +54,7 @@ function apply(before: Membership, change: MembershipChange): Membership | strin
     case "remove":
       return removed(before, change.id);
     case "update":
-      return everyMember(before).includes(change.id) ? before : `${change.id} is no member`;
+      return everyMember(before).includes(change.id) ? before : `${change.id} is not a member`;
     case "initial":
       return begun(before, change);
     case "joint":
@@ -63,7 +63,7 @@ function apply(before: Membership, change: MembershipChange): Membership | strin
 }
 
 function added(before: Membership, id: MemberId, as: "voter" | "learner"): Membership | string {
-  if (id === noMember) return "a member has an id";
+  if (id === noMember) return "a member ID must not be 0";
   if (before.voters.includes(id) || before.learners.includes(id)) return `${id} is a member`;
   return as === "voter"
     ? { ...before, voters: [...before.voters, id] }
@@ -80,7 +80,7 @@ function promoted(before: Membership, id: MemberId): Membership | string {
 }
 
 function removed(before: Membership, id: MemberId): Membership | string {
-  if (!before.voters.includes(id) && !before.learners.includes(id)) return `${id} is no member`;
+  if (!before.voters.includes(id) && !before.learners.includes(id)) return `${id} is not a member`;
   return {
     ...before,
     voters: before.voters.filter((voter) => voter !== id),
@@ -95,7 +95,7 @@ function begun(
 ): Membership | string {
   const known = everyMember(before).length > 0;
   const same = sameIds(before.voters, voters) && sameIds(before.learners, learners);
-  if (known && !same) return "the cluster began with other members";
+  if (known && !same) return "the cluster was created with different members";
   return { voters: [...voters], outgoing: [], learners: [...learners] };
 }
 
@@ -108,7 +108,7 @@ function entered(
   { voters, learners }: { voters: readonly MemberId[]; learners: readonly MemberId[] },
 ): Membership | string {
   const ids = [...voters, ...learners];
-  if (ids.includes(noMember)) return "a member has an id";
+  if (ids.includes(noMember)) return "a member ID must not be 0";
   if (new Set(ids).size !== ids.length) return "a member is listed twice";
   // A voter on its way to becoming a learner is in `outgoing` and in `learners` until the end.
   return { voters: [...voters], outgoing: before.voters, learners: [...learners] };

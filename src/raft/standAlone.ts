@@ -7,7 +7,7 @@ import type { Membership } from "./types.ts";
 /**
  * The changes that leave `self` as the only member.
  *
- * @returns a reason, as a sentence without a full stop, if `self` is no member.
+ * @returns a reason, as a sentence without a full stop, if `self` is not a member.
  */
 export function changesToStandAlone(
   membership: Membership,

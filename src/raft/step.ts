@@ -23,7 +23,7 @@ export function step(core: Core, message: Message): void {
   else if (message.term === core.term || adoptTerm(core, message)) dispatch(core, message);
 }
 
-/** Checks that the numbers are valid and the message is for us. The handlers judge the rest. */
+/** Checks that the numbers are valid and the message is for us. The handlers validate the rest. */
 function plausible(core: Core, message: Message): boolean {
   const { from, to, term, kind } = message;
   if (to !== core.id || from === core.id || from === noMember) return false;

@@ -1,4 +1,4 @@
-// Types of consensus that other rooms use. See the Raft thesis (Ongaro, 2014).
+// Types of consensus that other modules use. See the Raft thesis (Ongaro, 2014).
 import type { LogIndex, MemberId, Term } from "../base/brand.ts";
 
 /** What an entry carries. The numbers are on disk and on the wire: never reuse one. */

@@ -90,6 +90,6 @@ test("a cluster that never began cannot be forced", () => {
   const run = (): unknown => cluster.start(memberId(1), { forceAlone: true });
   assert.throws(
     run,
-    (error) => error instanceof NotForcedError && /never begun/.test(error.message),
+    (error) => error instanceof NotForcedError && /never initialized/.test(error.message),
   );
 });

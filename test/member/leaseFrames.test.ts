@@ -7,14 +7,14 @@ import {
   decodeLeaseFrame,
   encodeLeaseQuestions,
   encodeLeaseReplies,
-  LeaseAsk,
+  LeaseRequestFrame,
   leaseRecordsMax,
 } from "../../src/member/leases/leaseFrames.ts";
 import { FrameKind, frameKind } from "../../src/member/peer/frame.ts";
 
 const questions = [
-  { request: 0, what: LeaseAsk.renew, id: LeaseId(-(2n ** 63n)) },
-  { request: 2 ** 48 - 1, what: LeaseAsk.timeToLive, id: LeaseId(2n ** 63n - 1n) },
+  { request: 0, what: LeaseRequestFrame.renew, id: LeaseId(-(2n ** 63n)) },
+  { request: 2 ** 48 - 1, what: LeaseRequestFrame.timeToLive, id: LeaseId(2n ** 63n - 1n) },
 ];
 const replies = [
   { request: 7, led: true, ttlSec: 9e9, grantedTtlSec: 9e9 },

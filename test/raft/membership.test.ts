@@ -32,15 +32,15 @@ test("changed gives the membership after a change, or a reason", () => {
     { before: of([1, 2]), change: { kind: "remove", id: id(1) }, want: of([2]) },
     { before: of([1], [2]), change: { kind: "remove", id: id(2) }, want: of([1]) },
     { before: of([1]), change: { kind: "remove", id: id(1) }, want: "a cluster needs a voter" },
-    { before: of([1]), change: { kind: "remove", id: id(3) }, want: "3 is no member" },
+    { before: of([1]), change: { kind: "remove", id: id(3) }, want: "3 is not a member" },
     { before: of([1]), change: { kind: "addVoter", id: id(1) }, want: "1 is a member" },
-    { before: of([1]), change: { kind: "addVoter", id: id(0) }, want: "a member has an id" },
+    { before: of([1]), change: { kind: "addVoter", id: id(0) }, want: "a member ID must not be 0" },
     { before: of([1], [2]), change: { kind: "addVoter", id: id(2) }, want: "2 is a member" },
     { before: of([1]), change: { kind: "promote", id: id(1) }, want: "1 is not a learner" },
     { before: of([1, 2, 3]), change: joint, want: of([1, 4], [2], [1, 2, 3]) },
     { before: of([1, 4], [2], [1, 2, 3]), change: { kind: "leave" }, want: of([1, 4], [2]) },
     { before: of([1]), change: { kind: "leave" }, want: "not in a joint change" },
-    { before: of([1], [], [2]), change: joint, want: "a joint change is under way" },
+    { before: of([1], [], [2]), change: joint, want: "a joint change is in progress" },
   ];
   for (const { before, change, want } of rows) assert.deepEqual(changed(before, change), want);
 });

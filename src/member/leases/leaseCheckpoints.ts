@@ -4,14 +4,14 @@
 
 import type { LeaseId } from "../../base/brand.ts";
 import { CommandKind } from "../../state/apply/command.ts";
-import { type DutyHead, encodeCheckpoints } from "../../state/apply/leaseDuties.ts";
+import { encodeCheckpoints, type LeaseCommandHeader } from "../../state/apply/leaseDuties.ts";
 import {
   type Checkpoint,
   checkpointsPerCommandMax,
   dueCheckpoints,
 } from "../../state/lease/checkpoint.ts";
 import type { GrantedLease, Lessor } from "../../state/lease/lessor.ts";
-import { type ProposeDuty, retryTicks } from "./leaseDuty.ts";
+import { type ProposeLeaseCommand, retryTicks } from "./leaseDuty.ts";
 
 /** Checks for due checkpoints per period. */
 const looksPerPeriod = 5;
@@ -22,7 +22,7 @@ export interface LeaseCheckpointsParts {
   /** Remaining time, as counted by the leader. */
   readonly leftMs: (id: LeaseId) => number | undefined;
   readonly isExpiring: (id: LeaseId) => boolean;
-  readonly propose: ProposeDuty;
+  readonly propose: ProposeLeaseCommand;
 }
 
 export class LeaseCheckpoints {
@@ -119,7 +119,8 @@ export class LeaseCheckpoints {
   }
 
   #propose(checkpoints: readonly Checkpoint[], onDone: (applied: boolean) => void): void {
-    const bodyOf = (head: DutyHead): Uint8Array => encodeCheckpoints({ ...head, checkpoints });
+    const bodyOf = (head: LeaseCommandHeader): Uint8Array =>
+      encodeCheckpoints({ ...head, checkpoints });
     this.#parts.propose(CommandKind.leaseCheckpoint, bodyOf, onDone);
   }
 }

@@ -1,6 +1,6 @@
 // Types and times shared by the parts that handle a leader's leases.
 import type { CommandKind } from "../../state/apply/command.ts";
-import type { DutyHead } from "../../state/apply/leaseDuties.ts";
+import type { LeaseCommandHeader } from "../../state/apply/leaseDuties.ts";
 import type { MemberTiming } from "../events.ts";
 import type { ProposalCompletion } from "../service.ts";
 
@@ -13,9 +13,9 @@ export type Propose = (kind: CommandKind, body: Uint8Array, done: ProposalComple
  * @param onDone `applied` is true if the command was applied in this term. If false, it may still
  * be applied later.
  */
-export type ProposeDuty = (
+export type ProposeLeaseCommand = (
   kind: CommandKind,
-  bodyOf: (head: DutyHead) => Uint8Array,
+  bodyOf: (head: LeaseCommandHeader) => Uint8Array,
   onDone: (applied: boolean) => void,
 ) => void;
 

@@ -13,13 +13,13 @@ import { FrameKind } from "../peer/frame.ts";
 /** Most records in one frame; further ones go into the next frame. */
 export const leaseRecordsMax = 4_096;
 
-export const LeaseAsk = { renew: 1, timeToLive: 2 } as const;
-export type LeaseAsk = (typeof LeaseAsk)[keyof typeof LeaseAsk];
+export const LeaseRequestFrame = { renew: 1, timeToLive: 2 } as const;
+export type LeaseRequestFrame = (typeof LeaseRequestFrame)[keyof typeof LeaseRequestFrame];
 
 export interface LeaseRecord {
   /** New for every attempt, and below 2^48. */
   readonly request: number;
-  readonly what: LeaseAsk;
+  readonly what: LeaseRequestFrame;
   readonly id: LeaseId;
 }
 
@@ -109,13 +109,13 @@ function frameOf(direction: number, count: number, recordBytes: number): Buffer 
 function readQuestion(frame: Buffer, at: number): LeaseRecord {
   return {
     request: frame.readUIntLE(at, 6),
-    what: frame.readUInt8(at + 6) as LeaseAsk,
+    what: frame.readUInt8(at + 6) as LeaseRequestFrame,
     id: LeaseId(frame.readBigInt64LE(at + 7)),
   };
 }
 
 const isKnown = ({ what }: LeaseRecord): boolean =>
-  what === LeaseAsk.renew || what === LeaseAsk.timeToLive;
+  what === LeaseRequestFrame.renew || what === LeaseRequestFrame.timeToLive;
 
 function readReply(frame: Buffer, at: number): LeaseReply {
   return {

@@ -2,12 +2,12 @@
 // clients.
 import type { LeaseId, MemberId, Revision } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import { LeaseAsk } from "./leaseFrames.ts";
+import { LeaseRequestFrame } from "./leaseFrames.ts";
 import type { RenewSink, TimeToLiveCompletion } from "./leaseRequests.ts";
 
 interface Question {
   readonly id: LeaseId;
-  readonly what: LeaseAsk;
+  readonly what: LeaseRequestFrame;
   readonly bornTick: number;
 }
 
@@ -48,4 +48,4 @@ export function refuseOwn(question: OwnQuestion, error: EtcdError): void {
   else question.completion.onRefused(error);
 }
 
-export const isRenewal = ({ what }: Question): boolean => what === LeaseAsk.renew;
+export const isRenewal = ({ what }: Question): boolean => what === LeaseRequestFrame.renew;

@@ -6,7 +6,7 @@
 import type { LeaseId, LogIndex, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import { CommandKind } from "../../state/apply/command.ts";
-import { type DutyHead, encodeExpiry } from "../../state/apply/leaseDuties.ts";
+import { encodeExpiry, type LeaseCommandHeader } from "../../state/apply/leaseDuties.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
 import { Deadlines } from "../../state/lease/deadlines.ts";
 import type { GrantedLease, LeaseSink, Lessor } from "../../state/lease/lessor.ts";
@@ -186,7 +186,7 @@ export class LeaseTerm implements LeaseSink {
     const attached =
       onExpired && ids.map((id) => [id, this.lessor.keysOf(id, toldKeysMax)] as const);
     this.#expiriesInFlight++;
-    const bodyOf = (head: DutyHead): Uint8Array => encodeExpiry({ ...head, ids });
+    const bodyOf = (head: LeaseCommandHeader): Uint8Array => encodeExpiry({ ...head, ids });
     this.#propose(CommandKind.leaseExpire, bodyOf, (applied) => {
       this.#expiriesInFlight--;
       if (!applied) this.#retryTick = this.#tick + retryTicks;
@@ -200,7 +200,7 @@ export class LeaseTerm implements LeaseSink {
 
   #propose(
     kind: CommandKind,
-    bodyOf: (head: DutyHead) => Uint8Array,
+    bodyOf: (head: LeaseCommandHeader) => Uint8Array,
     onDone: (applied: boolean) => void,
   ): void {
     const { term, propose, applied, onSettled } = this.#parts;

@@ -21,7 +21,7 @@ import type { ReadCompletion } from "../service.ts";
 import { LeaderProof } from "./leaderProof.ts";
 import { graceMsOf, leaseTtlSecMinOf, type Propose } from "./leaseDuty.ts";
 import { LeaseForwards } from "./leaseForwards.ts";
-import { decodeLeaseFrame, LeaseAsk, type LeaseReply } from "./leaseFrames.ts";
+import { decodeLeaseFrame, type LeaseReply, LeaseRequestFrame } from "./leaseFrames.ts";
 import {
   answerOwn,
   isRenewal,
@@ -115,7 +115,7 @@ export class Leases implements LeaseRequests {
     else
       this.#addOwn({
         kind: "renew",
-        what: LeaseAsk.renew,
+        what: LeaseRequestFrame.renew,
         id,
         bornTick: this.#tick,
         revision,
@@ -124,7 +124,7 @@ export class Leases implements LeaseRequests {
   }
 
   timeToLive(id: LeaseId, { keys }: { keys: boolean }, completion: TimeToLiveCompletion): void {
-    const what = LeaseAsk.timeToLive;
+    const what = LeaseRequestFrame.timeToLive;
     const wanted = keys ? this.#withKeys(id, completion) : completion;
     this.#addOwn({ kind: "timeToLive", what, id, bornTick: this.#tick, completion: wanted });
   }

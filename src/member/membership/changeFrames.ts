@@ -44,7 +44,7 @@ const op = { ask: 1, refuse: 2 } as const;
 const changes = ["none", "addVoter", "addLearner", "remove", "update", "promote"] as const;
 /** The position is used on the wire: never reuse one. */
 const refusals: readonly EtcdError[] = [
-  errImpossibleChange("the leader refuses it"),
+  errImpossibleChange("the leader rejected it"),
   errMemberExists,
   errPeerUrlExists,
   errNotEnoughStarted,

@@ -16,14 +16,14 @@ import { type Births, MemberDirectory } from "./memberDirectory.ts";
 import type { MemberInfo } from "./memberInfo.ts";
 
 /** Attributes that a member publishes about itself. */
-export type MemberTold = Omit<MemberAttributes, "id" | "peerUrls">;
+export type PublishedAttributes = Omit<MemberAttributes, "id" | "peerUrls">;
 
 interface DutiesConfig {
   readonly id: MemberId;
   readonly incarnation: number;
   readonly timing: MemberTiming;
   readonly members: readonly MemberInfo[];
-  readonly told?: MemberTold;
+  readonly told?: PublishedAttributes;
   readonly changePolicy?: Partial<ChangePolicy>;
 }
 

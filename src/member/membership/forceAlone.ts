@@ -29,7 +29,8 @@ export function forceAlone(
   const changes = changesToStandAlone(raft.latestMembership, self);
   if (typeof changes === "string") throw new NotForcedError(changes);
   if (changes.length === 0) return;
-  if (raft.latestMembershipIndex === 0) throw new NotForcedError("the cluster has never begun");
+  if (raft.latestMembershipIndex === 0)
+    throw new NotForcedError("the cluster was never initialized");
   const { term: before, commit } = raft.status();
   const term = Term(before + 1);
   const entries = changes.map(
@@ -55,6 +56,6 @@ export class NotForcedError extends Error {
   override readonly name = "NotForcedError";
 
   constructor(why: string) {
-    super(`--force-new-cluster cannot be done: ${why}`);
+    super(`--force-new-cluster failed: ${why}`);
   }
 }

@@ -16,7 +16,7 @@ import {
 import type { MemberInfo } from "./memberInfo.ts";
 
 /** How to treat a member that connects. */
-export type Standing =
+export type PeerAdmission =
   | "member"
   | "removed"
   /** A member whose log is not its first one: it has lost entries that it acknowledged. */
@@ -115,7 +115,7 @@ export class MemberDirectory {
   }
 
   /** @param birth identity of the member's log; 0 if it did not report one. */
-  standingOf(id: MemberId, birth: number): Standing {
+  standingOf(id: MemberId, birth: number): PeerAdmission {
     if (this.isRemoved(id)) return "removed";
     const known = this.links().find((member) => member.id === id);
     if (known === undefined) return "stranger";
@@ -146,7 +146,7 @@ export class MemberDirectory {
       return undefined;
     }
     const context = made.context.length === 0 ? noContext : decodeContext(made.context);
-    assert(context !== undefined, `entry ${entry.index} says nothing readable about its members`);
+    assert(context !== undefined, `entry ${entry.index} has invalid member attributes`);
     this.#applier.applyMembership(entry, { ...context, membership: made.membership });
     this.#onChanged();
     return context.origin;

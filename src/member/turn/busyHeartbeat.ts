@@ -6,7 +6,7 @@ import type { MemberId, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Outbox } from "./outbox.ts";
 
-interface PulseParts {
+interface BusyHeartbeatParts {
   readonly raft: { readonly term: Term; readonly leader: MemberId };
   readonly outbox: Outbox;
   readonly clock: Clock;
@@ -15,10 +15,10 @@ interface PulseParts {
 }
 
 export class BusyHeartbeat {
-  readonly #parts: PulseParts;
+  readonly #parts: BusyHeartbeatParts;
   #dueMs = 0;
 
-  constructor(parts: PulseParts) {
+  constructor(parts: BusyHeartbeatParts) {
     this.#parts = parts;
   }
 

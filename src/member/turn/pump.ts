@@ -78,7 +78,7 @@ export class Pump {
   drain(hasTime: () => boolean = () => true): void {
     this.#releaseSaved();
     for (let rounds = 0; !this.#isHeld && this.#raft.hasReady(); rounds++) {
-      assert(rounds < drainRoundsMax, "raft has something to do without end");
+      assert(rounds < drainRoundsMax, "raft does not become idle");
       if (rounds > 0 && !hasTime()) {
         this.#hooks.wake();
         return;

@@ -1,4 +1,4 @@
-// Notices when too few members are connected to elect a leader. Calls that need one are refused then, instead of waiting.
+// Detects the loss of a quorum, so that requests that require a leader fail instead of waiting.
 import type { MemberId } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
 import type { RaftNode } from "../../raft/node.ts";
@@ -31,8 +31,8 @@ export class QuorumLoss {
     this.#isOn = isOn;
     if (isOn) this.#parts.onBegin();
     const message = isOn
-      ? "too few members are connected to elect a leader: calls that need one are refused"
-      : "enough members are connected again";
+      ? "quorum lost: too few members are connected; rejecting requests that require a leader"
+      : "quorum restored: enough members are connected again";
     this.#parts.log.warn(message, {});
   }
 

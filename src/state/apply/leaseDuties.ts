@@ -15,16 +15,16 @@ const idBytes = 8;
 const checkpointBytes = 16;
 
 /** What the leader knew when it made the proposal. */
-export interface DutyHead {
+export interface LeaseCommandHeader {
   readonly term: Term;
   readonly seen: LogIndex;
 }
 
-export interface Expiry extends DutyHead {
+export interface Expiry extends LeaseCommandHeader {
   readonly ids: readonly LeaseId[];
 }
 
-export interface Checkpoints extends DutyHead {
+export interface Checkpoints extends LeaseCommandHeader {
   readonly checkpoints: readonly Checkpoint[];
 }
 
@@ -68,7 +68,7 @@ export function decodeCheckpoints(body: Uint8Array): Checkpoints | undefined {
   return { term: head.term, seen: head.seen, checkpoints };
 }
 
-function bodyOf({ term, seen }: DutyHead, count: number, recordBytes: number): Buffer {
+function bodyOf({ term, seen }: LeaseCommandHeader, count: number, recordBytes: number): Buffer {
   const body = Buffer.allocUnsafeSlow(headBytes + count * recordBytes);
   body.writeUIntLE(term, 0, 6);
   body.writeUIntLE(seen, 6, 6);
@@ -79,7 +79,7 @@ function bodyOf({ term, seen }: DutyHead, count: number, recordBytes: number): B
 function headOf(
   body: Uint8Array,
   recordBytes: number,
-): (DutyHead & { readonly view: DataView; readonly count: number }) | undefined {
+): (LeaseCommandHeader & { readonly view: DataView; readonly count: number }) | undefined {
   if (body.length < headBytes) return undefined;
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength);
   const count = view.getUint32(12, true);

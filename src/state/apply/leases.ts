@@ -11,7 +11,7 @@ import type { LeaseGrantRequest } from "../../protocol/proto/lease.ts";
 import { Table } from "../../storage/engine.ts";
 import { type Lessor, leaseRow, leaseRowKey } from "../lease/lessor.ts";
 import type { Store } from "../mvcc/store.ts";
-import type { Checkpoints, DutyHead, Expiry } from "./leaseDuties.ts";
+import type { Checkpoints, Expiry, LeaseCommandHeader } from "./leaseDuties.ts";
 import type { LeaseDutyResult, LeaseGrantResult, LeaseRevokeResult } from "./outcome.ts";
 
 /** Longest TTL that etcd grants, in seconds: about 285 years. */
@@ -90,7 +90,7 @@ export function checkpoint(state: LeaseState, noted: Checkpoints): LeaseDutyResu
 }
 
 /** Whether the lease exists and has not changed since the leader's proposal. */
-function isAsSeen({ lessor }: LeaseState, { seen }: DutyHead, id: LeaseId): boolean {
+function isAsSeen({ lessor }: LeaseState, { seen }: LeaseCommandHeader, id: LeaseId): boolean {
   const lease = lessor.get(id);
   return lease !== undefined && lease.changedIndex <= seen;
 }

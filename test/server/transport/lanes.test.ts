@@ -26,13 +26,13 @@ interface Told {
   readonly clusterId?: bigint;
 }
 
-interface Standing {
+interface PeerAdmission {
   readonly link: SocketLink;
   readonly url: string;
   stopListening(): void;
 }
 
-async function member(t: TestContext, id: MemberId, told: Told = {}): Promise<Standing> {
+async function member(t: TestContext, id: MemberId, told: Told = {}): Promise<PeerAdmission> {
   const { log = silentLog, versions, clusterId: cluster = clusterId } = told;
   const link = new SocketLink({
     self: { clusterId: cluster, id, ...(versions && { versions }) },

@@ -54,8 +54,8 @@ const refills: readonly Mutant[] = [
     name: "a member votes although its disk lost what it had promised",
     trap: "own",
     file: "src/raft/election.ts",
-    find: `  const mayJudge = core.refill === undefined;`,
-    replace: `  const mayJudge = core.now >= 0;`,
+    find: `  const hasWholeLog = core.refill === undefined;`,
+    replace: `  const hasWholeLog = core.now >= 0;`,
     focus: harmed,
   },
   {
