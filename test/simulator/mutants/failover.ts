@@ -160,4 +160,28 @@ export const failoverMutants: readonly Mutant[] = [
     replace: "this.#committedLast()",
     focus: onlyScenario("leaderDiskSlow"),
   },
+  {
+    name: "a relay does not name the origin of a frame",
+    trap: "own",
+    file: "src/member/peer/relay.ts",
+    find: 'type: "deliver", member: origin',
+    replace: 'type: "deliver"',
+    focus: onlyScenario("followerPartitionedFromLeader"),
+  },
+  {
+    name: "a relayed ping is answered on the direct link",
+    trap: "own",
+    file: "src/member/peer/relay.ts",
+    find: 'this.#sendVia(via, peer, encodeRelayFrame({ type: "pong"',
+    replace: 'this.#sendVia(undefined, peer, encodeRelayFrame({ type: "pong"',
+    focus: onlyScenario("followerPartitionedFromLeader"),
+  },
+  {
+    name: "log entries bypass the relay",
+    trap: "own",
+    file: "src/member/peer/relay.ts",
+    find: "this.#relayOf(to), to, frame, true",
+    replace: "undefined, to, frame, true",
+    focus: onlyScenario("followerPartitionedFromLeader"),
+  },
 ];

@@ -121,4 +121,7 @@ export const foundAt: Readonly<Record<string, number>> = {
   "what a crash left of a long deletion counts": 7,
   "the deleted keys of a snapshot count": 2,
   "the past of a key is read without its long deletion": 2,
+  "a relay does not name the origin of a frame": 1,
+  "a relayed ping is answered on the direct link": 1,
+  "log entries bypass the relay": 1,
 };
