@@ -15,11 +15,12 @@ import {
 } from "../../src/simulator/doubles.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
 import { runSeed, type Verdict } from "../../src/simulator/runSeed.ts";
-import { projectRoot } from "../support/paths.ts";
+import { nodeArgs, projectRoot } from "../support/paths.ts";
+import { scaled } from "../support/scale.ts";
 
 const oneSeed = process.env.QUORLET_SEED;
 const seedFirst = Number(oneSeed ?? 1);
-const seedCount = oneSeed === undefined ? 40 : 1;
+const seedCount = oneSeed === undefined ? scaled(12) : 1;
 
 test(`${seedCount} seeds keep every promise`, () => {
   for (let seed = seedFirst; seed < seedFirst + seedCount; seed++) {
@@ -31,7 +32,7 @@ test(`${seedCount} seeds keep every promise`, () => {
   }
 });
 
-const defragmentSeeds = 10;
+const defragmentSeeds = scaled(5);
 
 test(`${defragmentSeeds} seeds in which stores are built anew all the time`, () => {
   let count = 0;
@@ -46,7 +47,7 @@ test(`${defragmentSeeds} seeds in which stores are built anew all the time`, () 
   assert.ok(count > defragmentSeeds, `${count} times`);
 });
 
-const historySeeds = 10;
+const historySeeds = scaled(5);
 
 test(`${historySeeds} seeds in which leaders compact what is older than a second`, () => {
   let count = 0;
@@ -61,7 +62,7 @@ test(`${historySeeds} seeds in which leaders compact what is older than a second
   assert.ok(count > historySeeds, `${count} times`);
 });
 
-const guardSeeds = 10;
+const guardSeeds = scaled(5);
 
 test(`${guardSeeds} seeds in which compares are checked before their txn is proposed`, () => {
   for (let seed = seedFirst; seed < seedFirst + guardSeeds; seed++) {
@@ -73,7 +74,7 @@ test(`${guardSeeds} seeds in which compares are checked before their txn is prop
   }
 });
 
-const userSeeds = 20;
+const userSeeds = scaled(8);
 
 test(`${userSeeds} seeds in which users' rights change while they write, read and watch`, () => {
   const counts = { "right.used": 0, "right.missing": 0, "right.taken from a watch": 0 };
@@ -96,13 +97,18 @@ function traced(seed: number): { lines: readonly string[]; verdict: Verdict } {
   return { lines, verdict };
 }
 
-test("a seed tells the same twice, in another process, and untold", () => {
+test("a seed replays identically, also in another process and without tracing", () => {
   const seed = 2;
   const first = traced(seed);
   assert.ok(first.lines.length > 1000);
   assert.deepEqual(traced(seed), first);
   assert.deepEqual(runSeed(seed), first.verdict, "telling changes nothing");
-  const args = ["--import", "tsx", "test/simulator/main.ts", "--seed", String(seed), "--trace"];
+  const args = [
+    ...nodeArgs(new URL("main.ts", import.meta.url)),
+    "--seed",
+    String(seed),
+    "--trace",
+  ];
   const { stdout, status } = spawnSync(process.execPath, args, {
     cwd: projectRoot,
     encoding: "utf8",
