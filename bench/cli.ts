@@ -98,6 +98,7 @@ function benchCommand(commandLine: string): Command {
     "reproduce the README's results in about five minutes",
     [
       only,
+      count("--repeats-max <n>", "runs per table to repeat if the machine was busy", 4, 0),
       ...timedFlags(
         { duration: "5s", rounds: 2, transport: "ws", label: "quorlet" },
         "clients conns rate embedded memory",
@@ -158,11 +159,12 @@ function benchCommand(commandLine: string): Command {
         onResult(await applyInThread(options, round));
     },
   );
+const effective = "clients total warmup seed key-size val-size key-space members memory data-dir json report out label".split(" ");
   const unsupported = ["duration", "warmup-time", "tls", "auth", "rtt"];
   add(
     "pipeline",
     "measure replication and storage without client connections",
-    allFlags("put").filter((flag) => !unsupported.includes(flag.name())),
+    allFlags("put").filter((flag) => !unsupported.includes(flag.name())).map((flag) => flag.hideHelp(!effective.includes(flag.name()))),
     async ({ connection: _, ...options }: BenchOptions, onResult) =>
       onResult(await runPipeline(options, 0)),
   );

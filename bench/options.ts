@@ -98,6 +98,8 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly generators: number;
   readonly goClient?: string;
   readonly rounds: number;
+  /** How many runs of a session may be repeated because the machine was busy. */
+  readonly repeatsMax?: number;
   readonly profile?: boolean;
 }
 

@@ -85,6 +85,8 @@ export interface LoadFigures {
 }
 
 export const generatorBusyMax = 0.85;
+const foreignShareMax = 0.1;
+const stealShareMax = 0.05;
 export const rateShareMin = 0.95;
 
 /** The highest rate of a capacity search that met the target; 0 if none did. */
@@ -138,6 +140,13 @@ export function usageResult(
   };
 }
 
+/** Whether other work on the machine, or the hypervisor, took CPU time from the run. */
+export function wasDisturbed({ foreignCores = 0, stealCores = 0, machine }: BenchResult): boolean {
+  return (
+    foreignCores > foreignShareMax * machine.cores || stealCores > stealShareMax * machine.cores
+  );
+}
+
 /** The reasons to distrust a run. */
 export function warningsOf(
   result: Omit<BenchResult, "warnings">,
@@ -150,13 +159,16 @@ export function warningsOf(
   const serverMs = server === undefined ? Infinity : (server.cpuUs * done) / 1000;
   const rows: readonly (readonly [boolean, string])[] = [
     [failed > 0, `${failed} operations failed`],
-    [
-      elapsedSec < 1,
-      `the run took ${elapsedSec.toFixed(2)} s: use a longer --duration or a larger --total`,
-    ],
+    [elapsedSec < 1, `the run took ${elapsedSec.toFixed(2)} s: increase --duration or --total`],
     [rate === 0 && done < 20 * result.clients, "fewer than 20 operations per client"],
-    [foreignCores > 0.1 * machine.cores, `${foreignCores.toFixed(2)} cores were busy elsewhere`],
-    [stealCores > 0.05 * machine.cores, `${stealCores.toFixed(2)} cores were taken by the host`],
+    [
+      foreignCores > foreignShareMax * machine.cores,
+      `${foreignCores.toFixed(2)} cores were busy elsewhere`,
+    ],
+    [
+      stealCores > stealShareMax * machine.cores,
+      `${stealCores.toFixed(2)} cores were taken by the host`,
+    ],
     [
       load.busy > generatorBusyMax,
       `a generator was ${percent(load.busy)} busy: it limited the result; increase --generators`,

@@ -5,7 +5,7 @@ import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
 import { cpuMsOf, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
-import type { BenchResult, OnResult } from "./result.ts";
+import { type BenchResult, type OnResult, wasDisturbed } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench } from "./run.ts";
 import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
 import type { Target } from "./targets/target.ts";
@@ -20,7 +20,10 @@ export class Session implements AsyncDisposable {
   /** The key space that each target holds. */
   readonly #filled = new WeakMap<Target, string>();
 
+  #repeatsLeft: number;
+
   constructor(options: BenchOptions) {
+    this.#repeatsLeft = options.repeatsMax ?? 0;
     this.openers = targetsOf(options);
     if (options.workload?.compactEvery && usesExisting(options) && !options.compact)
       console.error("Compaction is disabled on an existing cluster; --compact enables it.");
@@ -39,14 +42,20 @@ export class Session implements AsyncDisposable {
   async alternate(verb: LoadKind, options: BenchOptions, onResult: OnResult): Promise<void> {
     for (const [round, target] of alternating(await this.targets(), options.rounds)) {
       const isWarm = round > 0 && options.warmupTime !== undefined;
-      onResult(
-        await this.run({
-          verb,
-          target,
-          round,
-          options: isWarm ? { ...options, warmupTime: 0 } : options,
-        }),
-      );
+      const plan = { verb, target, round };
+      const warm = { ...options, warmupTime: 0 };
+      let result = await this.run({ ...plan, options: isWarm ? warm : options });
+      while (
+        wasDisturbed(result) &&
+        Object.keys(result.errors).length === 0 &&
+        this.#repeatsLeft-- > 0
+      ) {
+        console.error(
+          `${result.name}: ${result.row}: repeating the run, because the machine was busy`,
+        );
+        result = await this.run({ ...plan, options: warm });
+      }
+      onResult(result);
     }
   }
 

@@ -1,6 +1,3 @@
-// Computes the outage and the recovery time from requests sent at fixed intervals.
-import { spreadOf } from "../pairs.ts";
-
 /** Times count from the injection of the fault. */
 export interface Probe {
   readonly sentMs: number;
@@ -14,7 +11,7 @@ export interface Availability {
   readonly outageMs: number | null;
   /** From when on every put had a normal latency. */
   readonly recoveryMs: number | null;
-  /** Median latency of the puts acknowledged in the last `stableMs`. */
+  /** Mean latency of the puts acknowledged in the last `stableMs`. */
   readonly finalLatencyMs: number | null;
 }
 
@@ -44,6 +41,9 @@ export function availabilityOf(
   return {
     outageMs: recent.length === 0 ? null : Math.max(gap, endMs - (recent.at(-1)?.atMs ?? 0)),
     recoveryMs: endMs - recoveryMs >= stableMs ? recoveryMs : null,
-    finalLatencyMs: spreadOf(recent.map(({ latencyMs }) => latencyMs))?.median ?? null,
+    finalLatencyMs:
+      recent.length === 0
+        ? null
+        : recent.reduce((sum, { latencyMs }) => sum + latencyMs, 0) / recent.length,
   };
 }

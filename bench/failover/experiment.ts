@@ -85,9 +85,16 @@ export class Experiment implements AsyncDisposable {
       // A fault that has had no effect yet may still have one, unless the leader is dead.
       const isOver =
         found.recoveryMs !== null && (found.recoveryMs > normalLatencyMsMax || !fault.needs);
-      if (!isOver && observedMs < fault.windowMs) continue;
+      // A recovery that began within the window gets the time to prove stable.
+      const normalSinceMs = availabilityOf(probes, observedMs, {
+        ...fault,
+        stableMs: 0,
+      }).recoveryMs;
+      const isRecovering =
+        found.recoveryMs === null && (normalSinceMs ?? observedMs) < fault.windowMs;
+      if (isRecovering || (!isOver && observedMs < fault.windowMs)) continue;
       end.abort();
-      return { ...found, observedMs };
+      return { ...found, observedMs: Math.min(observedMs, fault.windowMs) };
     }
   }
 

@@ -58,7 +58,7 @@ export const faults: ReadonlyMap<string, Fault> = new Map(
       },
     },
     "flapping-link": {
-      description: "leader's link down half of each second",
+      description: "leader's link down half the time",
       ...once,
       needs: "network",
       windowMs: 15_000,
@@ -71,7 +71,7 @@ export const faults: ReadonlyMap<string, Fault> = new Map(
       },
     },
     "partial-partition": {
-      description: "follower partitioned from leader only",
+      description: "follower partitioned from leader",
       ...once,
       needs: "network",
       windowMs: 8_000,

@@ -37,7 +37,10 @@ export function comparisonTables(rows: readonly RowComparison[]): readonly Table
     ],
     rows: rows.map((row) => [row.row, cell(row.first), cell(row.second), spreadText(row[ratio])]),
   });
-  const note = `Medians of ${pairs} ${pairs === 1 ? "run" : "alternating runs"} each, with the range of the ratios in parentheses.`;
+  const note =
+    pairs === 1
+      ? "One run each."
+      : `Medians of ${pairs} alternating runs each, with the range of the ratios in parentheses.`;
   return [
     {
       ...table("Throughput, operations per second", "perSec", ({ perSec }) => whole(perSec)),
@@ -113,7 +116,7 @@ function capacityTable(results: readonly BenchResult[]): Table {
       : `${isLowerBound ? "at least " : ""}${capacity} operations per second`;
   const slowest = Math.max(1, ...steps.map(({ latencyMs }) => latencyMs.p99));
   const bar = (ms: number) =>
-    "█".repeat(Math.round((20 * Math.log1p(ms)) / Math.log1p(slowest))).padEnd(20, "·");
+    "█".repeat(Math.round((20 * Math.log1p(ms)) / Math.log1p(slowest))).padEnd(20, "░");
   return {
     title: `Capacity of ${name} for ${row} at p99 ≤ ${step?.targetMs} ms: ${rate}`,
     head: [
@@ -145,7 +148,7 @@ function warningsTable(results: readonly BenchResult[]): Table {
   const rows = results.flatMap(({ name, row, warnings }) =>
     warnings.map((text) => [`${name}: ${row}`, text]),
   );
-  return { title: "Warnings", head: ["run", "warning"], rows };
+  return { title: "Warnings", head: ["run", "warning"], isText: true, rows };
 }
 
 function spreadText(spread: Spread | undefined): string {

@@ -6,6 +6,8 @@ export interface Table {
   readonly head: readonly string[];
   readonly rows: readonly (readonly string[])[];
   readonly note?: string;
+  /** Aligns all columns left. */
+  readonly isText?: boolean;
 }
 
 const columnsMax = 100;
@@ -29,12 +31,12 @@ export function machineLine({
   return wrap([...parts, ...(commit ? [`commit ${commit}`] : [])].join(", ")).join("\n");
 }
 
-export function textTable({ title, head, rows, note = "" }: Table): readonly string[] {
-  return ["", ...wrap(title), ...columns([head, ...rows]), ...wrap(note)];
+export function textTable({ title, head, rows, isText, note = "" }: Table): readonly string[] {
+  return ["", ...wrap(title), ...columns([head, ...rows], isText), ...wrap(note)];
 }
 
 /** Aligns cells, and wraps the widest columns until the table fits. */
-export function columns(rows: readonly (readonly string[])[]): readonly string[] {
+export function columns(rows: readonly (readonly string[])[], isText = false): readonly string[] {
   const widths = (rows[0] ?? []).map((_, at) =>
     Math.max(1, ...rows.map((row) => row[at]?.length ?? 0)),
   );
@@ -49,7 +51,7 @@ export function columns(rows: readonly (readonly string[])[]): readonly string[]
       cells
         .map(
           ({ width, lines }, at) =>
-            `  ${(lines[i] ?? "")[at === 0 ? "padEnd" : "padStart"](width)}`,
+            `  ${(lines[i] ?? "")[at === 0 || isText ? "padEnd" : "padStart"](width)}`,
         )
         .join("")
         .trimEnd(),

@@ -33,7 +33,8 @@ export class WorkloadScenario implements Scenario {
     const random = new Prng(seed);
     this.#workload = workload;
     this.#parts = parts;
-    this.#random = random;
+    // Separate from the keys, whose order depends on timing: every server gets the same operations.
+    this.#random = new Prng(random.bits32());
     for (const spec of workload.keys) {
       const directory = `${scope.prefix}${workload.name}/${spec.name}/${generator}/`;
       this.#sets.set(spec.name, new KeySet(spec, directory, random, parts));
