@@ -1,10 +1,10 @@
 // Completion in the real shells, installed as the first line of each script says.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { serverEntry } from "../support/paths.ts";
 import { hasTmux, noTmuxReason, Terminal } from "../support/terminal.ts";
 import { ownCtl } from "./testEnvironment.ts";
@@ -39,9 +39,8 @@ const lines = [
 for (const [shell, { script, rc, start }] of Object.entries(shells)) {
   const isThere = spawnSync(shell, ["--version"]).status === 0;
   const skip = hasTmux() ? !isThere && `no ${shell}` : noTmuxReason;
-  test(`${shell} completes verbs, flags, forms of output and files`, { skip }, async (t) => {
-    const home = mkdtempSync(join(tmpdir(), "quorlet-shell-"));
-    t.after(() => rmSync(home, { recursive: true, force: true }));
+  test(`${shell} completes verbs, flags, forms of output and files`, { skip }, async () => {
+    const home = tempDir();
     const files = {
       "bin/quorlet": command,
       ".zshenv": "unsetopt global_rcs",
@@ -72,9 +71,8 @@ for (const [shell, { script, rc, start }] of Object.entries(shells)) {
 }
 
 const noPowerShell = spawnSync("pwsh", ["--version"]).status !== 0 && "no pwsh";
-test("PowerShell completes verbs, flags and files", { skip: noPowerShell }, async (t) => {
-  const home = mkdtempSync(join(tmpdir(), "quorlet-shell-"));
-  t.after(() => rmSync(home, { recursive: true, force: true }));
+test("PowerShell completes verbs, flags and files", { skip: noPowerShell }, async () => {
+  const home = tempDir();
   const completed = {
     lea: "lease ",
     "lease ": "grant ",

@@ -2,12 +2,11 @@
 
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { callMethod } from "../../src/cli/callMethod.ts";
 import { Cluster } from "../../src/cli/cluster.ts";
 import { discoverEndpoints } from "../../src/cli/srvEndpoints.ts";
@@ -74,8 +73,7 @@ test("reads and watches fail over from a member that stops responding", async (t
 });
 
 test("commands honour an explicit timeout, and a failed snapshot leaves no file", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-timeout-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = tempDir();
   for (const greets of [false, true]) {
     const endpoint = await hungEndpoint(t, greets);
     const environment = { ETCDCTL_ENDPOINTS: endpoint, ETCDCTL_COMMAND_TIMEOUT: "50ms" };

@@ -1,12 +1,12 @@
 // What works between clusters and on files: mirrors and snapshots; and what a put loads.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, truncateSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { truncateSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { connect } from "../../src/client/connect.ts";
-import { Child } from "../support/child.ts";
 import { etcdutlOf, findEtcd, noEtcdReason } from "../support/etcd.ts";
 import { serverEntry } from "../support/paths.ts";
 import { Server } from "../support/server.ts";
@@ -49,27 +49,23 @@ test("a saved snapshot holds what etcdutl finds in it", {
 }, async () => {
   if (!etcd) return;
   await using server = await Server.start({ members: 1 });
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-ctl-"));
+  const folder = tempDir();
   const file = join(folder, "s.db");
   const where = ["--endpoints", server.endpoints.join()];
-  try {
-    for (let i = 0; i < 50; i++) {
-      await ownCtl({ args: ["put", `key/${i}`, "v".repeat(i * 100), ...where] });
-    }
-    const saved = await ownCtl({ args: ["snapshot", "save", file, ...where] });
-    assert.deepEqual(saved, { code: 0, stdout: `Snapshot saved at ${file}\n`, stderr: "" });
-    for (const form of ["simple", "json", "fields", "table"]) {
-      const args = ["snapshot", "status", file, "-w", form];
-      const wanted: string = execFileSync(etcdutlOf(etcd), args, { encoding: "utf8" });
-      assert.equal((await ownCtl({ tool: "quorlet", args })).stdout, wanted, form);
-    }
-    truncateSync(file, 5_000);
-    const damaged = await ownCtl({ tool: "quorlet", args: ["snapshot", "status", file] });
-    assert.equal(damaged.code, 1);
-    assert.match(damaged.stderr, /^Error: .*s\.db: the file is truncated: 5000 of \d+ bytes/);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
+  for (let i = 0; i < 50; i++) {
+    await ownCtl({ args: ["put", `key/${i}`, "v".repeat(i * 100), ...where] });
   }
+  const saved = await ownCtl({ args: ["snapshot", "save", file, ...where] });
+  assert.deepEqual(saved, { code: 0, stdout: `Snapshot saved at ${file}\n`, stderr: "" });
+  for (const form of ["simple", "json", "fields", "table"]) {
+    const args = ["snapshot", "status", file, "-w", form];
+    const wanted: string = execFileSync(etcdutlOf(etcd), args, { encoding: "utf8" });
+    assert.equal((await ownCtl({ tool: "quorlet", args })).stdout, wanted, form);
+  }
+  truncateSync(file, 5_000);
+  const damaged = await ownCtl({ tool: "quorlet", args: ["snapshot", "status", file] });
+  assert.equal(damaged.code, 1);
+  assert.match(damaged.stderr, /^Error: .*s\.db: the file is truncated: 5000 of \d+ bytes/);
 });
 
 test("etcdctl's checks pass or fail, and leave no keys", async () => {

@@ -1,9 +1,8 @@
 // etcd's hash of the keys in a file. The numbers are what etcd 3.5.30 answered for the same writes.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { etcdFileOf, type Row, revisionOf, writeWithSum } from "../cluster/restore/etcdFileOf.ts";
 import { encodeMessage } from "../support/messages.ts";
 import { ownCtl } from "./testEnvironment.ts";
@@ -29,9 +28,8 @@ const [first, second, other] = [
   put("b", "1", [4, 4, 1]),
 ];
 
-test("hashes are those of etcd, before and after compactions", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-hashkv-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+test("hashes are those of etcd, before and after compactions", async () => {
+  const folder = tempDir();
   const file = join(folder, "a.db");
   const cases: readonly (readonly [Record<string, readonly Row[]>, string])[] = [
     [{}, "1084519789, 1, -1"],

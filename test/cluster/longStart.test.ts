@@ -1,10 +1,10 @@
 // A start takes as long as it needs while it comes further, says how far it is, and names what it waited for when
 // it stands still. Seconds pass when the test says so.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { type LogFields, silentLog } from "../../src/base/ports.ts";
 import { openDataLocation, planCluster } from "../../src/cluster/dataLocation.ts";
@@ -131,7 +131,7 @@ test("a start that stands still ends, and names what it waited for", async () =>
 });
 
 test("a member that comes back tells how far it is", async () => {
-  const dataDir = join(mkdtempSync(join(tmpdir(), "quorlet-start-")), "data");
+  const dataDir = join(tempDir(), "data");
   const cluster = await Cluster.start({ members: 1, dataDir });
   await cluster.client().put("a", "b");
   await cluster.close();
@@ -172,7 +172,7 @@ test("a member that comes back tells how far it is", async () => {
 test("whoever waits for a store that is checked and written anew hears of it", {
   skip: oneEngineReason,
 }, async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-start-"));
+  const folder = tempDir();
   const self = MemberId(1n);
   const seen: string[] = [];
   for (const engine of ["node-lmdb", "lmdb"] as const) {

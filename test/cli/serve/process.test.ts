@@ -1,19 +1,18 @@
 // The server and `dev` as processes: shared flags have the same effect, and SIGUSR1 reopens logs.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdtempSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { after, type TestContext, test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { WebSocket } from "ws";
+import { Child } from "../../../bench/harness/child.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
-import { Child } from "../../support/child.ts";
 import { serverEntry } from "../../support/paths.ts";
 
 const timeout = 120_000;
-const folder = mkdtempSync(join(tmpdir(), "quorlet-process-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 const anyPort = {
   dev: ["--members=1", "--client-ports=0"],

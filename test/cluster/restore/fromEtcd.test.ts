@@ -1,9 +1,9 @@
 // Which files of an etcd make one cluster, and files that are shaped like those of newer releases.
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { tokenFor } from "../../../src/cluster/identity.ts";
 import { importEtcd } from "../../../src/cluster/restore/fromEtcd.ts";
 import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
@@ -13,9 +13,8 @@ import { moveFrom, UserSession } from "./movedCluster.ts";
 
 const members = ["m1", "m2"].map((name, i) => ({ name, peerUrls: [`http://127.0.0.1:${i + 1}`] }));
 
-test("members that begin with other states never form one cluster", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-from-file-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+test("members that begin with other states never form one cluster", async () => {
+  const folder = tempDir();
   const clusterOf = async (
     revision: number,
     name: string,
@@ -63,8 +62,7 @@ test("members that begin with other states never form one cluster", async (t) =>
 test("the alarms of an etcd that was full end where there is room", {
   timeout: 60_000,
 }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-from-full-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = tempDir();
   const source = join(folder, "full.db");
   const alarm = [7, 8].map((member): Row => [Uint8Array.of(0x08, member, 0x10, 1), ""]);
   writeWithSum(source, etcdFileOf({ alarm }));
@@ -74,9 +72,8 @@ test("the alarms of an etcd that was full end where there is room", {
   await client.put("a");
 });
 
-test("every reader rejects a snapshot whose checksum is truncated, wrong or not at the end", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-checksum-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+test("every reader rejects a snapshot whose checksum is truncated, wrong or not at the end", async () => {
+  const folder = tempDir();
   const [source, dataDir] = [join(folder, "snapshot.db"), join(folder, "data")];
   const options = { source, dataDir, name: "m1", members, token: "t" };
   writeWithSum(source, etcdFileOf({ key: [[revisionOf(5), ""]] }));

@@ -3,16 +3,15 @@
 // If a file `login` holds root's credentials, authentication is enabled and alice may only read app/.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { onEachEngine } from "../../storage/storeFixture.ts";
-import { Child } from "../../support/child.ts";
 import { serverEntry } from "../../support/paths.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "quorlet-released-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+const folder = tempDir();
 
 const startMsMax = 60_000;
 

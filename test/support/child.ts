@@ -1,4 +1,0 @@
-// Former location of Child.
-import { Child } from "../../bench/harness/child.ts";
-
-export { Child };
