@@ -159,12 +159,17 @@ function benchCommand(commandLine: string): Command {
         onResult(await applyInThread(options, round));
     },
   );
-const effective = "clients total warmup seed key-size val-size key-space members memory data-dir json report out label".split(" ");
+  const effective =
+    "clients total warmup seed key-size val-size key-space members memory data-dir json report out label".split(
+      " ",
+    );
   const unsupported = ["duration", "warmup-time", "tls", "auth", "rtt"];
   add(
     "pipeline",
     "measure replication and storage without client connections",
-    allFlags("put").filter((flag) => !unsupported.includes(flag.name())).map((flag) => flag.hideHelp(!effective.includes(flag.name()))),
+    allFlags("put")
+      .filter((flag) => !unsupported.includes(flag.name()))
+      .map((flag) => flag.hideHelp(!effective.includes(flag.name()))),
     async ({ connection: _, ...options }: BenchOptions, onResult) =>
       onResult(await runPipeline(options, 0)),
   );

@@ -72,7 +72,7 @@ export interface ServerFigures {
   readonly loopDelayP99Ms?: number;
 }
 
-export interface LoadFigures {
+interface LoadFigures {
   /** CPU time of the generators for one operation. */
   readonly cpuUs: number;
   /** Of the busiest generator: 1 is a thread that never waits. */

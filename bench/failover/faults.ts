@@ -3,7 +3,7 @@ import type { PeerNetwork } from "../harness/peerNetwork.ts";
 import type { ProcessCluster } from "../harness/processCluster.ts";
 import type { SlowDisks } from "./slowDisk.ts";
 
-export interface FaultContext {
+interface FaultContext {
   readonly cluster: ProcessCluster;
   readonly network: PeerNetwork;
   readonly disks: SlowDisks;
