@@ -17,7 +17,7 @@ const usage = `Usage: npm test -- [PATH-PART...] [OPTIONS]
 Runs the test files whose path contains a PATH-PART. Without one, runs all
 files except *.slow.test.ts.
 
-  --slow        run only *.slow.test.ts, the long fault-injection tests
+  --slow        run only *.slow.test.ts, the long fault and load tests
   --all         run *.slow.test.ts as well
   --quick       run only the modules whose tests start no cluster
   --seed N      repeat a randomized test

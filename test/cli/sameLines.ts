@@ -9,7 +9,8 @@ import {
   etcdctl,
   findEtcdctls,
 } from "../support/etcdctl.ts";
-import { type RunningCluster, Server } from "../support/server.ts";
+import { serveMember } from "../support/servedMember.ts";
+import type { RunningCluster } from "../support/server.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 export interface Line {
@@ -27,6 +28,7 @@ export interface Line {
 /** Those that both print alike; protobuf has ids, so only answers of the same cluster can be compared. */
 export const forms = ["simple", "json", "fields", "table"];
 
+const cheapHashes = "--bcrypt-cost=4";
 const etcd = findEtcd();
 const binary = findEtcdctls().find(({ version }) => version === "3.5");
 const clusters = new Map<string, Promise<Sides["clusters"]>>();
@@ -41,8 +43,11 @@ after(async () => {
 /** Two tests: on a real etcd, and on Quorlet. */
 export function compareOnBoth(family: string, lines: readonly Line[]): void {
   const start = {
-    etcd: () => (etcd ? Etcd.start({ binary: etcd }) : assert.fail(noEtcdReason)),
-    Quorlet: () => Server.start({ members: 1, flags: ["--log-level=silent"] }),
+    etcd: () =>
+      etcd
+        ? Etcd.start({ binary: etcd, flags: ["--unsafe-no-fsync", cheapHashes] })
+        : assert.fail(noEtcdReason),
+    Quorlet: () => serveMember([cheapHashes]),
   };
   for (const [name, startOne] of Object.entries(start)) {
     const skip = etcd && binary ? false : noEtcdReason;

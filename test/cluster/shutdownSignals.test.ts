@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Cluster } from "../../src/quorlet.ts";
-import { runnable } from "../support/paths.ts";
+import { loaderFlags, runnable } from "../support/paths.ts";
 
 const timeoutMs = 60_000;
 
@@ -27,7 +27,7 @@ test("a signal closes what there is to close, and ends the process well", async 
   for (const { args, output } of rows) {
     const child = new Child({
       command: process.execPath,
-      args: ["--import", "tsx", "--input-type=module", "-e", program, "--", ...args],
+      args: [...loaderFlags, "--input-type=module", "-e", program, "--", ...args],
     });
     await child.line({ pattern: /^runs$/, timeoutMs });
     await child.stop();

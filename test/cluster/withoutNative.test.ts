@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { projectRoot, runnable } from "../support/paths.ts";
+import { loaderFlags, projectRoot, runnable } from "../support/paths.ts";
 
 const copy = tempDir();
 
@@ -66,7 +66,7 @@ test("a cluster in memory and its clients load no native code where there is som
   `;
   const child = new Child({
     command: process.execPath,
-    args: ["--import", "tsx", "--input-type=module", "-e", program],
+    args: [...loaderFlags, "--input-type=module", "-e", program],
   });
   assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with 0", child.output);
   assert.match(child.output, /^native: none$/m);

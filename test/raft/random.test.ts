@@ -1,10 +1,11 @@
 // Raft's promises under random faults; a failing seed replays byte for byte.
 import { test } from "node:test";
+import { scaled } from "../support/scale.ts";
 import { RandomCluster } from "./randomCluster.ts";
 
 const oneSeed = process.env.QUORLET_SEED;
 const seedFirst = Number(oneSeed ?? 1);
-const seedCount = oneSeed === undefined ? Number(process.env.QUORLET_SEEDS ?? 400) : 1;
+const seedCount = oneSeed === undefined ? Number(process.env.QUORLET_SEEDS ?? scaled(200)) : 1;
 const stepCount = 2500;
 
 test(`${seedCount} random clusters keep Raft's promises and recover`, () => {

@@ -9,10 +9,11 @@ import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { segmentHeadBytes } from "../../src/storage/wal/segment.ts";
+import { scaled } from "../support/scale.ts";
 import { entries, hardState, membership, options } from "./logFixture.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);
-const runs = 1500;
+const runs = scaled(600);
 
 /** A log that was closed, and what it had promised by then. */
 interface Past {

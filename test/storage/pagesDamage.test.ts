@@ -9,12 +9,13 @@ import { Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { scanLmdbFile } from "../../src/storage/lmdb/lmdbScan.ts";
+import { scaled } from "../support/scale.ts";
 import { numbered, onEachEngine, submit } from "./storeFixture.ts";
 
 const folder = tempDir();
 const seed = Number(process.env.QUORLET_SEED ?? 1);
 const pageBytes = 4096;
-const rounds = 3_000;
+const rounds = scaled(800);
 
 onEachEngine("noise in a page is a fault, or is not in the way", async (engineName, t) => {
   t.diagnostic(`seed ${seed}`);

@@ -60,7 +60,11 @@ export function etcdctl({
     const child = execFile(
       binary.path,
       ["--endpoints", endpoints.join(","), ...args],
-      { env: { ...process.env, ETCDCTL_API: "3" }, timeout: commandTimeoutMs },
+      // A command this short starts faster without garbage collection and further threads.
+      {
+        env: { ...process.env, ETCDCTL_API: "3", GOGC: "off", GOMAXPROCS: "1" },
+        timeout: commandTimeoutMs,
+      },
       (error, stdout, stderr) => {
         const code = error ? (typeof error.code === "number" ? error.code : -1) : 0;
         resolve({ code, stdout, stderr });

@@ -8,6 +8,7 @@ import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { StoreEngine } from "../../src/storage/engineNames.ts";
 import { engines } from "../storage/storeFixture.ts";
 import { serverEntry } from "./paths.ts";
+import { noWarmUp } from "./server.ts";
 
 const startTimeoutMs = 60_000;
 
@@ -118,6 +119,7 @@ export class MemberProcesses implements AsyncDisposable {
     return [
       serverEntry,
       "member",
+      noWarmUp,
       "--name",
       name,
       "--data-dir",

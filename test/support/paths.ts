@@ -16,10 +16,12 @@ export function runnable(source: URL): URL {
   return isBuilt ? new URL(source.href.replace(/\.(ts|mjs)$/, ".js")) : source;
 }
 
+/** Flags that Node needs to load a `runnable` file. */
+export const loaderFlags: readonly string[] = isBuilt ? [] : ["--import", "tsx"];
+
 /** Arguments by which Node runs a TypeScript file, or what was built of it. */
 export function nodeArgs(source: URL): readonly string[] {
-  const file = fileURLToPath(runnable(source));
-  return isBuilt ? [file] : ["--import", "tsx", file];
+  return [...loaderFlags, fileURLToPath(runnable(source))];
 }
 
 function findRoot(folder: string): string {

@@ -26,6 +26,7 @@ export class WireClient {
       "grpc.max_send_message_length": -1,
       "grpc.use_local_subchannel_pool": 1,
       "grpc.enable_retries": 0,
+      "grpc.enable_channelz": 0,
     });
   }
 

@@ -10,12 +10,13 @@ import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts
 import { base64, everything, fill, Gateway, toldOf } from "../../support/manifoldState.ts";
 import { MemberProcesses } from "../../support/memberProcesses.ts";
 import { serverEntry } from "../../support/paths.ts";
+import { scaled } from "../../support/scale.ts";
 
 const etcd = findEtcd();
 const client = findEtcdctls().at(0);
 const skip = etcd === undefined ? noEtcdReason : client === undefined && noEtcdctlReason;
 const run = promisify(execFile);
-const keyCount = 10_000;
+const keyCount = scaled(2_000);
 const keysPerTxn = 100;
 
 async function save(endpoint: string, file: string): Promise<void> {

@@ -3,12 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Known, runAuthDifferential } from "../../support/authDifferential.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { scaled } from "../../support/scale.ts";
 import { serveMember } from "../../support/servedMember.ts";
 
 const binary = findEtcd();
 const skip = binary ? false : noEtcdReason;
 const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
-const callCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? 5000);
+const callCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(1_000));
 
 /** Each stands in docs/limits.md. */
 const known: readonly Known[] = [

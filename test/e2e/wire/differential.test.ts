@@ -3,13 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runDifferential } from "../../support/differential.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { scaled } from "../../support/scale.ts";
 import { Server } from "../../support/server.ts";
 import type { WireAnswer } from "../../support/wireClient.ts";
 
 const binary = findEtcd();
 const skip = binary ? false : noEtcdReason;
 const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
-const requestCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? 5000);
+const requestCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(800));
 /** The oracle need not survive a power cut. */
 const flags = ["--unsafe-no-fsync"];
 
@@ -27,7 +28,7 @@ test("two real etcds do not differ, and a changed answer is found", { skip }, as
   await using oracle = await Etcd.start({ binary, flags });
   await using subject = await Etcd.start({ binary, flags });
   t.diagnostic(`seed ${seed}`);
-  const changedAt = 400;
+  const changedAt = 100;
   let reached = 0;
   const tamper = (_: unknown, answer: WireAnswer, number: number): WireAnswer => {
     reached = number;

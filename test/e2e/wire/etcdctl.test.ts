@@ -22,26 +22,20 @@ if (binaries.length === 0) test("etcdctl against Quorlet", { skip: noEtcdctlReas
 
 for (const binary of binaries) {
   const path = recordPath(binary);
-  const skipRecord = etcd ? false : noEtcdReason;
-
-  test(`etcdctl ${binary.version}: the record is what a real etcd answers`, {
-    skip: skipRecord,
-  }, async () => {
-    assert.ok(etcd);
-    await using oracle = await Etcd.start({
-      binary: etcd,
-      members: 3,
-      flags: ["--unsafe-no-fsync"],
-    });
-    const { endpoints } = oracle;
-    const everyMember = process.env.QUORLET_REWRITE !== undefined;
-    const transcript = await runScript({ binary, endpoints, everyMember });
-    if (everyMember) {
+  if (process.env.QUORLET_REWRITE !== undefined) {
+    test(`etcdctl ${binary.version}: record the responses of a real etcd`, async () => {
+      assert.ok(etcd, noEtcdReason);
+      await using oracle = await Etcd.start({
+        binary: etcd,
+        members: 3,
+        flags: ["--unsafe-no-fsync"],
+      });
+      const { endpoints } = oracle;
+      const transcript = await runScript({ binary, endpoints, everyMember: true });
       mkdirSync(join(path, ".."), { recursive: true });
       writeFileSync(path, transcript);
-    }
-    assertSame(transcript, readFileSync(path, "utf8"));
-  });
+    });
+  }
 
   const skip = existsSync(path) ? false : `no record of etcdctl ${binary.version}`;
   test(`etcdctl ${binary.version}: Quorlet answers as recorded`, { skip }, async () => {

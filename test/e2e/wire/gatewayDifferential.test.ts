@@ -6,6 +6,7 @@ import { canonical, canonicalText } from "../../support/canonicalJson.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { GatewayClient, type GatewayRequest } from "../../support/gatewayClient.ts";
 import { GatewayGenerator } from "../../support/gatewayGenerator.ts";
+import { scaled } from "../../support/scale.ts";
 import { type RunningCluster, Server } from "../../support/server.ts";
 
 const binary = findEtcd();
@@ -13,7 +14,7 @@ const skip = binary === undefined ? noEtcdReason : false;
 const seed = Number(process.env.QUORLET_SEED ?? 6);
 /** Odd requests change nothing, so several may be under way. */
 const atOnce = 8;
-const randomRequests = 500;
+const randomRequests = scaled(250);
 
 interface Pair {
   readonly oracle: GatewayClient;

@@ -13,7 +13,7 @@ const waitMsMax = 30_000;
 
 const snapshot = "/v3/maintenance/snapshot";
 /**
- * No row can be right where there is but one member, for which test/e2e/wire/membership.test.ts stands, and
+ * No row can be right where there is but one member, for which test/e2e/wire/membership.slow.test.ts stands, and
  * none where there are no users and roles, nor can be.
  */
 const onlyWrong = [

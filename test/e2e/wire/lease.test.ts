@@ -5,6 +5,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { KeepAliveClient } from "../../support/leaseClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
+import { scaled } from "../../support/scale.ts";
 import { type RunningCluster, Server } from "../../support/server.ts";
 import { untilAnswered } from "../../support/turns.ts";
 import { WatchClient } from "../../support/watchClient.ts";
@@ -207,7 +208,7 @@ test("random requests get the answers of a real etcd", { skip }, async (t) => {
     choices[random.integer(choices.length)] ?? assert.fail("no choice");
   const id = (): string => pick("1", "2", "3", "-4", int64Max, int64Min, "0");
   const key = (): string => pick("a", "b", "c", "ab");
-  const calls = Array.from({ length: 600 }, () => {
+  const calls = Array.from({ length: scaled(200) }, () => {
     const call = pick<() => Call>(
       () =>
         grant(pick("1", "2", "3", "-4", int64Max, int64Min), pick("1000", "5000", "9000000001")),

@@ -1,15 +1,20 @@
 // Ranges of any length by `client.scan`: streamed by members of Quorlet, in pages by an etcd that has no streams.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Client, Cluster, connect } from "../../../src/quorlet.ts";
+import { type Client, Cluster, connect, op } from "../../../src/quorlet.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 
 const keyCount = 5_000;
 const keyOf = (i: number): string => `big/${String(i).padStart(5, "0")}`;
 
 async function fill(client: Client): Promise<void> {
-  const all = Array.from({ length: keyCount }, (_, i) => client.put(keyOf(i), `${i}`.repeat(20)));
-  await Promise.all([...all, client.put("bigger", "out of range")]);
+  const puts = Array.from({ length: keyCount }, (_, i) => op.put(keyOf(i), `${i}`.repeat(20)));
+  while (puts.length > 0)
+    await client
+      .txn()
+      .then(...puts.splice(0, 125))
+      .commit();
+  await client.put("bigger", "out of range");
 }
 
 /** Reads all of the range while its keys go, and must not notice. */
@@ -27,7 +32,7 @@ async function scanWhileKeysGo(client: Client): Promise<void> {
   assert.equal((await client.getAll({ prefix: "big/" }, { countOnly: true })).count, 1);
 }
 
-test("a scan shows one revision, over every door", async () => {
+test("a scan shows one revision, over every transport", async () => {
   await using cluster = await Cluster.start({ members: 3 });
   await scanWhileKeysGo(cluster.client());
   await scanWhileKeysGo(cluster.client().namespace("mine/"));

@@ -97,7 +97,10 @@ async function startThree(endpoint: string): Promise<void> {
     args.push("--listen-client-urls", "http://127.0.0.1:0");
     args.push("--advertise-client-urls", "http://127.0.0.1:0");
     args.push("--discovery-token", "three", "--discovery-endpoints", endpoint);
-    return new Child({ command: process.execPath, args: [serverEntry, ...args] });
+    return new Child({
+      command: process.execPath,
+      args: [serverEntry, ...args, "--warm-up=false"],
+    });
   });
   try {
     const ready = { pattern: /^ready ETCDCTL_ENDPOINTS=(\S+)$/, timeoutMs: startTimeoutMs };

@@ -21,11 +21,19 @@ interface Server extends AsyncDisposable {
 
 const binary = findEtcd();
 const servers = [
-  { name: "Quorlet", skip: false, start: (): Promise<Server> => Cluster.start({ members: 1 }) },
+  {
+    name: "Quorlet",
+    skip: false,
+    start: (): Promise<Server> => Cluster.start({ members: 1, auth: { bcryptCost: 4 } }),
+  },
   {
     name: "etcd",
     skip: binary === undefined && noEtcdReason,
-    start: (): Promise<Server> => Etcd.start({ binary: binary ?? assert.fail("there is one") }),
+    start: (): Promise<Server> =>
+      Etcd.start({
+        binary: binary ?? assert.fail("there is one"),
+        flags: ["--unsafe-no-fsync", "--bcrypt-cost=4"],
+      }),
   },
 ] as const;
 

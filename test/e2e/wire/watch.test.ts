@@ -331,8 +331,8 @@ test("a client that does not read holds up nobody and costs no memory; it gets e
     await stream.until("created", () => stream.answers.length === 1);
   }
   slow.pause();
-  const value = "x".repeat(100_000);
-  const puts = 1600;
+  const value = "x".repeat(400_000);
+  const puts = 400;
   for (let i = 0; i < puts; i++) await put(kv, "k", value);
   const revisions = (stream: WatchClient): number[] =>
     stream.answers.flatMap(({ events = [] }) =>

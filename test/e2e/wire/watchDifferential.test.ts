@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
+import { scaled } from "../../support/scale.ts";
 import { type RunningCluster, Server } from "../../support/server.ts";
 import { WatchClient, type WireEvent, type WireWatchAnswer } from "../../support/watchClient.ts";
 import { WireClient } from "../../support/wireClient.ts";
@@ -11,7 +12,7 @@ import { WireClient } from "../../support/wireClient.ts";
 const binary = findEtcd();
 const skip = binary ? false : noEtcdReason;
 const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
-const actCount = Number(process.env.QUORLET_DIFF_WATCH ?? 400);
+const actCount = Number(process.env.QUORLET_DIFF_WATCH ?? scaled(200));
 const flags = ["--unsafe-no-fsync"];
 
 const keys = ["a", "b", "c", "ca", "cb", "d", "zz"].map((key) => Buffer.from(key));

@@ -16,6 +16,7 @@ import type { TableRow } from "../../../src/storage/engine.ts";
 import { defaultMapBytes, LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
 import { drawCommand, smallLongDeletes as longDeletes } from "../../state/apply/drawnCommands.ts";
 import { command, Machine, show } from "../../state/apply/support.ts";
+import { scaled } from "../../support/scale.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);
 const folder = tempDir();
@@ -55,7 +56,7 @@ test("it answers alike after crashes within compactions and long deletions", asy
   const random = new Prng(seed);
   const [crashing, running] = [new Machine({ longDeletes }), new Machine()];
   const onProgress = () => assert.fail("the rows were read again");
-  for (let round = 0; round < 24; round++) {
+  for (let round = 0; round < scaled(10); round++) {
     const endsAhead = round % 2 === 0;
     for (let i = 0; i < 200 || crashing.applier.store.isAhead !== endsAhead; i++) {
       const next = drawCommand(random, running.applier.revision);

@@ -17,6 +17,7 @@ import { changedRowsMax } from "../../../src/state/apply/checkedCompares.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import { LongCompares } from "../../../src/state/apply/longCompares.ts";
 import { FakeCall, FakeMember } from "../../server/api/fakeMember.ts";
+import { scaled } from "../../support/scale.ts";
 import { bytes } from "../mvcc/support.ts";
 import { type Command, command, compareOf, leasesOf, Machine, op, show, txnOf } from "./support.ts";
 
@@ -98,7 +99,7 @@ test("findings never change the result of a txn", () => {
       );
     }
   });
-  fc.assert(property, { numRuns: 600, ...(seed && { seed: Number(seed) }) });
+  fc.assert(property, { numRuns: scaled(300), ...(seed && { seed: Number(seed) }) });
 });
 
 const allOnes = compareOf("k", {

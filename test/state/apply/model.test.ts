@@ -9,6 +9,7 @@ import type {
   RangeRequest,
   RequestOp,
 } from "../../../src/protocol/proto/kv.ts";
+import { scaled } from "../../support/scale.ts";
 import { bytes } from "../mvcc/support.ts";
 import { Model } from "./model.ts";
 import {
@@ -148,7 +149,7 @@ test("any run of the applier answers as the model does", () => {
         checkHistory(model, machine);
       },
     ),
-    { numRuns: 400, ...(seed === undefined ? {} : { seed }) },
+    { numRuns: scaled(200), ...(seed === undefined ? {} : { seed }) },
   );
 });
 

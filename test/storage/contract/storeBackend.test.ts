@@ -38,7 +38,7 @@ const makers: readonly { readonly name: string; make(): Made }[] = [
         // A small map, so that snapshots pass through its growth.
         openLmdbBackend(homeOptions(directory, { engine, logBase }));
       const home = open(nothing);
-      // The files as they are now; storage/storeCrash.test.ts kills a process.
+      // The files as they are now; storage/storeCrash.slow.test.ts kills a process.
       const restart = async (logBase: StoreMoment): Promise<StoreBackend> => {
         await home.close();
         return open(logBase);

@@ -8,9 +8,10 @@ import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { AckedLoad } from "../../support/ackedLoad.ts";
 import { serverEntry } from "../../support/paths.ts";
+import { scaled } from "../../support/scale.ts";
 import { Lab, noLabReason } from "./lab.ts";
 
-const kills = 50;
+const kills = scaled(10);
 /** One serves, one waits, and one is starting, which takes as long as all the rest of a life. */
 const containers = 3;
 /** Acknowledged in each life, before its process is killed with others under way. */

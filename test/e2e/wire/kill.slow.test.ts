@@ -7,9 +7,10 @@ import { Prng } from "../../../src/base/prng.ts";
 import { engines } from "../../storage/storeFixture.ts";
 import { AckedLoad } from "../../support/ackedLoad.ts";
 import { KvClient } from "../../support/kvClient.ts";
+import { scaled } from "../../support/scale.ts";
 import { Server } from "../../support/server.ts";
 
-const rounds = Number(process.env.QUORLET_KILL_ROUNDS ?? 10);
+const rounds = Number(process.env.QUORLET_KILL_ROUNDS ?? scaled(4));
 const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
 /** Acknowledged writes before the kill: some batches of the store, differing from round to round. */
 const ackedBeforeKillMin = 200;

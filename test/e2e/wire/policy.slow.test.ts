@@ -45,7 +45,10 @@ test("learners are promoted by themselves, lax changes made, a lone survivor for
       "--initial-cluster",
       known.flatMap((one) => urlsOf(one).map((url) => `${one}=${url}`)).join(),
     ];
-    const child = new Child({ command: process.execPath, args: [serverEntry, ...args] });
+    const child = new Child({
+      command: process.execPath,
+      args: [serverEntry, ...args, "--warm-up=false"],
+    });
     children.set(name, child);
     await child.line({ pattern: /^ready /, timeoutMs: waitMsMax });
   };

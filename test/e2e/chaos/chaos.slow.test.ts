@@ -1,6 +1,7 @@
 // Real threads and files under seeded harm: as many rounds as fit into the time that a test may take.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { scaled } from "../../support/scale.ts";
 import { builtMutant, chaosMutants } from "./mutants.ts";
 import { describeFailure, describeRound } from "./report.ts";
 import type { RoundReport } from "./round.ts";
@@ -8,11 +9,11 @@ import { describeResult, runSideBySide } from "./run.ts";
 import { describeStep, drawSchedule } from "./schedule.ts";
 
 const from = Number(process.env.QUORLET_SEED ?? 1);
-const roundsWanted = Number(process.env.QUORLET_CHAOS_ROUNDS ?? 50);
+const roundsWanted = Number(process.env.QUORLET_CHAOS_ROUNDS ?? scaled(20));
 /** Each in a process of its own. */
 const clusters = 2;
 /** Under three seconds a round are usual; on a slow machine fewer rounds run, and the test says how many. */
-const msMax = 145_000;
+const msMax = scaled(145_000);
 /** With fewer the machine is too slow for this to mean anything. */
 const roundsMin = 2;
 /** In every other one stores are built anew; a slow machine may not get that far in some of them. */

@@ -31,6 +31,7 @@ async function withFarHosts(run: (leader: KvClient) => Promise<void>): Promise<v
     const client = `http://127.0.0.1:${at(i, 0)}`;
     const args = [
       "serve",
+      "--warm-up=false",
       "--name",
       name,
       "--data-dir",

@@ -10,6 +10,7 @@ import { Cluster } from "../../../src/cluster/cluster.ts";
 import { onEachEngine } from "../../storage/storeFixture.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
+import { untilAnswered } from "../../support/turns.ts";
 
 const quotaBytes = 64 << 20;
 const value = new Uint8Array(64 << 10).fill(7);
@@ -61,7 +62,10 @@ onEachEngine("a full store goes on when there is room again", async (storeEngine
     ["noSpace"],
   );
   await makeRoom(client);
-  while ((await client.maintenance.alarms()).length > 0);
+  await untilAnswered(
+    async () => assert.deepEqual(await client.maintenance.alarms(), []),
+    "the alarm is cleared",
+  );
   assert.equal(await refusalOf(client, "after"), undefined);
   client.close();
 });
