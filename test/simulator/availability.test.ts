@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import type { Doubles } from "../../src/simulator/doubles.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
 import { drawOdds } from "../../src/simulator/odds.ts";
 import { runSeed } from "../../src/simulator/runSeed.ts";
@@ -40,4 +41,32 @@ test("transfers become rare if the links of every new leader turn slow", () => {
   });
   const [early, late] = [new Set(terms.slice(0, 100)).size, new Set(terms.slice(200)).size];
   assert.ok(early > 4 && late <= 4, `seed ${seedFirst}: ${early} terms at first, ${late} later`);
+});
+
+test("a leader whose entries are queued on a slow link keeps its leadership", () => {
+  const random = new Prng(seedFirst);
+  const odds = withFocus(drawOdds(random), onlyScenario("leaderLinksSlow"));
+  let slowId: bigint | undefined;
+  const doubles: Doubles = {
+    link: (link, id) => ({
+      send: (to, frame) => link.send(to, frame),
+      sendLong: (to, frame) =>
+        cluster.queue.after(id === slowId ? 5_000_000 : 0, () => link.send(to, frame)),
+      sendBulk: (to, frame) => link.sendBulk(to, frame),
+      connected: (peer) => link.connected(peer),
+      onFrame: undefined,
+      close: () => {},
+    }),
+  };
+  const cluster: SimCluster = new SimCluster({ random, odds, doubles, traceSink: undefined });
+  cluster.heal();
+  cluster.run(8_000_000);
+  const leader = cluster.members.find(({ member }) => member?.status().role === "leader");
+  assert.ok(leader?.member);
+  const { term } = leader.member;
+  const outcomes: string[] = [];
+  slowId = leader.id;
+  cluster.workload.probe(leader, (state) => outcomes.push(state));
+  cluster.run(6_000_000);
+  assert.deepEqual([outcomes, leader.member.term], [["done"], term]);
 });

@@ -117,13 +117,12 @@ export class LeaderMonitor {
     const { raft } = this.#parts;
     const { voters, outgoing } = raft.latestMembership;
     if (raft.transferee !== noMember || outgoing.length > 0) return;
-    const { heartbeatTicks } = this.#config.timing;
     const candidates = raft
       .peers()
-      .filter(({ id, silentTicks }) => voters.includes(id) && silentTicks <= heartbeatTicks)
+      .filter(({ id }) => voters.includes(id))
       .sort((a, b) => b.match - a.match);
     for (const reason of reasons) {
-      const successor = candidates.find(({ id }) => rules.prefers(id, reason));
+      const successor = candidates.find((peer) => rules.prefers(peer, reason));
       if (successor === undefined || !this.#isAllowed(reason)) continue;
       this.#transfer(successor.id, reason);
       return;

@@ -122,17 +122,19 @@ export class LinkProbes {
 
   onFrame(from: MemberId, frame: Required<ProbeFrame>): void {
     if (frame.type === "probe") this.#onProbe(from, frame);
-    else if (frame.type === "largeProbe") this.send(from, { type: "largeEcho" });
+    else if (frame.type === "largeProbe")
+      this.send(from, { type: "largeEcho", urgent: frame.urgent });
     else if (!this.isActive) return;
     else if (frame.type === "echo") this.#onEcho(from, frame);
     else if (frame.type === "largeEcho") this.#largeEchoTicks.set(from, this.#tick);
   }
 
-  /** Large frames use the same connection as log entries. */
+  /** Large frames use the same connection as log entries, unless they are urgent. */
   send(to: MemberId, frame: ProbeFrame): void {
     const { link } = this.#parts;
     if (!supportsVersion2(link, to)) return;
-    if (isLarge(frame) && link.sendLong !== undefined) link.sendLong(to, encodeProbeFrame(frame));
+    if (isLarge(frame) && !frame.urgent && link.sendLong !== undefined)
+      link.sendLong(to, encodeProbeFrame(frame));
     else link.send(to, encodeProbeFrame(frame));
   }
 

@@ -17,11 +17,14 @@ export interface ProbeFrame {
   readonly sequence?: number;
   /** Probe: the leader requests large probes. Echo: the sender's large probes reach a quorum. */
   readonly large?: boolean;
+  /** Large probe and echo: use the connection of heartbeats, where no log entries are queued. */
+  readonly urgent?: boolean;
   /** Echo: the sender's mean round trip to a quorum, if it has measured long enough. */
   readonly delayMs?: number | undefined;
 }
 
 const formatVersion = 1;
+const Flag = { large: 1, urgent: 2 } as const;
 const smallBytes = 12;
 /** More than one Ethernet packet. */
 const largeBytes = 2_048;
@@ -35,7 +38,7 @@ export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
   bytes[0] = formatVersion;
   bytes[1] = FrameKind.probe;
   bytes[2] = types.indexOf(frame.type);
-  bytes[3] = Number(frame.large === true);
+  bytes[3] = (frame.large ? Flag.large : 0) | (frame.urgent ? Flag.urgent : 0);
   bytes.writeUInt32LE(frame.sequence ?? 0, 4);
   bytes.writeUInt32LE(Math.min(Math.ceil(frame.delayMs ?? unknownDelay), unknownDelay), 8);
   return bytes;
@@ -50,7 +53,8 @@ export function decodeProbeFrame(bytes: Uint8Array): Required<ProbeFrame> | unde
   return {
     type,
     sequence: frame.readUInt32LE(4),
-    large: frame[3] === 1,
+    large: (frame.readUInt8(3) & Flag.large) !== 0,
+    urgent: (frame.readUInt8(3) & Flag.urgent) !== 0,
     delayMs: delayMs === unknownDelay ? undefined : delayMs,
   };
 }

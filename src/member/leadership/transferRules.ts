@@ -18,6 +18,8 @@ const slowDiskTimeouts = 2;
 const normalSampleWeight = 3;
 /** The links must be much worse in this many of the measured election timeouts. */
 const slowPeriodsMin = 4;
+/** Leaves time for an ordinary large probe to return first. */
+const urgentProbeTick = 2;
 /** Data in transit may take as long as it would on a link of 4 Mbit/s. */
 const bytesPerMsMin = 500;
 
@@ -37,10 +39,12 @@ export class TransferRules {
   readonly #sampler: CommitSampler;
   #lastTickMs: number;
   #commit = 0;
-  /** Ticks without a commit while entries wait; starts below 0 by their transmission time. */
-  #waitTicks: number | undefined;
+  /** Ticks without a commit while entries wait. */
+  #waitTicks = 0;
   /** Consecutive ticks in which a peer's large probes reached a quorum and the leader's did not. */
   #blockedTicks = 0;
+  /** Those peers. They are remembered, since an urgent probe may block further reports. */
+  readonly #unblockedPeers = new Set<MemberId>();
   /** Ticks for which a follower's report of stalled writes still counts. */
   #reportedTicks = 0;
   #slowSamples = 0;
@@ -70,37 +74,51 @@ export class TransferRules {
     const { raft, probes, timing } = this.#parts;
     const peers = raft.peers();
     const transmitMs = (raft.uncommittedBytes * peers.length) / bytesPerMsMin;
-    const isStalled = this.#checkStall(transmitMs);
+    const isStalled = this.#checkStall();
     const heard = peers.filter(({ silentTicks }) => silentTicks <= timing.heartbeatTicks + 1);
     const hasQuorum = areQuorum([raft.leader, ...heard.map(({ id }) => id)], raft.latestMembership);
     if (isStalled || !hasQuorum) probes.request({ large: isStalled });
     probes.tick(this.#allowanceMs(peers, transmitMs));
-    const isBlocked = isStalled && !probes.largeReachesQuorum;
-    const hasAlternative = isBlocked && peers.some(({ id }) => probes.reportOf(id)?.large);
-    this.#blockedTicks = hasAlternative ? this.#blockedTicks + 1 : 0;
+    this.#checkBlocked(peers, isStalled && !probes.largeReachesQuorum);
     this.#sampler.tick();
   }
 
-  /** Whether `peer` should take over for this reason. */
-  prefers(peer: MemberId, reason: TransferReason): boolean {
+  /** Whether the peer should take over for this reason. */
+  prefers({ id, silentTicks }: PeerStatus, reason: TransferReason): boolean {
     const { probes, timing } = this.#parts;
-    if (reason === "slowDisk") return this.#fasterDisks.includes(peer);
-    const { large = false, delayMs } = probes.reportOf(peer) ?? {};
-    if (reason === "stalled") return large && this.#blockedTicks >= timing.electionTicks;
+    if (reason === "stalled")
+      return this.#blockedTicks >= timing.electionTicks && this.#unblockedPeers.has(id);
+    if (silentTicks > timing.heartbeatTicks) return false;
+    if (reason === "slowDisk") return this.#fasterDisks.includes(id);
+    const delayMs = probes.reportOf(id)?.delayMs;
     if (delayMs === undefined) return false;
     const slow = probes.periodDelaysMs().map((ms) => isMuchWorse(ms, delayMs));
     return slow[0] === true && slow.filter(Boolean).length >= slowPeriodsMin;
   }
 
-  #checkStall(transmitMs: number): boolean {
+  /**
+   * On a slow link, large probes merely wait behind log entries. An urgent probe passes those. If it
+   * is lost, it blocks the heartbeats too, so it is sent only when another member could take over.
+   */
+  #checkBlocked(peers: readonly PeerStatus[], isBlocked: boolean): void {
+    const { probes } = this.#parts;
+    if (!isBlocked) {
+      this.#blockedTicks = 0;
+      this.#unblockedPeers.clear();
+      return;
+    }
+    for (const { id } of peers) if (probes.reportOf(id)?.large) this.#unblockedPeers.add(id);
+    if (this.#unblockedPeers.size === 0 || ++this.#blockedTicks !== urgentProbeTick) return;
+    for (const { id } of peers) probes.send(id, { type: "largeProbe", urgent: true });
+  }
+
+  #checkStall(): boolean {
     const { raft, timing } = this.#parts;
     const { commit } = raft.status();
-    if (commit !== this.#commit || !raft.isCommitting) this.#waitTicks = undefined;
+    this.#waitTicks = commit === this.#commit && raft.isCommitting ? this.#waitTicks + 1 : 0;
     this.#commit = commit;
-    if (raft.isCommitting) this.#waitTicks = (this.#waitTicks ?? -transmitMs / timing.tickMs) + 1;
-    const waitTicks = this.#waitTicks ?? 0;
     this.#reportedTicks--;
-    return waitTicks >= (this.#reportedTicks > 0 ? 0 : timing.electionTicks);
+    return this.#waitTicks >= (this.#reportedTicks > 0 ? 0 : timing.electionTicks);
   }
 
   /** The delay that any leader would have: a busy event loop, and its own data on the links. */
