@@ -4,15 +4,18 @@ import {
   EtcdError,
   errCompacted,
   errFutureRevision,
+  errLeaderChanged,
   errNoLeader,
+  errNoSpace,
   errTooManyRequests,
   errUserEmpty,
 } from "../base/errors.ts";
 import { defaultTiming, requestTicksMax } from "../member/events.ts";
 import type { MemberService, ProposalCompletion } from "../member/service.ts";
 import { CheckedTxn } from "../server/api/checkedTxn.ts";
-import type { Outcome, RangeOutcome } from "../state/apply/outcome.ts";
+import { type Outcome, type RangeOutcome, unreadOf } from "../state/apply/outcome.ts";
 import type { CheckerSet } from "./checkerSet.ts";
+import type { Features } from "./features.ts";
 import {
   describeOperation,
   isOldList,
@@ -20,10 +23,11 @@ import {
   type Operation,
   type OperationState,
 } from "./operation.ts";
-import { checkRangeGuard, rangeGuardOp } from "./rangeGuard.ts";
-import { listRequest, type Requests, rangeRequestOf } from "./requests.ts";
+import { checkRangeGuard, guardedRead } from "./rangeGuard.ts";
+import { listRequest, type Requests } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
-import { StepwiseRead } from "./stepwiseRead.ts";
+import type { Sites } from "./sites.ts";
+import { readForms, readRest, StepwiseRead } from "./stepwiseRead.ts";
 import { check, Violation } from "./violation.ts";
 
 const name = "call";
@@ -31,13 +35,12 @@ const name = "call";
 const answerTicksMax = requestTicksMax(defaultTiming) + 2;
 
 export interface CallParts {
-  readonly judges: CheckerSet;
+  readonly checkers: CheckerSet;
   readonly requests: Requests;
   /** Highest revision that anybody asked to compact. */
   readonly compacted: () => number;
-  /** Users are switched on in the middle of the run. */
-  readonly hasUsers: boolean;
-  readonly hasRangeGuards: boolean;
+  readonly features: Features;
+  readonly sites: Sites;
   /** What became of it; called once, in the member's thread. `error` when it was refused. */
   readonly onEnd: (call: Call, state: OperationState, error: EtcdError | undefined) => void;
 }
@@ -50,6 +53,8 @@ export class Call {
   #beginTick = 0;
   /** See `Serializable.shownBy`. */
   #shown = 0;
+  /** The state at the start of the call, which a snapshot replaces. */
+  #applier: SimMember["applier"];
 
   constructor(op: Operation, at: SimMember, parts: CallParts) {
     this.op = op;
@@ -59,22 +64,28 @@ export class Call {
 
   begin(service: MemberService): void {
     this.#beginTick = this.at.ticks;
-    this.#shown = this.#parts.judges.serializable.shownBy(this.at.id);
+    this.#applier = this.at.applier;
+    this.#shown = this.#parts.checkers.serializable.shownBy(this.at.id);
     const { action } = this.op;
-    const more = this.#hasRangeGuard ? [rangeGuardOp(this.op, listRequest())] : [];
+    const more = this.#hasRangeGuard
+      ? [{ kind: "txn", request: guardedRead(this.op, listRequest()) } as const]
+      : [];
     const write = this.#parts.requests.write(action, more);
     if (write !== undefined) {
       const completion: ProposalCompletion = {
-        onOutcome: (outcome) => this.#onOutcome(outcome),
+        onOutcome: (outcome) => this.#onOutcome(service, outcome),
         onRefused: (error) => this.#onRefused(error),
       };
       if (this.#hasRangeGuard) {
+        this.#parts.sites.count("read.compares");
         const [call, message] = [{ cancelled: false }, Buffer.from(write.body)];
         service.readIndex(new CheckedTxn({ member: service, call, message, completion }));
       } else service.propose(write.kind, write.body, completion);
       return;
     }
-    const read = new StepwiseRead(service, rangeRequestOf(action), {
+    const form = this.#readForm;
+    if (form !== "range") this.#parts.sites.count(`read.${form}`);
+    const read = new StepwiseRead(readForms[form](service, this.op), this.at.coverage, {
       onResult: (result) => this.#onRead(result),
       onRefused: (error) => this.#onRefused(error),
     });
@@ -86,14 +97,19 @@ export class Call {
     }
   }
 
+  get #readForm(): keyof typeof readForms {
+    if (this.#parts.features.readForms === 0 || this.op.id % 3 === 0) return "range";
+    return this.op.id % 3 === 1 ? "txn" : "stream";
+  }
+
   /** Such a call is a read and then a write, each with its own time limit. */
   get #hasRangeGuard(): boolean {
-    return this.#parts.hasRangeGuards && this.op.action.kind === "swap";
+    return this.#parts.features.rangeGuards > 0 && this.op.action.kind === "swap";
   }
 
   /** A member promises exactly one answer to each call, in time. */
   #answer(): void {
-    check(!this.#answered, name, () => `${describeOperation(this.op)} is answered twice`);
+    check(!this.#answered, name, () => `${describeOperation(this.op)} receives two responses`);
     this.#answered = true;
     const ticks = this.at.ticks - this.#beginTick;
     check(
@@ -113,7 +129,7 @@ export class Call {
   #onRead(result: RangeOutcome | EtcdError): void {
     this.#answer();
     if (result instanceof EtcdError) {
-      this.#judgeRefusedRead(result);
+      this.#checkRefusedRead(result);
       this.#parts.onEnd(this, "failed", result);
       return;
     }
@@ -122,16 +138,16 @@ export class Call {
     check(
       isWhole,
       name,
-      () => `m${this.at.id} answers ${describeOperation(this.op)} from a refill`,
+      () => `m${this.at.id} serves ${describeOperation(this.op)} during log repair`,
     );
-    this.#judgeRead(result);
+    this.#checkRead(result);
     this.op.revision = result.revision;
     this.#parts.onEnd(this, "done", undefined);
   }
 
-  #judgeRead(result: RangeOutcome): void {
+  #checkRead(result: RangeOutcome): void {
     const { op } = this;
-    const { answers, serializable } = this.#parts.judges;
+    const { answers, serializable } = this.#parts.checkers;
     const { action } = op;
     const key = "key" in action && !isOldList(action) ? action.key : undefined;
     const at = action.kind === "old" ? action.revision : 0;
@@ -141,44 +157,66 @@ export class Call {
   }
 
   /** Only the past can be out of reach: when somebody compacted it. */
-  #judgeRefusedRead(error: EtcdError): void {
+  #checkRefusedRead(error: EtcdError): void {
     const { action } = this.op;
     const isGone =
       error === errCompacted && action.kind === "old" && action.revision < this.#parts.compacted();
+    // A stream holds no revision.
+    const isStreamEnded =
+      this.#readForm === "stream" &&
+      ((error === errCompacted && this.#shown < this.#parts.compacted()) ||
+        (error === errLeaderChanged && this.at.applier !== this.#applier));
     // Nor even the past.
     const isRefilling = error === errNoLeader && this.at.member?.status().isRefilling === true;
     check(
-      isGone || isRefilling,
+      isGone || isStreamEnded || isRefilling,
       name,
-      () => `${describeOperation(this.op)} is refused: ${error.message}`,
+      () => `${describeOperation(this.op)} is rejected: ${error.message}`,
     );
   }
 
-  #onOutcome(outcome: Outcome): void {
+  #onOutcome(service: MemberService, outcome: Outcome): void {
     this.#answer();
     if (outcome.kind === "refused") {
-      this.#judgeRefusedWrite(outcome.error);
+      this.#checkRefusedWrite(outcome.error);
       this.#parts.onEnd(this, "failed", outcome.error);
       return;
     }
-    this.#judgeWrite(outcome);
+    if (unreadOf(outcome) === undefined) {
+      this.#onWritten(outcome);
+      return;
+    }
+    if (this.op.action.kind === "clear") this.#parts.sites.count("read.prevKv");
+    const onRefused = (error: EtcdError): void => this.#parts.onEnd(this, "unknown", error);
+    service.readOn(
+      new StepwiseRead(readRest(outcome), this.at.coverage, {
+        onResult: (result) =>
+          result instanceof EtcdError ? onRefused(result) : this.#onWritten(result),
+        onRefused,
+      }),
+    );
+  }
+
+  #onWritten(outcome: Exclude<Outcome, { kind: "refused" }>): void {
+    this.#checkWrite(outcome);
     this.op.revision = outcome.revision;
     this.#parts.onEnd(this, "done", undefined);
   }
 
-  #judgeRefusedWrite(error: EtcdError): void {
+  #checkRefusedWrite(error: EtcdError): void {
     const isExpected =
       (this.op.action.kind === "compact" &&
         (error === errCompacted || error === errFutureRevision)) ||
       // It was proposed before users counted, and applied behind that.
-      (error === errUserEmpty && this.#parts.hasUsers);
-    check(isExpected, name, () => `${describeOperation(this.op)} is refused: ${error.message}`);
+      (error === errUserEmpty && this.#parts.features.userClients > 0) ||
+      (error === errNoSpace && this.#parts.features.quotaBytes > 0);
+    check(isExpected, name, () => `${describeOperation(this.op)} is rejected: ${error.message}`);
   }
 
-  #judgeWrite(outcome: Exclude<Outcome, { kind: "refused" }>): void {
+  #checkWrite(outcome: Exclude<Outcome, { kind: "refused" }>): void {
     const { op } = this;
     const { action } = op;
-    const { answers } = this.#parts.judges;
+    const { answers } = this.#parts.checkers;
     const { revision } = outcome;
     if (action.kind === "put" && outcome.kind === "put") {
       answers.put(op, action.key, action.value, revision);
@@ -188,6 +226,7 @@ export class Call {
       if (outcome.deleted > 0) answers.previous(op, action.key, outcome.prevRows[0], revision);
     } else if (action.kind === "clear" && outcome.kind === "txn") {
       answers.cleared(op, markerKey, action.value, outcome);
+      if (this.#parts.features.clearPrevKv > 0) answers.clearedRows(op, outcome);
     } else if (action.kind === "pair" && outcome.kind === "txn") {
       for (const key of action.keys) answers.put(op, key, action.value, revision);
     } else if (action.kind === "swap" && outcome.kind === "txn") {
@@ -195,7 +234,10 @@ export class Call {
       op.swapped = outcome.succeeded;
       op.seen = answers.swap(op, action, outcome);
     } else if (action.kind !== "compact" || outcome.kind !== "compact") {
-      throw new Violation(name, `${describeOperation(op)} is answered by ${outcome.kind}`);
+      throw new Violation(
+        name,
+        `${describeOperation(op)} receives a response of type ${outcome.kind}`,
+      );
     }
   }
 }

@@ -15,8 +15,8 @@ import { LockChecker } from "./checkers/locks.ts";
 import { LogMatching } from "./checkers/logMatching.ts";
 import { OneLeader } from "./checkers/oneLeader.ts";
 import { PermissionChecker } from "./checkers/permissions.ts";
-import { Promises } from "./checkers/promises.ts";
-import { Answers } from "./checkers/responses.ts";
+import { DurabilityChecker } from "./checkers/promises.ts";
+import { ResponseChecker } from "./checkers/responses.ts";
 import { Serializable } from "./checkers/serializable.ts";
 import { WatchChecker } from "./checkers/watches.ts";
 import { Writes } from "./checkers/writes.ts";
@@ -31,9 +31,10 @@ export interface CheckerSetParts extends MembershipParts {
 }
 
 export class CheckerSet {
+  onLargeDeletion: (id: MemberId) => void = () => {};
   readonly history: History;
   readonly writes = new Writes();
-  readonly answers: Answers;
+  readonly answers: ResponseChecker;
   readonly serializable: Serializable;
   readonly watches: WatchChecker;
   readonly leases: LeaseChecker;
@@ -43,7 +44,7 @@ export class CheckerSet {
   readonly #oneLeader = new OneLeader();
   readonly #logMatching = new LogMatching();
   readonly #committed: Committed;
-  readonly #promises: Promises;
+  readonly #promises: DurabilityChecker;
   readonly #equalState = new EqualState();
   readonly #onLeader: (id: MemberId) => void;
 
@@ -60,12 +61,12 @@ export class CheckerSet {
       else if (this.locks.owns(changes)) this.locks.onRevision(revision, changes);
       else this.writes.onRevision(revision, changes, queue.nowUs);
     });
-    this.answers = new Answers(this.history, this.writes);
+    this.answers = new ResponseChecker(this.history, this.writes);
     this.serializable = new Serializable(this.answers);
     this.watches = new WatchChecker(this.history);
     this.#disks = disks;
     this.#committed = new Committed(disks, membership);
-    this.#promises = new Promises(disks);
+    this.#promises = new DurabilityChecker(disks);
   }
 
   /** Every member has applied all that is committed. */
@@ -102,8 +103,10 @@ export class CheckerSet {
     this.#compareStates(id, applier);
     applier.store.listen({
       onChanges: (revision, changes) => this.history.onChanges(id, revision, changes),
-      onLongChange: (revision) =>
-        this.history.onChanges(id, revision, changesAt(applier.store, revision)),
+      onLongChange: (revision) => {
+        this.history.onChanges(id, revision, changesAt(applier.store, revision));
+        this.onLargeDeletion(id);
+      },
     });
   }
 

@@ -1,4 +1,4 @@
-// A whole cluster in one thread and in virtual time: members, network, disks, clients, faults, judges.
+// A whole cluster in one thread and in virtual time: members, network, disks, clients, faults, checkers.
 import { MemberId } from "../base/brand.ts";
 import type { Prng } from "../base/prng.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
@@ -12,6 +12,7 @@ import { EventQueue } from "./eventQueue.ts";
 import { Faults } from "./faults.ts";
 import { LeaseClient } from "./leaseClient.ts";
 import { LockClient } from "./lockClient.ts";
+import { MaintenanceClient } from "./maintenanceClient.ts";
 import { Network } from "./network.ts";
 import type { Odds } from "./odds.ts";
 import { Operator, peerUrlOf } from "./operator.ts";
@@ -38,7 +39,7 @@ export class SimCluster {
   readonly sites = new Sites();
   /** Those that are members now, as committed, also where they are not started yet. */
   readonly members: SimMember[];
-  readonly judges: CheckerSet;
+  readonly checkers: CheckerSet;
   readonly workload: Workload;
   readonly watchClients: readonly WatchClient[];
   readonly leaseClients: readonly LeaseClient[];
@@ -46,6 +47,7 @@ export class SimCluster {
   readonly userClients: readonly UserClient[];
   readonly faults: Faults;
   readonly operator: Operator;
+  readonly maintenance: MaintenanceClient;
   readonly odds: Odds;
   readonly #world: World;
   readonly network: Network;
@@ -69,7 +71,7 @@ export class SimCluster {
     const membership = { voters, outgoing: [], learners: [] };
     this.#known = new Set(voters);
     const durables = new Map(ids.map((id) => [id, new DurableRecord()]));
-    this.judges = new CheckerSet(queue, durables, {
+    this.checkers = new CheckerSet(queue, durables, {
       driftMax: odds.driftMax,
       membership,
       onMembership: (changed) => this.#onMembership(changed),
@@ -82,7 +84,7 @@ export class SimCluster {
         trace,
         sites,
         odds: odds.network,
-        onSend: (from, to, bytes) => this.judges.onSend(from, to, bytes),
+        onSend: (from, to, bytes) => this.checkers.onSend(from, to, bytes),
         deliver: (from, to, bytes) => this.#memberOf(to).receive(from, bytes),
       },
       ids,
@@ -96,29 +98,33 @@ export class SimCluster {
       }),
     );
     this.members = voters.map((id) => this.#memberOf(id));
-    this.workload = new Workload(world, this.judges, this.members);
-    const { members, workload, judges } = this;
+    this.workload = new Workload(world, this.checkers, this.members);
+    const { members, workload, checkers } = this;
     this.watchClients = Array.from({ length: odds.load.watchClients }, (_, id) => {
       const readUsMax = odds.load.readUsMax * (id + 1);
-      const parts = { id, judge: judges.watches, members, keys: workload.keys, readUsMax };
+      const parts = { id, checker: checkers.watches, members, keys: workload.keys, readUsMax };
       return new WatchClient(world, parts);
     });
     this.leaseClients = Array.from(
       { length: odds.load.leaseClients },
-      (_, id) => new LeaseClient(world, { id, members, judge: judges.leases }),
+      (_, id) => new LeaseClient(world, { id, members, checker: checkers.leases }),
     );
     this.lockClients = Array.from({ length: odds.load.lockClients }, (_, id) => {
-      const latest = (): number => judges.history.latest;
-      return new LockClient(world, { id, members, judge: judges.locks, latest });
+      const latest = (): number => checkers.history.latest;
+      return new LockClient(world, { id, members, checker: checkers.locks, latest });
     });
     this.userClients = Array.from(
-      { length: odds.load.userClients },
-      (_, id) => new UserClient(world, { id, members, judge: judges.rights }),
+      { length: odds.features.userClients },
+      (_, id) => new UserClient(world, { id, members, checker: checkers.rights }),
     );
+    checkers.onLargeDeletion = (id) => {
+      for (const client of this.watchClients) client.onLargeDeletion(id);
+    };
+    this.maintenance = new MaintenanceClient(world, checkers, members);
     this.faults = new Faults(world, this.members, this.network);
     this.operator = new Operator(world, {
       members,
-      membership: () => judges.membership,
+      membership: () => checkers.membership,
       spares: () => ids.filter((id) => !this.#known.has(id)),
       removed: () => [...this.#known].filter((id) => !members.includes(this.#memberOf(id))),
     });
@@ -128,6 +134,7 @@ export class SimCluster {
     for (const member of this.members) member.start();
     this.faults.begin();
     this.operator.begin();
+    this.maintenance.begin();
     this.workload.begin();
     for (const client of this.watchClients) client.begin();
     for (const client of this.leaseClients) client.begin();
@@ -141,6 +148,7 @@ export class SimCluster {
    */
   heal(): void {
     this.operator.end();
+    this.maintenance.end();
     this.faults.end();
     this.#healed = true;
     for (const member of this.#all.values()) member.disk.heal();
@@ -157,7 +165,7 @@ export class SimCluster {
     { durable, membership }: { durable: DurableRecord; membership: Membership },
   ): SimMember {
     const { queue, random, sites, odds } = world;
-    const { judges } = this;
+    const { checkers } = this;
     const disk = new SimDisk(
       {
         id,
@@ -167,18 +175,19 @@ export class SimCluster {
         durable,
         odds: odds.disk,
         later: (delayUs, run) => member.later(delayUs, run),
-        onSave: (write, log) => judges.onSave(id, write, log),
+        onSave: (write, log) => checkers.onSave(id, write, log),
         onStoreWrite: () => {
-          if (member.applier) judges.onStoreWrite(id, member.applier);
+          if (member.applier) checkers.onStoreWrite(id, member.applier);
         },
-        mayHarm: () => this.#mayHarm(id),
-        onDurable: () => judges.onDurable(id),
+        mayDamage: () => this.#mayDamage(id),
+        onDurable: () => checkers.onDurable(id),
       },
       membership,
     );
     const onCrash = (): void => {
       this.workload.onCrash(id);
       this.operator.onCrash(id);
+      this.maintenance.onCrash(id);
       for (const client of this.watchClients) client.onCrash(id);
       for (const client of this.lockClients) client.onCrash(id);
     };
@@ -187,7 +196,7 @@ export class SimCluster {
       this.#named.add(named);
       if (this.#healed) this.#startNamed(named);
     };
-    const parts = { id, disk, judges, onCrash, onNamed, given, network: this.network };
+    const parts = { id, disk, checkers, onCrash, onNamed, given, network: this.network };
     const member = new SimMember(world, parts);
     return member;
   }
@@ -195,7 +204,7 @@ export class SimCluster {
   /** What main would say: the members of the beginning, or for one that joins those of now. */
   #infosFor(beginning: Membership): readonly MemberInfo[] {
     if (this.#world.odds.operator.gapUs === 0) return [];
-    const membership = beginning.voters.length > 0 ? beginning : this.judges.membership;
+    const membership = beginning.voters.length > 0 ? beginning : this.checkers.membership;
     return everyMember(membership).map((id) => ({
       id,
       name: `m${id}`,
@@ -235,9 +244,9 @@ export class SimCluster {
   }
 
   /** A minority may be harmed at a time: who gives no vote must not be needed for a quorum. */
-  #mayHarm(id: MemberId): boolean {
+  #mayDamage(id: MemberId): boolean {
     const others = this.members.filter((member) => member.id !== id);
-    const harmed = 1 + others.filter(({ disk }) => disk.isHarmed).length;
+    const harmed = 1 + others.filter(({ disk }) => disk.isDamaged).length;
     return 2 * harmed < this.members.length;
   }
 

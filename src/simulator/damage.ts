@@ -24,7 +24,7 @@ export class ProvenBytes {
   }
 
   /** @returns what was done, for the trace; undefined when there is nothing to harm. */
-  harm(disk: FaultyDisk, kind: DamageKind, random: Prng): string | undefined {
+  damage(disk: FaultyDisk, kind: DamageKind, random: Prng): string | undefined {
     const names = [...this.#ends.keys()].filter((name) => disk.files.has(name));
     const name = names[random.integer(names.length)];
     if (name === undefined) return undefined;

@@ -15,7 +15,7 @@ import type { DurableRecord } from "./durableRecord.ts";
 import type { EventQueue } from "./eventQueue.ts";
 import { type LogStore, MemoryStore, SegmentStore } from "./logStore.ts";
 import type { DiskOdds } from "./odds.ts";
-import { homeWith } from "./simBackend.ts";
+import { backendWith } from "./simBackend.ts";
 import type { CrashSite, Sites } from "./sites.ts";
 
 export interface DiskParts {
@@ -32,12 +32,12 @@ export interface DiskParts {
   /** The store is given a batch. */
   readonly onStoreWrite: () => void;
   /** So few others are harmed that the members can still help this one. */
-  readonly mayHarm: () => boolean;
+  readonly mayDamage: () => boolean;
   /** What the disk holds for certain has changed. */
   readonly onDurable: () => void;
 }
 
-const healed = { syncUsMax: 500, storeUsMax: 5_000, stall: 0, fail: 0, harm: 0 } as const;
+const healed = { syncUsMax: 500, storeUsMax: 5_000, stall: 0, fail: 0, damage: 0 } as const;
 const stallFactor = 100;
 /** The slowest disk, at its worst. */
 const delayUsMax = 15_000_000;
@@ -84,7 +84,7 @@ export class SimDisk {
     this.#isStoreLost = false;
     return {
       log: new WatchedLog(this.#store, this.#parts, () => this.#odds.fail),
-      home: homeWith(
+      home: backendWith(
         this.#home,
         (engine) => this.#watchedEngine(engine),
         (site) => this.#parts.sites.pass(this.#parts.id, site),
@@ -107,7 +107,7 @@ export class SimDisk {
   }
 
   /** Lost what it had acknowledged, and does not have it again yet. */
-  get isHarmed(): boolean {
+  get isDamaged(): boolean {
     return this.#isStoreLost || this.#store.log.initialState().refill !== undefined;
   }
 
@@ -122,8 +122,8 @@ export class SimDisk {
   }
 
   #harm(): string | undefined {
-    const { random, sites, durable, mayHarm } = this.#parts;
-    if (!random.oneIn(this.#odds.harm) || !mayHarm()) return undefined;
+    const { random, sites, durable, mayDamage } = this.#parts;
+    if (!random.oneIn(this.#odds.damage) || !mayDamage()) return undefined;
     durable.onDamage();
     const kind = damageKinds[random.integer(damageKinds.length + 1)];
     if (kind === undefined) {
@@ -134,7 +134,7 @@ export class SimDisk {
     }
     const harm = this.#store.damage(kind);
     if (harm !== undefined) sites.count(`disk.${kind}`);
-    if (this.isHarmed) sites.count("disk.refill");
+    if (this.isDamaged) sites.count("disk.logRepair");
     return harm;
   }
 

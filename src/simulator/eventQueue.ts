@@ -73,7 +73,7 @@ export class EventQueue {
     this.#nowUs = atUs;
     this.#steps++;
     if (this.#steps - this.#instantFrom > instantStepsMax) {
-      throw new Violation("progress", `event ${number}: time stands still`);
+      throw new Violation("progress", `event ${number}: virtual time does not advance`);
     }
     if (owner === undefined) run();
     else owner.onDue(life, run);

@@ -1,10 +1,10 @@
 // What a client wants next: a few keys, every value unique, guards from what the client has seen.
 import type { Prng } from "../base/prng.ts";
 import type { History } from "./checkers/history.ts";
-import type { LoadOdds } from "./odds.ts";
+import type { LoadOdds, Odds } from "./odds.ts";
 import { type Action, type Guard, keysFrom, type Operation } from "./operation.ts";
 
-interface Sight {
+interface Observation {
   readonly value: string | undefined;
   /** 0 for no pair. */
   readonly modified: number;
@@ -18,14 +18,16 @@ export class Intents {
   readonly keys: readonly string[];
   readonly #random: Prng;
   readonly #odds: LoadOdds;
+  readonly #clearOdds: number;
   readonly #history: History;
-  readonly #sights = new Map<string, Sight>();
+  readonly #sights = new Map<string, Observation>();
   #lastValue = 0;
   #compacted = 0;
 
-  constructor(random: Prng, odds: LoadOdds, history: History) {
+  constructor(random: Prng, { load: odds, features }: Odds, history: History) {
     this.#random = random;
     this.#odds = odds;
+    this.#clearOdds = features.clear;
     this.#history = history;
     this.keys = Array.from({ length: odds.keys }, (_, i) => `${keysFrom}${i}`);
   }
@@ -41,7 +43,7 @@ export class Intents {
     const kind = random.integer(100);
     const key = this.#key();
     if (kind < 10) return { kind: "delete", key };
-    if (kind < 12) return { kind: "clear", value: this.#value() };
+    if (kind < 12 || random.oneIn(this.#clearOdds)) return { kind: "clear", value: this.#value() };
     if (kind < 20) return this.#pair();
     if (kind < 36)
       return { kind: "swap", key, guard: this.#guard(client, key), value: this.#value() };

@@ -2,7 +2,7 @@
 // member, and in the end revoked or left to itself.
 
 import { emptyBytes } from "../base/bytes.ts";
-import { type EtcdError, errLeaseNotFound } from "../base/errors.ts";
+import { type EtcdError, errLeaseNotFound, errNoSpace, errUserEmpty } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodePutRequest } from "../protocol/proto/encodeRequests.ts";
 import { encodeLeaseIdRequest } from "../protocol/proto/leaseCodec.ts";
@@ -29,16 +29,16 @@ type Then = (answer: "done" | undefined) => void;
 
 export class LeaseClient {
   readonly #world: World;
-  readonly #judge: LeaseChecker;
+  readonly #checker: LeaseChecker;
   readonly #self: Leaseholder;
 
   constructor(
     world: World,
-    parts: { id: number; members: readonly SimMember[]; judge: LeaseChecker },
+    parts: { id: number; members: readonly SimMember[]; checker: LeaseChecker },
   ) {
     this.#world = world;
-    const { id, members, judge } = parts;
-    this.#judge = judge;
+    const { id, members, checker } = parts;
+    this.#checker = checker;
     this.#self = new Leaseholder(world, { id, members, firstLease, ttlSecMin, ttlSecMax });
   }
 
@@ -53,7 +53,7 @@ export class LeaseClient {
 
   #grant(): void {
     const { id, ttlSec, body } = this.#self.nextLease();
-    const lease = this.#judge.open(id);
+    const lease = this.#checker.open(id);
     const { sites, queue } = this.#world;
     const callUs = queue.nowUs;
     this.#propose(CommandKind.leaseGrant, body, {
@@ -63,7 +63,7 @@ export class LeaseClient {
         lease.onPromise(callUs, outcome.ttlSec);
       },
       onRefused: (error) => {
-        throw new Violation(name, `a grant is refused: ${error.message}`);
+        throw new Violation(name, `a grant is rejected: ${error.message}`);
       },
       next: (answer) => {
         if (answer === "done") this.#attach(lease, ttlSec);
@@ -149,8 +149,14 @@ export class LeaseClient {
 
   #onRefused(lease: HeldLease, error: EtcdError): void {
     if (error !== errLeaseNotFound)
-      throw new Violation(name, `lease ${lease.id} is refused: ${error.message}`);
+      throw new Violation(name, `lease ${lease.id} is rejected: ${error.message}`);
     lease.onGone();
+  }
+
+  /** The quota was reached, or authentication was enabled after the request was proposed. */
+  #isExpected(error: EtcdError): boolean {
+    const { quotaBytes, userClients } = this.#world.odds.features;
+    return (error === errNoSpace && quotaBytes > 0) || (error === errUserEmpty && userClients > 0);
   }
 
   #propose(
@@ -166,6 +172,7 @@ export class LeaseClient {
     this.#ask(on.next, (service, done) =>
       service.propose(kind, body, {
         onOutcome: (outcome) => {
+          if (outcome.kind === "refused" && this.#isExpected(outcome.error)) return done(undefined);
           if (outcome.kind === "refused") on.onRefused(outcome.error);
           else on.onOutcome(outcome);
           done("done");

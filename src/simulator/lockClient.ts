@@ -25,7 +25,7 @@ const firstLease = 3n << 60n;
 export interface LockClientParts {
   readonly id: number;
   readonly members: readonly SimMember[];
-  readonly judge: LockChecker;
+  readonly checker: LockChecker;
   /** Highest revision that any member has applied. */
   readonly latest: () => number;
 }
@@ -114,7 +114,7 @@ export class LockClient {
     member: SimMember,
     { waiting, lease }: { waiting: Waiting; lease: LeaseId },
   ): void {
-    const { judge, latest } = this.#parts;
+    const { checker, latest } = this.#parts;
     const { sites } = this.#world;
     if (this.#waiting !== waiting) return;
     const asking = serviceWith(service, {
@@ -140,7 +140,7 @@ export class LockClient {
         // Whoever waited must have asked, or know as much as if it had asked just now.
         const floor = waiting.looks > 1 ? (waiting.askedAt ?? latest()) : createRevision;
         const text = Buffer.from(key).toString("latin1");
-        judge.onTurn({ key: text, createRevision, revision, floor });
+        checker.onTurn({ key: text, createRevision, revision, floor });
         if (this.#waiting === waiting) this.#hold(line, waiting, key);
       },
       onRefused: (error) => {

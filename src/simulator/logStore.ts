@@ -112,7 +112,7 @@ export class SegmentStore implements LogStore {
       return random.oneIn(landedOdds);
     });
     this.#reopen();
-    return `${sectors} sectors land once in ${landedOdds}, the log ends at ${this.#log.lastIndex()}`;
+    return `${sectors} unsynced sectors, of which 1 in ${landedOdds} survives, the log ends at ${this.#log.lastIndex()}`;
   }
 
   damage(kind: DamageKind): string | undefined {
@@ -121,7 +121,7 @@ export class SegmentStore implements LogStore {
     const proven = new ProvenBytes(this.#disk);
     this.#log.close();
     const disk = this.#disk.clone();
-    const harm = proven.harm(disk, kind, random);
+    const harm = proven.damage(disk, kind, random);
     this.#disk = disk;
     this.#reopen();
     return harm;

@@ -138,7 +138,7 @@ export class Network {
     else if (random.oneIn(this.#odds.loss)) sites.count("network.loss");
     else {
       if (random.oneIn(this.#odds.double)) {
-        sites.count("network.double");
+        sites.count("network.duplicate");
         this.#carry(from, to, lane, bytes.slice());
       }
       this.#carry(from, to, lane, bytes);
@@ -161,7 +161,7 @@ export class Network {
       lane.underWay--;
       if (lane.cut) sites.count("network.cut");
       else {
-        if (trace.on) trace.line(`m${to} gets ${describeFrame(from, to, bytes)}`);
+        if (trace.on) trace.line(`m${to} receives ${describeFrame(from, to, bytes)}`);
         deliver(from, to, bytes);
       }
     });

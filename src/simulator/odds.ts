@@ -1,9 +1,14 @@
 // Everything that one seed decides beforehand: size, network, disks, faults and load.
 import type { Prng } from "../base/prng.ts";
+import { drawFeatures, type Features } from "./features.ts";
 import { type ScenarioName, scenarioNames } from "./scenarios.ts";
 
 /** Parts of 1000 by which clocks may differ where leases answer reads: two ticks of eight allow for more. */
 const leaseDriftMax = 10;
+
+/** Most requests during the faults, except in one seed of `fullLoadOdds`. */
+const requestBudget = 500;
+const fullLoadOdds = 8;
 
 /** "Once in so many"; 0 is never. Times in microseconds of virtual time. */
 export interface Odds {
@@ -18,14 +23,13 @@ export interface Odds {
   readonly faults: FaultOdds;
   readonly load: LoadOdds;
   readonly operator: OperatorOdds;
+  readonly features: Features;
   /** A member's clock is off by at most this, in parts of 1000. */
   readonly driftMax: number;
   /** Written rows that a member keeps in memory; the others it reads from its store. */
   readonly recentBytesMax: number;
   /** Deletions of so many keys are long. */
   readonly longDeleteKeysMin: number;
-  /** Members compact by themselves what is older; 0: only clients compact. */
-  readonly historyMs: number;
   /** Time of a lease after which what is left of it is written to the log. */
   readonly leaseCheckpointSec: number;
   /** Entries after which a log is compacted; 0: as many as users have, never within a run. */
@@ -63,7 +67,7 @@ export interface DiskOdds {
    * gone. Only what the log can know of (damage.ts), and never so many members at a time that those
    * which hold everything are no majority: with fewer of them nobody may vote, and nobody should.
    */
-  readonly harm: number;
+  readonly damage: number;
 }
 
 export interface OperatorOdds {
@@ -79,8 +83,6 @@ export interface OperatorOdds {
   readonly strict: number;
   /** 1: learners become voters by themselves. */
   readonly promote: number;
-  /** Mean time between stores that are to be built anew; 0, as every seed draws it: never. */
-  readonly defragmentUs: number;
 }
 
 export interface FaultOdds {
@@ -136,10 +138,6 @@ export interface LoadOdds {
   readonly compact: number;
   readonly leaseClients: number;
   readonly lockClients: number;
-  /** Users with rights that change; 0, as every seed draws it: nobody needs any. */
-  readonly userClients: number;
-  /** 1: swaps also compare all keys, and are checked in steps before they are proposed. */
-  readonly rangeGuards: number;
   /** Goes on for so long when all heals; 0: what was lost must be sent again though nobody asks. */
   readonly afterUs: number;
   readonly watchClients: number;
@@ -148,9 +146,18 @@ export interface LoadOdds {
 }
 
 export function drawOdds(random: Prng): Odds {
-  const odds = drawAll(random);
-  // One seed in three. A further draw would change what every seed does.
-  return agreed({ ...odds, relay: Number(odds.recentBytesMax === 0) });
+  const odds = agreed(drawAll(random));
+  return random.oneIn(fullLoadOdds) ? odds : withinRequestBudget(odds);
+}
+
+/** A few busy seeds would otherwise take most of the time, which more combinations use better. */
+function withinRequestBudget(odds: Odds): Odds {
+  const { load, faultsUs } = odds;
+  const thinkUsMax = Math.max(
+    load.thinkUsMax,
+    Math.round((2 * load.clients * faultsUs) / requestBudget),
+  );
+  return { ...odds, load: { ...load, thinkUsMax } };
 }
 
 /** Without what cannot be had together. */
@@ -161,7 +168,7 @@ export function agreed(odds: Odds): Odds {
     ...odds,
     ...(odds.scenario === "followerPartitionedFromLeader" && { relay: 1 }),
     // Which minority may be harmed is not decided while the members change.
-    disk: operator.gapUs === 0 ? disk : { ...disk, harm: 0 },
+    disk: operator.gapUs === 0 ? disk : { ...disk, damage: 0 },
     // A lease trusts the clocks of all: that they keep pace, and that nobody campaigns before its time.
     ...(leaseReads > 0 && {
       driftMax: Math.min(driftMax, leaseDriftMax),
@@ -170,7 +177,7 @@ export function agreed(odds: Odds): Odds {
   };
 }
 
-function drawAll(random: Prng): Omit<Odds, "relay"> {
+function drawAll(random: Prng): Odds {
   const pick = (...values: readonly number[]): number => values[random.integer(values.length)] ?? 0;
   const weights = drawWeights(random);
   return {
@@ -189,7 +196,7 @@ function drawAll(random: Prng): Omit<Odds, "relay"> {
       storeUsMax: pick(500, 20_000, 500_000),
       stall: pick(0, 0, 300, 50),
       fail: pick(0, 0, 0, 2_000),
-      harm: pick(0, 0, 3, 10),
+      damage: pick(0, 0, 3, 10),
     },
     faults: {
       gapUs: pick(0, 100_000, 300_000, 1_000_000, 3_000_000),
@@ -201,7 +208,7 @@ function drawAll(random: Prng): Omit<Odds, "relay"> {
     },
     load: {
       clients: pick(1, 3, 5, 8),
-      keys: pick(1, 2, 4, 10),
+      keys: pick(1, 2, 4, 10, 40),
       thinkUsMax: pick(20_000, 100_000, 300_000, 1_000_000),
       giveUp: pick(0, 0, 20),
       large: pick(0, 20),
@@ -209,8 +216,6 @@ function drawAll(random: Prng): Omit<Odds, "relay"> {
       compact: pick(0, 0, 100, 20),
       leaseClients: pick(0, 0, 1, 4),
       lockClients: pick(0, 0, 0, 3),
-      userClients: 0,
-      rangeGuards: 0,
       afterUs: pick(2_000_000, 2_000_000, 2_000_000, 0),
       watchClients: pick(0, 1, 2, 3),
       readUsMax: pick(1_000, 50_000, 700_000),
@@ -219,13 +224,13 @@ function drawAll(random: Prng): Omit<Odds, "relay"> {
     driftMax: pick(0, 10, 150),
     recentBytesMax: pick(0, 2_000, 16 << 20),
     longDeleteKeysMin: pick(1, 2, 2_048),
-    historyMs: 0,
     leaseCheckpointSec: pick(1, 300),
     compactEntries: pick(0, 0, 2, 10, 40),
     turnUsMax: pick(1, 50, 1_000),
     preVoteFromUs: pick(0, 0, 0, 4_000_000),
     appendBytesMax: pick(1 << 20, 1 << 20, 100),
     leaseReads: pick(0, 0, 0, 1),
+    relay: pick(0, 0, 1),
     operator: {
       gapUs: pick(0, 0, 300_000, 1_500_000),
       spares: pick(1, 3),
@@ -233,8 +238,8 @@ function drawAll(random: Prng): Omit<Odds, "relay"> {
       asksLeaders: pick(0, 2),
       strict: pick(0, 1, 1),
       promote: pick(0, 0, 1),
-      defragmentUs: 0,
     },
+    features: drawFeatures(random),
   };
 }
 

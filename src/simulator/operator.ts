@@ -44,9 +44,7 @@ export class Operator {
   }
 
   begin(): void {
-    const { gapUs, defragmentUs } = this.#world.odds.operator;
-    if (gapUs > 0) this.#next();
-    if (defragmentUs > 0) this.#defragmentLater();
+    if (this.#world.odds.operator.gapUs > 0) this.#next();
   }
 
   /** Nothing more is asked for; what was asked for may still happen. */
@@ -63,18 +61,6 @@ export class Operator {
     });
   }
 
-  #defragmentLater(): void {
-    const { queue, random, odds, sites } = this.#world;
-    queue.after(1 + random.integer(2 * odds.operator.defragmentUs), () => {
-      if (!this.#running) return;
-      const at = this.#parts.members[random.integer(this.#parts.members.length)];
-      const onDone = (): void => sites.count("defragmented");
-      const onRefused = (): void => sites.count("defragment refused");
-      at?.visit((service) => service.defragment({ onDone, onRefused }));
-      this.#defragmentLater();
-    });
-  }
-
   #ask(): void {
     const { trace, sites } = this.#world;
     const request = this.#draw();
@@ -83,7 +69,7 @@ export class Operator {
     const { kind, id } = request;
     const asked = { at: at.id };
     this.#open.add(asked);
-    if (trace.on) trace.line(`operator asks m${at.id}: ${kind} m${id}`);
+    if (trace.on) trace.line(`operator requests from m${at.id}: ${kind} m${id}`);
     const completion = {
       onChanged: () => {
         this.#open.delete(asked);
@@ -92,7 +78,7 @@ export class Operator {
       onRefused: (error: Error) => {
         this.#open.delete(asked);
         sites.count("member.refused");
-        if (trace.on) trace.line(`operator hears of ${kind} m${id}: ${error.message}`);
+        if (trace.on) trace.line(`operator receives an error for ${kind} m${id}: ${error.message}`);
       },
     };
     at.later(0, () => at.visit((service) => service.changeMembership(request, completion)));

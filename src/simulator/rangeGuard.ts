@@ -5,7 +5,7 @@ import {
   CompareResult,
   CompareTarget,
   type RangeRequest,
-  type RequestOp,
+  type TxnRequest,
 } from "../protocol/proto/kv.ts";
 import { rowModRevision } from "../protocol/proto/row.ts";
 import type { TxnOutcome } from "../state/apply/outcome.ts";
@@ -20,26 +20,25 @@ const guardOf = ({ id, floor }: Operation) =>
     ? { result: CompareResult.less, value: floor + (id % 5) }
     : { result: CompareResult.greater, value: floor - (id % 5) };
 
-export function rangeGuardOp(op: Operation, list: RangeRequest): RequestOp {
+export function guardedRead(op: Operation, list: RangeRequest): TxnRequest {
   const { result, value } = guardOf(op);
   const { key, rangeEnd } = list;
   const operand = { kind: "mod", value } as const;
   const compare = [{ key, rangeEnd, target: CompareTarget.mod, result, operand }];
   const read = [{ kind: "range", request: list } as const];
-  return { kind: "txn", request: { compare, success: read, failure: read } };
+  return { compare, success: read, failure: read };
 }
 
 export function checkRangeGuard(op: Operation, { results }: TxnOutcome): void {
   const nested = results.find((result) => result.kind === "txn");
   const list = nested?.results[0];
   if (list?.kind !== "range") throw new Violation(name, `${describeOperation(op)} reads no list`);
-  while (list.unread?.isRead === false) list.unread.read(1, 1);
+  checkCompare(op, list.rows, nested?.succeeded === true);
+}
+
+export function checkCompare(op: Operation, rows: readonly Uint8Array[], succeeded: boolean): void {
   const { result, value } = guardOf(op);
-  const revisions = list.rows.length === 0 ? [0] : list.rows.map(rowModRevision);
+  const revisions = rows.length === 0 ? [0] : rows.map(rowModRevision);
   const holds = revisions.every((at) => (result === CompareResult.less ? at < value : at > value));
-  check(
-    holds === nested?.succeeded,
-    name,
-    () => `${describeOperation(op)}: wrong for ${revisions}`,
-  );
+  check(holds === succeeded, name, () => `${describeOperation(op)}: wrong for ${revisions}`);
 }

@@ -30,6 +30,11 @@ const bytesOf = (text: string): Uint8Array => Buffer.from(text, "latin1");
 
 export class Requests {
   readonly #writer = new Writer();
+  readonly #clearPrevKv: boolean;
+
+  constructor(clearPrevKv: boolean) {
+    this.#clearPrevKv = clearPrevKv;
+  }
 
   /** @returns undefined for an action that only reads. A swap gets the operations in `more`. */
   write(action: Action, more: readonly RequestOp[] = []): WriteRequest | undefined {
@@ -45,7 +50,7 @@ export class Requests {
         return { kind: CommandKind.deleteRange, body: encodeDeleteRangeRequest(writer, request) };
       }
       case "clear":
-        return this.#txn([], [clearOp(), putOp(markerKey, action.value)], []);
+        return this.#txn([], [clearOp(this.#clearPrevKv), putOp(markerKey, action.value)], []);
       case "pair":
         return this.#txn(
           [],
@@ -137,9 +142,9 @@ const putOp = (key: string, value: string): RequestOp => ({
   request: putRequest(key, value, false),
 });
 
-const clearOp = (): RequestOp => ({
+const clearOp = (prevKv: boolean): RequestOp => ({
   kind: "deleteRange",
-  request: { key: bytesOf(keysFrom), rangeEnd: bytesOf(keysTo), prevKv: false },
+  request: { key: bytesOf(keysFrom), rangeEnd: bytesOf(keysTo), prevKv },
 });
 
 function compareOf(key: string, guard: Guard): Compare {

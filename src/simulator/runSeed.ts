@@ -51,9 +51,9 @@ export function runSeed(seed: number, options: SeedOptions = {}): Verdict {
     cluster.heal();
     checkProgress(cluster);
     checkAvailability(cluster, random);
-    cluster.judges.finish();
+    cluster.checkers.finish();
     const { operations, keys } = cluster.workload;
-    checkRegisters(operations, keys, (op) => cluster.judges.writes.revisionOf(op));
+    checkRegisters(operations, keys, (op) => cluster.checkers.writes.revisionOf(op));
   });
   const { operations } = cluster.workload;
   return {
@@ -64,7 +64,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): Verdict {
     simulatedUs: cluster.queue.nowUs,
     operations: operations.length,
     answered: operations.filter(({ state }) => state === "done").length,
-    entries: cluster.judges.committedCount,
+    entries: cluster.checkers.committedCount,
     faults: cluster.sites.counts,
   };
 }

@@ -3,7 +3,7 @@ import type { Engine } from "../storage/engine.ts";
 import type { IncomingStore, StoreBackend } from "../storage/storeBackend.ts";
 import type { CrashSite } from "./sites.ts";
 
-export function homeWith(
+export function backendWith(
   home: StoreBackend,
   wrap: (engine: Engine) => Engine,
   pass: (site: CrashSite) => void = () => {},

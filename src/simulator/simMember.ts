@@ -9,20 +9,24 @@ import { defaultTiming, type MemberEvent } from "../member/events.ts";
 import type { Member } from "../member/member.ts";
 import type { MemberConfig } from "../member/memberParts.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
+import { FrameKind, frameKind } from "../member/peer/frame.ts";
 import type { PeerLink } from "../member/peer/link.ts";
 import { RelayLink } from "../member/peer/relay.ts";
 import type { MemberService } from "../member/service.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import { memberItself } from "../state/auth/access.ts";
+import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { checkBuiltIndex } from "./checkers/builtIndex.ts";
+import { Coverage } from "./coverage.ts";
 import type { SimDisk } from "./disk.ts";
 import type { Doubles } from "./doubles.ts";
 import type { EventOwner, EventQueue } from "./eventQueue.ts";
+import { configOf } from "./features.ts";
 import type { Network } from "./network.ts";
 import type { Odds } from "./odds.ts";
-import { homeWith } from "./simBackend.ts";
+import { backendWith } from "./simBackend.ts";
 import { SimClock } from "./simClock.ts";
 import { CrashSignal, type Sites } from "./sites.ts";
 import type { Trace } from "./trace.ts";
@@ -48,7 +52,7 @@ export interface SimMemberParts {
   readonly id: MemberId;
   readonly disk: SimDisk;
   readonly network: Network;
-  readonly judges: CheckerSet;
+  readonly checkers: CheckerSet;
   /** What it is told of the members at each start; nothing where they never change. */
   readonly given: () => readonly MemberInfo[];
   /** Whoever waits for an answer of this life will not get one. */
@@ -57,7 +61,7 @@ export interface SimMemberParts {
   readonly onNamed: (id: MemberId) => void;
 }
 
-interface Life {
+interface Incarnation {
   readonly member: Member;
   readonly service: MemberService;
   applier: Applier;
@@ -65,15 +69,19 @@ interface Life {
   /** One function for all of its turns. */
   readonly turn: () => void;
   turnDue: boolean;
+  hasTimer: boolean;
+  readonly hub: WatchHub;
 }
 
 export class SimMember implements EventOwner {
   readonly id: MemberId;
   readonly disk: SimDisk;
   readonly clock: SimClock;
+  /** Of the current incarnation. */
+  coverage: Coverage;
   readonly #world: World;
   readonly #parts: SimMemberParts;
-  #life: Life | undefined;
+  #life: Incarnation | undefined;
   #relay: RelayLink | undefined;
   /** Counts births and deaths: what was to happen in an earlier life does not. */
   #lifeNumber = 0;
@@ -93,6 +101,7 @@ export class SimMember implements EventOwner {
     this.disk = parts.disk;
     this.clock = new SimClock(world.queue);
     this.#world = world;
+    this.coverage = new Coverage(world);
     this.#parts = parts;
   }
 
@@ -120,9 +129,10 @@ export class SimMember implements EventOwner {
 
   start(): void {
     if (this.#life !== undefined || this.#isOut) return;
-    const { judges, network, disk } = this.#parts;
+    const { checkers, network, disk } = this.#parts;
     const { trace, doubles, random, odds } = this.#world;
     this.#incarnation++;
+    this.coverage = new Coverage(this.#world);
     this.#lifeNumber++;
     const { log, home } = disk.open();
     const raftLog = doubles.log?.(log, (us, run) => this.later(us, run)) ?? log;
@@ -136,8 +146,9 @@ export class SimMember implements EventOwner {
       log: this.#log(),
       link: doubles.link?.(link, this.id) ?? link,
       raftLog,
-      home: doubles.engine === undefined ? home : homeWith(home, doubles.engine),
+      home: doubles.engine === undefined ? home : backendWith(home, doubles.engine),
       requestTurn: () => this.#requestTurn(),
+      ...(odds.features.timers > 0 && { requestTurnIn: (ms: number) => this.#requestTurnIn(ms) }),
       onState: (state) => {
         applier = state;
         if (this.#life === undefined) return;
@@ -153,25 +164,35 @@ export class SimMember implements EventOwner {
     });
     if (applier === undefined) throw new Mistake("a member has a state");
     // Whoever is no user of ours asks in the member's own name once users count.
-    const open = odds.load.userClients > 0 ? member.as(memberItself) : member;
+    const open = odds.features.userClients > 0 ? member.as(memberItself) : member;
     const service = doubles.service?.(open) ?? open;
     const turn = (): void => this.#turn(life);
-    const life: Life = { member, service, applier, log, turn, turnDue: false };
+    const life: Incarnation = {
+      member,
+      service,
+      applier,
+      log,
+      turn,
+      turnDue: false,
+      hasTimer: false,
+      hub: member.insides.hub,
+    };
     this.#life = life;
-    if (trace.on) trace.line(`m${this.id} starts, life ${this.#incarnation} at ${applier.applied}`);
-    judges.onStart(this.id, applier);
+    if (trace.on)
+      trace.line(`m${this.id} starts, incarnation ${this.#incarnation} at ${applier.applied}`);
+    checkers.onStart(this.id, applier);
     this.#tickLater();
   }
 
-  /** The judges hear of a compaction that no client asked for. */
+  /** The checkers hear of a compaction that no client asked for. */
   #log(): Log {
-    const { judges } = this.#parts;
+    const { checkers } = this.#parts;
     return {
       ...silentLog,
       info: (message, fields) => {
         if (!message.startsWith("starting auto")) return;
-        this.#world.sites.count("compacted by itself");
-        judges.watches.onCompact(Number(fields?.revision));
+        this.#world.sites.count("compaction.automatic");
+        checkers.watches.onCompact(Number(fields?.revision));
       },
     };
   }
@@ -196,7 +217,7 @@ export class SimMember implements EventOwner {
       raftOf(this.#world),
       duties(this.id, odds),
       compactionOf(odds),
-      historyOf(odds),
+      configOf(odds.features, () => this.#world.queue.nowUs < odds.faultsUs),
     );
   }
 
@@ -210,7 +231,7 @@ export class SimMember implements EventOwner {
     this.#pausedUntilUs = 0;
     sites.disarm(this.id);
     const survived = this.#whatSurvives();
-    if (trace.on) trace.line(`m${this.id} dies (${why}), ${survived}`);
+    if (trace.on) trace.line(`m${this.id} crashes (${why}), ${survived}`);
     this.#parts.onCrash(this.id);
   }
 
@@ -239,6 +260,7 @@ export class SimMember implements EventOwner {
 
   receive(from: MemberId, bytes: Uint8Array): void {
     if (this.#life === undefined) return;
+    if (frameKind(bytes) === FrameKind.hash) this.#world.sites.count("corruptionCheck.hashed");
     this.onDue(this.#lifeNumber, () => {
       if (this.#relay === undefined) this.handle({ kind: "frame", from, bytes });
       else this.#relay.receive(from, bytes);
@@ -323,11 +345,11 @@ export class SimMember implements EventOwner {
     throw new CrashSignal(error.message);
   }
 
-  /** Behind the turn that told it: by then the judges have heard of it too. */
+  /** Behind the turn that told it: by then the checkers have heard of it too. */
   #onRemoved(): void {
     this.later(0, () => {
       this.#world.sites.count("member.out");
-      this.#parts.judges.onOut(this.id);
+      this.#parts.checkers.onOut(this.id);
       this.retire();
     });
   }
@@ -340,20 +362,34 @@ export class SimMember implements EventOwner {
     this.later(random.integer(odds.turnUsMax), life.turn);
   }
 
-  #turn(life: Life): void {
+  /** One timer, as in the real event loop. */
+  #requestTurnIn(ms: number): void {
+    const life = this.#life;
+    if (life === undefined || life.hasTimer) return;
+    life.hasTimer = true;
+    this.later(this.clock.trueUs(Math.max(1, ms) * 1_000), () => {
+      life.hasTimer = false;
+      this.#world.sites.count("timer.fired");
+      this.#requestTurn();
+    });
+  }
+
+  #turn(life: Incarnation): void {
     life.turnDue = false;
     life.member.turn();
+    this.coverage.afterTurn(life.applier, life.hub);
     if (this.disk.hasFailed) return;
-    this.#parts.judges.afterTurn(life.member.status(), life.log, life.applier);
+    this.#parts.checkers.afterTurn(life.member.status(), life.log, life.applier);
   }
 
   /** A snapshot was taken over. */
-  #onState(life: Life, applier: Applier): void {
+  #onState(life: Incarnation, applier: Applier): void {
     const { sites, trace } = this.#world;
     life.applier = applier;
+    this.coverage.onSnapshot();
     sites.count("snapshot.taken");
-    if (trace.on) trace.line(`m${this.id} goes on from a snapshot at ${applier.applied}`);
-    this.#parts.judges.onState(this.id, applier);
+    if (trace.on) trace.line(`m${this.id} installs a snapshot at ${applier.applied}`);
+    this.#parts.checkers.onState(this.id, applier);
   }
 
   #tickLater(): void {
@@ -380,10 +416,6 @@ function compactionOf({ compactEntries }: Odds): Pick<Partial<MemberConfig>, "co
   if (compactEntries === 0) return {};
   const catchUpEntries = Math.floor(compactEntries / 2);
   return { compaction: { snapshotEntries: compactEntries, catchUpEntries } };
-}
-
-function historyOf({ historyMs }: Odds): Pick<MemberConfig, "autoCompaction"> {
-  return historyMs === 0 ? {} : { autoCompaction: { mode: "periodic", periodMs: historyMs } };
 }
 
 /** Where members change, each tells its name: one that has none counts as not started. */

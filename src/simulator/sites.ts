@@ -31,7 +31,7 @@ export type CrashSite = (typeof crashSites)[number];
 /** What happens beside crashes and the kinds of odds.ts; each is counted under its name. */
 const otherSites = [
   "network.cut",
-  "network.double",
+  "network.duplicate",
   "network.loss",
   "network.reorder",
   "network.tooLarge",
@@ -43,7 +43,7 @@ const otherSites = [
   "disk.store lost",
   "preVote.on",
   "splitAtElection",
-  "disk.refill",
+  "disk.logRepair",
   "log.restart",
   "store.fail",
   "store.crash within a long deletion",
@@ -122,6 +122,6 @@ export class Sites {
     if (armed.passagesLeft > 0) return;
     this.#armed.delete(member);
     this.count(`crash at ${site}`);
-    throw new CrashSignal(`${member} dies at ${site}`);
+    throw new CrashSignal(`${member} crashes at ${site}`);
   }
 }

@@ -1,55 +1,58 @@
-// A range as the KV service reads it: what is not done at once goes on in later turns, while others write.
-
+// Reads as the KV service does: what is not done at once continues in later turns, while others write.
+import { unreachable } from "../base/assert.ts";
+import { Revision } from "../base/brand.ts";
 import { EtcdError } from "../base/errors.ts";
+import type { Task } from "../base/task.ts";
 import type { MemberService, ReadCompletion } from "../member/service.ts";
-import type { RangeRequest } from "../protocol/proto/kv.ts";
 import { Reader } from "../protocol/proto/reader.ts";
-import type { LongRange } from "../state/apply/longRange.ts";
-import type { LongRangeOutcome, RangeOutcome } from "../state/apply/outcome.ts";
+import {
+  closeUnread,
+  type LongRangeOutcome,
+  type Outcome,
+  type RangeOutcome,
+  unreadOf,
+} from "../state/apply/outcome.ts";
+import type { ReadTask } from "../state/apply/readTask.ts";
+import { StreamedRange } from "../state/apply/streamedRange.ts";
+import type { Coverage } from "./coverage.ts";
+import type { Operation } from "./operation.ts";
+import { checkCompare, guardedRead } from "./rangeGuard.ts";
+import { rangeRequestOf } from "./requests.ts";
 
-export interface ReadSink {
-  /** What was read, or why it cannot be. */
-  onResult(result: RangeOutcome | EtcdError): void;
+interface ReadSink<T> {
+  /** Receives the result of the task, or its error. */
+  onResult(result: T | EtcdError): void;
   onRefused(error: EtcdError): void;
 }
 
-export class StepwiseRead implements ReadCompletion {
-  readonly #service: MemberService;
-  readonly #request: RangeRequest;
-  readonly #sink: ReadSink;
-  #long: LongRange | undefined;
+export class StepwiseRead<T> implements ReadCompletion {
+  readonly #task: Task<T | undefined>;
+  readonly #coverage: Coverage;
+  readonly #sink: ReadSink<T>;
   hasMore = false;
 
-  constructor(service: MemberService, request: RangeRequest, sink: ReadSink) {
-    this.#service = service;
-    this.#request = request;
+  constructor(task: Task<T>, coverage: Coverage, sink: ReadSink<T>) {
+    this.#task = task;
+    this.#coverage = coverage;
     this.#sink = sink;
   }
 
   onReady(): void {
     const result = this.#step();
+    this.#coverage.open.read += Number(result === undefined) - Number(this.hasMore);
     this.hasMore = result === undefined;
-    if (result === undefined) return;
-    this.#long?.end();
-    this.#sink.onResult(result);
+    if (result !== undefined) this.#sink.onResult(result);
   }
 
   onRefused(error: EtcdError): void {
-    this.#long?.end();
+    this.#task.return(undefined);
     this.#sink.onRefused(error);
   }
 
-  #step(): RangeOutcome | EtcdError | undefined {
-    const { state } = this.#service;
+  #step(): T | EtcdError | undefined {
     try {
-      if (this.#long !== undefined) {
-        const whole = state.step(this.#long);
-        return whole && asOne(whole);
-      }
-      const begun = state.beginRange(this.#request, Number.POSITIVE_INFINITY);
-      if ("kind" in begun) return begun;
-      this.#long = begun;
-      return undefined;
+      const step = this.#task.next();
+      return step.done ? step.value : undefined;
     } catch (error) {
       if (error instanceof EtcdError) return error;
       throw error;
@@ -57,7 +60,66 @@ export class StepwiseRead implements ReadCompletion {
   }
 }
 
-function asOne({ revision, parts, more, count }: LongRangeOutcome): RangeOutcome {
+/** Three ways to read the same range. */
+export const readForms = {
+  *range(service: MemberService, op: Operation): Task<RangeOutcome> {
+    const begun = service.state.beginRange(rangeRequestOf(op.action), Number.POSITIVE_INFINITY);
+    return "kind" in begun ? begun : decoded(yield* finish(service, begun));
+  },
+
+  *txn(service: MemberService, op: Operation): Task<RangeOutcome> {
+    const request = rangeRequestOf(op.action);
+    const begun = service.state.beginTxn(guardedRead(op, request), Number.POSITIVE_INFINITY);
+    const { results, succeeded } = "kind" in begun ? begun : yield* finish(service, begun);
+    const range = results[0]?.kind === "longRange" ? decoded(results[0]) : results[0];
+    if (range?.kind !== "range") return unreachable("the transaction reads a range");
+    if (request.revision === 0) checkCompare(op, range.rows, succeeded);
+    return range;
+  },
+
+  *stream(service: MemberService, op: Operation): Task<RangeOutcome> {
+    const range = new StreamedRange(rangeRequestOf(op.action));
+    for (const rows: Uint8Array[] = []; ; yield) {
+      const { rows: part, end } = service.state.step(range);
+      rows.push(...part);
+      if (end)
+        return {
+          kind: "range",
+          revision: Revision(end.revision),
+          rows,
+          more: end.more,
+          count: end.count,
+        };
+    }
+  },
+};
+
+/** Reads the rows that a write has left for later. */
+export function* readRest<T extends Outcome>(outcome: T): Task<T> {
+  try {
+    for (let op = unreadOf(outcome); op !== undefined; op = unreadOf(outcome)) {
+      op.unread?.read(2, 1_000);
+      yield;
+    }
+    return outcome;
+  } finally {
+    closeUnread(outcome);
+  }
+}
+
+function* finish<T>(service: MemberService, read: ReadTask<T>): Task<T> {
+  try {
+    for (;;) {
+      yield;
+      const result = service.state.step(read);
+      if (result !== undefined) return result;
+    }
+  } finally {
+    read.end();
+  }
+}
+
+function decoded({ revision, parts, more, count }: LongRangeOutcome): RangeOutcome {
   const rows: Uint8Array[] = [];
   for (const part of parts) {
     const reader = new Reader(part);

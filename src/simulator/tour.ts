@@ -13,7 +13,7 @@ import type { SimMember } from "./simMember.ts";
 const calm: Focus = {
   members: 5,
   network: { delayUsMin: 50_000, delayUsMax: 70_000, loss: 0, double: 0, reorder: 0 },
-  disk: { log: "memory", syncUsMax: 5_000, storeUsMax: 500, stall: 0, fail: 0, harm: 0 },
+  disk: { log: "memory", syncUsMax: 5_000, storeUsMax: 500, stall: 0, fail: 0, damage: 0 },
   faults: { gapUs: 0, splitAtElection: 0 },
   load: { clients: 0, large: 0, giveUp: 0, leaseClients: 0, lockClients: 0, watchClients: 0 },
   operator: { gapUs: 0 },

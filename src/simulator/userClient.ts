@@ -25,7 +25,7 @@ const watchUsMax = 3_000_000;
 export interface UserClientParts {
   readonly id: number;
   readonly members: readonly SimMember[];
-  readonly judge: PermissionChecker;
+  readonly checker: PermissionChecker;
 }
 
 export class UserClient {
@@ -102,8 +102,10 @@ export class UserClient {
       service.as({ user, authRevision: undefined }).propose(CommandKind.put, body, {
         onOutcome: (outcome) => {
           const refusal = outcome.kind === "refused" ? outcome.error.message : undefined;
-          this.#world.sites.count(refusal === undefined ? "right.used" : "right.missing");
-          this.#parts.judge.onTold(value, refusal);
+          this.#world.sites.count(
+            refusal === undefined ? "permission.granted" : "permission.denied",
+          );
+          this.#parts.checker.onResponse(value, refusal);
         },
         onRefused: () => {},
       }),
@@ -117,7 +119,7 @@ export class UserClient {
       const refusal = refusalOf(() =>
         state.range(rangeRequestOf({ kind: "get", key, serializable: true })),
       );
-      this.#parts.judge.onLook({ user, key, applied: service.status().applied, refusal });
+      this.#parts.checker.onRead({ user, key, applied: service.status().applied, refusal });
     });
   }
 
@@ -126,14 +128,14 @@ export class UserClient {
     this.#visit((service) => {
       const look = (): true => {
         const { applied } = service.status();
-        this.#parts.judge.onLook({ user, key, applied, refusal: undefined });
+        this.#parts.checker.onRead({ user, key, applied, refusal: undefined });
         return true;
       };
       const sink: WatchSink = {
         onEvents: look,
         onCompacted: () => true,
         onProgress: () => true,
-        onDenied: () => this.#world.sites.count("right.taken from a watch"),
+        onDenied: () => this.#world.sites.count("permission.watchCancelled"),
         onStopped: () => {},
       };
       const as = service.as({ user, authRevision: undefined });

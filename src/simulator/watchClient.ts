@@ -1,5 +1,5 @@
-// A client that watches: one stream at one member, some watchers on it. It reads now and then, leaves by
-// whim or when the member dies, and goes on elsewhere from where each watcher was.
+// A client that watches: one stream at one member, some watchers on it. It reads now and then, leaves at
+// random or when the member dies, and goes on elsewhere from where each watcher was.
 import { unreachable } from "../base/assert.ts";
 import type { MemberId } from "../base/brand.ts";
 import type { MemberService } from "../member/service.ts";
@@ -10,6 +10,7 @@ import { decodeWatchResponse } from "../protocol/proto/watchCodec.ts";
 import type { EventMessage } from "../state/watch/message.ts";
 import type { WatchSink } from "../state/watch/stream.ts";
 import { type WatchChecker, type Watched, WatchView } from "./checkers/watches.ts";
+import { WatchLag } from "./checkers/watchLag.ts";
 import { keysFrom, keysTo } from "./operation.ts";
 import type { SimMember, World } from "./simMember.ts";
 import { check, Violation } from "./violation.ts";
@@ -23,10 +24,10 @@ const watchersMax = 3;
 /** A watcher that begins in the past begins at most so far back, and so far ahead in the future. */
 const pastRevisionsMax = 40;
 const futureRevisionsMax = 15;
-/** Between two whims of a client: it leaves its member, gives up a watcher, or asks for progress. */
-const whimUsMax = 2_000_000;
+/** Between two actions of a client: it leaves its member, gives up a watcher, or asks for progress. */
+const actionUsMax = 2_000_000;
 
-type Word =
+type Received =
   | { readonly kind: "created"; readonly id: WatchId; readonly view: WatchView }
   | { readonly kind: "events"; readonly id: WatchId; readonly message: EventMessage }
   | { readonly kind: "progress"; readonly id: WatchId | undefined; readonly revision: number }
@@ -37,16 +38,17 @@ type Word =
 interface Connection {
   readonly member: SimMember;
   readonly stream: WatchCalls;
+  readonly lag: WatchLag;
   /** Watchers that the client has heard to be created. */
   readonly views: Map<WatchId, WatchView>;
-  readonly inbox: Word[];
+  readonly inbox: Received[];
   /** The hub was told that nothing more is taken. */
   stalled: boolean;
 }
 
 export interface WatchClientParts {
   readonly id: number;
-  readonly judge: WatchChecker;
+  readonly checker: WatchChecker;
   readonly members: readonly SimMember[];
   readonly keys: readonly string[];
   readonly readUsMax: number;
@@ -90,12 +92,19 @@ export class WatchClient {
     this.#running = false;
   }
 
+  /** Sometimes requests progress while the member has deferred the deletion's events. */
+  onLargeDeletion(id: MemberId): void {
+    if (this.#connection?.member.id === id && this.#world.random.oneIn(2))
+      this.#requestProgress(this.#connection);
+  }
+
   onCrash(id: MemberId): void {
     if (this.#connection?.member.id === id) this.#lose();
     else if (this.#joining === id) this.#connectLater();
   }
 
   #lose(): void {
+    this.#connection?.lag.setStalled(true);
     this.#connection = undefined;
     for (const view of this.#views) view.onStreamLost();
     this.#connectLater();
@@ -121,10 +130,14 @@ export class WatchClient {
   }
 
   #open(member: SimMember, service: MemberService): void {
-    const inbox: Word[] = [];
-    const take = (word: Word): boolean => {
-      if (inbox.push(word) === 1) this.#readLater();
-      const takesMore = inbox.length < inboxMax;
+    const inbox: Received[] = [];
+    const lag = new WatchLag(member);
+    const take = (received: Received): boolean => {
+      if (inbox.push(received) === 1) this.#readLater();
+      if (received.kind === "progress") lag.onProgress(received.id);
+      if (received.kind === "compacted") lag.onCompacted(received.id);
+      const takesMore = inbox.length < inboxMax || this.#world.odds.features.fastWatchers > 0;
+      if (!takesMore) lag.setStalled(true);
       if (!takesMore && connection) connection.stalled = true;
       return takesMore;
     };
@@ -136,7 +149,7 @@ export class WatchClient {
       onStopped: () => void take({ kind: "stopped" }),
     };
     const stream = service.watches.open(sink);
-    const connection: Connection = { member, stream, views: new Map(), inbox, stalled: false };
+    const connection: Connection = { member, stream, lag, views: new Map(), inbox, stalled: false };
     this.#connection = connection;
     this.#world.sites.count("watch.connect");
     for (const view of this.#views) this.#resume(connection, view);
@@ -145,12 +158,12 @@ export class WatchClient {
   }
 
   #watch(connection: Connection, service: MemberService): void {
-    const { judge, id } = this.#parts;
+    const { checker, id } = this.#parts;
     const now = service.state.revision + 1;
     const start = this.#drawStart(now);
     const next = start === 0 ? now : start;
     const title = `watcher ${id}.${++this.#made}`;
-    const view = new WatchView(title, this.#drawWatched(), { judge, next });
+    const view = new WatchView(title, this.#drawWatched(), { checker, next });
     this.#views.push(view);
     this.#create(connection, view, start);
   }
@@ -165,7 +178,8 @@ export class WatchClient {
     const wants = { prevKv, noPut, noDelete, fragment: random.oneIn(2), progress: random.oneIn(2) };
     const [key, rangeEnd] = [Buffer.from(from, "latin1"), Buffer.from(to ?? "", "latin1")];
     const id = connection.stream.create({ key, rangeEnd, start, wants, id: 0 });
-    if (typeof id === "string") throw new Violation(name, `a watch of ${from} is refused: ${id}`);
+    if (typeof id === "string") throw new Violation(name, `a watch of ${from} is rejected: ${id}`);
+    connection.lag.onCreate(id, start);
     connection.inbox.push({ kind: "created", id, view });
     if (connection.inbox.length === 1) this.#readLater();
     if (trace.on)
@@ -209,22 +223,25 @@ export class WatchClient {
   #read(): void {
     const connection = this.#connection;
     if (connection === undefined) return;
-    for (const word of connection.inbox.splice(0)) {
-      if (word.kind === "stopped") {
+    for (const received of connection.inbox.splice(0)) {
+      if (received.kind === "stopped") {
         this.#lose();
         return;
       }
-      this.#hear(connection, word);
+      this.#handle(connection, received);
     }
     if (!connection.stalled) return;
     connection.stalled = false;
     this.#world.sites.count("watch.stall");
-    this.#do(connection, () => connection.stream.drained());
+    this.#do(connection, () => {
+      connection.lag.setStalled(false);
+      connection.stream.drained();
+    });
   }
 
   #actLater(): void {
     const { queue, random } = this.#world;
-    queue.after(1 + random.integer(whimUsMax), () => {
+    queue.after(1 + random.integer(actionUsMax), () => {
       if (!this.#running) return;
       if (this.#connection !== undefined) this.#act(this.#connection);
       this.#actLater();
@@ -233,14 +250,22 @@ export class WatchClient {
 
   #act(connection: Connection): void {
     const { random, sites } = this.#world;
-    const whim = random.integer(4);
-    if (whim === 0) {
+    const action = random.integer(4);
+    if (action === 0) {
       sites.count("watch.leave");
       const { member, stream } = connection;
       member.later(0, () => member.visit(() => stream.close()));
       this.#lose();
-    } else if (whim === 1) this.#replaceOne(connection);
-    else this.#do(connection, () => connection.stream.requestProgress());
+    } else if (action === 1) this.#replaceOne(connection);
+    else this.#requestProgress(connection);
+  }
+
+  #requestProgress(connection: Connection): void {
+    this.#do(connection, () => {
+      connection.lag.onProgressRequest();
+      connection.stream.requestProgress();
+      if (connection.lag.isProgressOwed) this.#world.sites.count("watch.deferredProgress");
+    });
   }
 
   /** One watcher goes, another comes. */
@@ -252,7 +277,8 @@ export class WatchClient {
     connection.views.delete(id);
     this.#views.splice(this.#views.indexOf(view), 1);
     this.#do(connection, (service) => {
-      check(connection.stream.cancel(id), name, () => `a watcher that is there has no id ${id}`);
+      connection.lag.onCancel(id);
+      check(connection.stream.cancel(id), name, () => `cannot cancel watcher ${id}`);
       this.#watch(connection, service);
     });
   }
@@ -265,33 +291,34 @@ export class WatchClient {
     });
   }
 
-  #hear(connection: Connection, word: Exclude<Word, { kind: "stopped" }>): void {
-    if (word.kind === "created") {
-      connection.views.set(word.id, word.view);
+  #handle(connection: Connection, received: Exclude<Received, { kind: "stopped" }>): void {
+    if (received.kind === "created") {
+      connection.views.set(received.id, received.view);
       return;
     }
-    if (word.kind === "progress" && word.id === undefined) {
-      for (const view of connection.views.values()) view.onProgress(word.revision);
+    if (received.kind === "progress" && received.id === undefined) {
+      for (const view of connection.views.values()) view.onProgress(received.revision);
       return;
     }
     // What was on its way when the watcher was given up.
-    const view = word.id === undefined ? undefined : connection.views.get(word.id);
+    const view = received.id === undefined ? undefined : connection.views.get(received.id);
     if (view === undefined) return;
     const { sites } = this.#world;
-    switch (word.kind) {
+    switch (received.kind) {
       case "events":
-        view.onEvents(decodeEvents(word.message), word.message);
+        if (received.message.fragment) sites.count("watch.fragment");
+        view.onEvents(decodeEvents(received.message), received.message);
         break;
       case "progress":
         sites.count("watch.progress");
-        view.onProgress(word.revision);
+        view.onProgress(received.revision);
         break;
       case "compacted":
         sites.count("watch.compacted");
-        view.onCompacted(word.floor);
-        connection.views.delete(word.id);
+        view.onCompacted(received.floor);
+        connection.views.delete(received.id);
         this.#do(connection, () => {
-          connection.stream.cancel(word.id);
+          connection.stream.cancel(received.id);
           this.#resume(connection, view);
         });
         break;
@@ -301,6 +328,6 @@ export class WatchClient {
 
 function decodeEvents({ parts }: EventMessage): readonly WatchEventMessage[] {
   const answer = decodeWatchResponse(Buffer.concat(parts));
-  if (answer instanceof Malformed) throw new Violation(name, `no answer: ${answer.why}`);
+  if (answer instanceof Malformed) throw new Violation(name, `malformed response: ${answer.why}`);
   return answer.events;
 }

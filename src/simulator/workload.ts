@@ -26,7 +26,7 @@ interface Client {
 export class Workload {
   readonly operations: Operation[] = [];
   readonly #world: World;
-  readonly #judges: CheckerSet;
+  readonly #checkers: CheckerSet;
   readonly #members: readonly SimMember[];
   readonly #intents: Intents;
   readonly #callParts: CallParts;
@@ -34,17 +34,17 @@ export class Workload {
   readonly #open = new Map<Call, (state: OperationState) => void>();
   #running = true;
 
-  constructor(world: World, judges: CheckerSet, members: readonly SimMember[]) {
+  constructor(world: World, checkers: CheckerSet, members: readonly SimMember[]) {
     this.#world = world;
-    this.#judges = judges;
+    this.#checkers = checkers;
     this.#members = members;
-    this.#intents = new Intents(world.random, world.odds.load, judges.history);
+    this.#intents = new Intents(world.random, world.odds, checkers.history);
     this.#callParts = {
-      judges,
-      requests: new Requests(),
-      hasUsers: world.odds.load.userClients > 0,
-      hasRangeGuards: world.odds.load.rangeGuards > 0,
-      compacted: () => Math.max(this.#intents.compacted, this.#judges.watches.compacted),
+      checkers,
+      requests: new Requests(world.odds.features.clearPrevKv > 0),
+      features: world.odds.features,
+      sites: world.sites,
+      compacted: () => Math.max(this.#intents.compacted, this.#checkers.watches.compacted),
       onEnd: (call, state, error) => this.#onEnd(call, state, error),
     };
   }
@@ -106,6 +106,16 @@ export class Workload {
       }
     };
     this.#issue({ client: client.id, action, member, onEnd });
+    const { random, odds } = this.#world;
+    if (action.kind === "clear" && random.oneIn(odds.features.compactAfterClear))
+      this.#writeAndCompact(member);
+  }
+
+  /** Pipelined, so that the compaction is applied while the deletion is still in progress. */
+  #writeAndCompact(member: SimMember): void {
+    const compact = { kind: "compact", revision: this.#checkers.history.latest + 3 } as const;
+    for (const action of [this.#intents.put(), this.#intents.put(), compact])
+      this.#issue({ client: prober, action, member, onEnd: () => {} });
   }
 
   #issue(parts: {
@@ -121,7 +131,7 @@ export class Workload {
       client,
       action,
       callUs: queue.nowUs,
-      floor: this.#judges.history.latest,
+      floor: this.#checkers.history.latest,
       state: "open",
       returnUs: Number.POSITIVE_INFINITY,
       revision: 0,
@@ -129,10 +139,10 @@ export class Workload {
       swapped: false,
     };
     this.operations.push(op);
-    this.#judges.writes.onCall(op);
-    if (action.kind === "compact") this.#judges.watches.onCompact(action.revision);
+    this.#checkers.writes.onCall(op);
+    if (action.kind === "compact") this.#checkers.watches.onCompact(action.revision);
     if (trace.on)
-      trace.line(`client ${client} asks m${member.id} #${op.id} ${describeAction(action)}`);
+      trace.line(`client ${client} sends m${member.id} #${op.id} ${describeAction(action)}`);
     const call = new Call(op, member, this.#callParts);
     this.#open.set(call, (state) => onEnd(state, op));
     member.later(0, () => member.visit((service) => call.begin(service)));
@@ -158,7 +168,7 @@ export class Workload {
     if (trace.on) {
       const revision = state === "done" ? ` at ${op.revision}` : "";
       trace.line(
-        `client ${op.client} hears of #${op.id}: ${state}${revision}${error ? ` (${error.message})` : ""}`,
+        `client ${op.client} receives #${op.id}: ${state}${revision}${error ? ` (${error.message})` : ""}`,
       );
     }
     then(state);

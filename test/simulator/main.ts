@@ -11,9 +11,7 @@ import { projectRoot } from "../support/paths.ts";
 import { mutantSeedsMax } from "./mutants/hunt.ts";
 import { printTable } from "./mutants/table.ts";
 import { runPool } from "./pool.ts";
-import { Summary } from "./summary.ts";
-
-const seedsDefault = 100;
+import { Summary, standardSeeds } from "./summary.ts";
 
 process.exitCode = await main();
 
@@ -39,13 +37,15 @@ async function main(): Promise<number> {
       only: { type: "string", default: "" },
     },
   });
-  const seeds = values.seeds ?? (values.mutants ? mutantSeedsMax : seedsDefault);
+  const seeds = values.seeds ?? (values.mutants ? mutantSeedsMax : standardSeeds);
   const [count, from, jobs] = [Number(seeds), Number(values.from), Number(values.jobs)];
   const budgetSec = Number(values.budget);
   const one = values.seed === undefined ? from : Number(values.seed);
   const numbers = [count, from, jobs, one, budgetSec];
   if (!numbers.every((n) => Number.isSafeInteger(n) && n >= 0) || jobs === 0) {
-    console.error("seeds, from, seed, jobs and budget (seconds) are whole numbers");
+    console.error(
+      "--seeds, --from, --seed and --budget must be non-negative integers, and --jobs a positive one",
+    );
     return 2;
   }
   if (values.mutants) {
@@ -78,7 +78,7 @@ async function runMany({ from, count, jobs, budgetSec }: Range): Promise<number>
   if (process.stderr.isTTY) process.stderr.write("\n");
   for (const line of summary.lines()) console.log(line);
   if (summary.seeds < count)
-    console.log(`${summary.seeds} of the ${count} seeds fit into ${budgetSec} s`);
+    console.log(`${summary.seeds} of ${count} seeds ran within ${budgetSec} s`);
   return summary.failures === 0 && summary.missed.length === 0 ? 0 : 1;
 }
 

@@ -44,33 +44,37 @@ export interface PoolOptions {
   /** Threads of the process that work at the same time; `jobs` by default. */
   readonly threads?: number;
   readonly onHang?: (seed: number) => void;
-  /** Where the simulator and what it runs lie; the project by default. */
-  readonly tree?: string;
+  /** A bundle to run in place of the seed worker. */
+  readonly bundle?: string;
+  /** A seed to run before the range. */
+  readonly first?: number | undefined;
 }
 
 export async function runPool(
   options: PoolOptions,
   onVerdict: (verdict: Verdict) => void,
 ): Promise<void> {
-  const { from, count, jobs, tree = projectRoot } = options;
+  const { from, count, jobs, bundle } = options;
   for (const flag of compilerFlags) setFlagsFromString(flag);
   const pool = new Piscina<SeedTask, Verdict>({
-    ...workerFile(tree),
-    name: "judgeSeed",
+    ...(bundle === undefined ? workerFile(projectRoot) : { filename: bundle, execArgv: [] }),
+    name: "checkSeed",
     minThreads: jobs,
     maxThreads: jobs,
     concurrentTasksPerWorker: 1,
     resourceLimits: { maxYoungGenerationSizeMb: nurseryMegabytes },
   });
   let isEnding = false;
-  // A thread that was ended for taking too long gets a successor, which may find its tree gone.
+  // A thread that was ended for taking too long gets a successor, which may find its bundle gone.
   pool.on("error", (error: unknown) => {
     if (!isEnding) throw error;
   });
   let next = from;
+  let { first } = options;
   const work = async (): Promise<void> => {
     while (next < from + count && options.isOver?.() !== true) {
-      const seed = next++;
+      const seed = first ?? next++;
+      first = undefined;
       const verdict = await runOne(pool, seed, options);
       if (verdict === undefined) options.onHang?.(seed);
       else onVerdict(verdict);

@@ -1,4 +1,4 @@
-// The register search against rows that a reader can judge, and against trying all orders.
+// The register search against rows that a reader can checker, and against trying all orders.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";

@@ -3,6 +3,6 @@ import { withFocus } from "../../src/simulator/focus.ts";
 import { runSeed, type Verdict } from "../../src/simulator/runSeed.ts";
 import type { SeedTask } from "./pool.ts";
 
-export function judgeSeed({ seed, focus }: SeedTask): Verdict {
+export function checkSeed({ seed, focus }: SeedTask): Verdict {
   return runSeed(seed, { odds: (drawn) => withFocus(drawn, focus) });
 }

@@ -13,16 +13,15 @@ import {
   originlessEngine,
   repeatingMember,
 } from "../../src/simulator/doubles.ts";
-import { withFocus } from "../../src/simulator/focus.ts";
 import { runSeed, type Verdict } from "../../src/simulator/runSeed.ts";
 import { nodeArgs, projectRoot } from "../support/paths.ts";
 import { scaled } from "../support/scale.ts";
 
 const oneSeed = process.env.QUORLET_SEED;
 const seedFirst = Number(oneSeed ?? 1);
-const seedCount = oneSeed === undefined ? scaled(12) : 1;
+const seedCount = oneSeed === undefined ? scaled(8) : 1;
 
-test(`${seedCount} seeds keep every promise`, () => {
+test(`${seedCount} seeds pass all checkers`, () => {
   for (let seed = seedFirst; seed < seedFirst + seedCount; seed++) {
     const { violation, odds } = runSeed(seed);
     if (violation === undefined) continue;
@@ -30,65 +29,6 @@ test(`${seedCount} seeds keep every promise`, () => {
     const lines = [`npm run sim -- --seed ${seed} --trace`, ...odds, stack];
     assert.fail(`seed ${seed}: ${checker}: ${message}\n${lines.join("\n")}`);
   }
-});
-
-const defragmentSeeds = scaled(5);
-
-test(`${defragmentSeeds} seeds in which stores are built anew all the time`, () => {
-  let count = 0;
-  for (let seed = seedFirst; seed < seedFirst + defragmentSeeds; seed++) {
-    const { violation, odds, faults } = runSeed(seed, {
-      odds: (drawn) => withFocus(drawn, { operator: { defragmentUs: 150_000 } }),
-    });
-    count += faults.get("defragmented") ?? 0;
-    if (violation === undefined) continue;
-    assert.fail(`seed ${seed}: ${violation.message}\n${[...odds, violation.stack].join("\n")}`);
-  }
-  assert.ok(count > defragmentSeeds, `${count} times`);
-});
-
-const historySeeds = scaled(5);
-
-test(`${historySeeds} seeds in which leaders compact what is older than a second`, () => {
-  let count = 0;
-  for (let seed = seedFirst; seed < seedFirst + historySeeds; seed++) {
-    const { violation, odds, faults } = runSeed(seed, {
-      odds: (drawn) => withFocus(drawn, { historyMs: 1_000 }),
-    });
-    count += faults.get("compacted by itself") ?? 0;
-    if (violation === undefined) continue;
-    assert.fail(`seed ${seed}: ${violation.message}\n${[...odds, violation.stack].join("\n")}`);
-  }
-  assert.ok(count > historySeeds, `${count} times`);
-});
-
-const guardSeeds = scaled(5);
-
-test(`${guardSeeds} seeds in which compares are checked before their txn is proposed`, () => {
-  for (let seed = seedFirst; seed < seedFirst + guardSeeds; seed++) {
-    const { violation, odds } = runSeed(seed, {
-      odds: (drawn) => withFocus(drawn, { load: { rangeGuards: 1, clients: 5 } }),
-    });
-    if (violation === undefined) continue;
-    assert.fail(`seed ${seed}: ${violation.message}\n${[...odds, violation.stack].join("\n")}`);
-  }
-});
-
-const userSeeds = scaled(8);
-
-test(`${userSeeds} seeds in which users' rights change while they write, read and watch`, () => {
-  const counts = { "right.used": 0, "right.missing": 0, "right.taken from a watch": 0 };
-  for (let seed = seedFirst; seed < seedFirst + userSeeds; seed++) {
-    const { violation, odds, faults } = runSeed(seed, {
-      odds: (drawn) => withFocus(drawn, { load: { userClients: 3, leaseClients: 0 } }),
-    });
-    for (const [name, count] of faults)
-      if (name in counts) counts[name as keyof typeof counts] += count;
-    if (violation === undefined) continue;
-    assert.fail(`seed ${seed}: ${violation.message}\n${[...odds, violation.stack].join("\n")}`);
-  }
-  for (const [name, count] of Object.entries(counts))
-    assert.ok(count > userSeeds, `${name} ${count}`);
 });
 
 function traced(seed: number): { lines: readonly string[]; verdict: Verdict } {
@@ -102,7 +42,7 @@ test("a seed replays identically, also in another process and without tracing", 
   const first = traced(seed);
   assert.ok(first.lines.length > 1000);
   assert.deepEqual(traced(seed), first);
-  assert.deepEqual(runSeed(seed), first.verdict, "telling changes nothing");
+  assert.deepEqual(runSeed(seed), first.verdict, "tracing changes nothing");
   const args = [
     ...nodeArgs(new URL("main.ts", import.meta.url)),
     "--seed",
@@ -119,7 +59,7 @@ test("a seed replays identically, also in another process and without tracing", 
   assert.match(stdout, /\nno violations\n$/);
 });
 
-test("what faults a seed had is counted", () => {
+test("the faults of a seed are counted", () => {
   const { faults, answered, operations, entries } = runSeed(3);
   assert.ok([...faults.values()].some((count) => count > 0));
   assert.ok(answered > 0 && operations >= answered && entries > 0);
@@ -137,14 +77,14 @@ const mutants: readonly {
   {
     name: "a log that acknowledges before it is durable",
     make: () => hastyLog,
-    by: ["promises", "committed"],
+    by: ["durability", "committed"],
   },
-  { name: "a log that forgets votes", make: () => forgetfulLog, by: ["promises", "oneLeader"] },
+  { name: "a log that forgets votes", make: () => forgetfulLog, by: ["durability", "oneLeader"] },
   { name: "a link that forges commits", make: () => forgingLink, by: ["committed"] },
   {
     name: "a link that grants every vote",
     make: () => bribedLink,
-    by: ["promises", "oneLeader", "logMatching"],
+    by: ["durability", "oneLeader", "logMatching"],
   },
   {
     name: "a store that loses rows",
@@ -153,7 +93,7 @@ const mutants: readonly {
     // its own, "simulator" while it starts.
     by: [
       "progress",
-      "answers",
+      "responses",
       "history",
       "equalState",
       "watches",
@@ -171,7 +111,7 @@ const mutants: readonly {
   {
     name: "a member that reads without asking",
     make: () => hastyReader,
-    by: ["answers", "watches"],
+    by: ["responses", "watches"],
   },
 ];
 

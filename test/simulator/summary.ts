@@ -1,4 +1,6 @@
 // Sums over many seeds, for the closing lines.
+
+import { coverageMarks, rareMarks } from "../../src/simulator/coverage.ts";
 import type { Verdict } from "../../src/simulator/runSeed.ts";
 import { allSites } from "../../src/simulator/sites.ts";
 
@@ -6,6 +8,9 @@ import { allSites } from "../../src/simulator/sites.ts";
 const coldSeeds = 1_000;
 /** With as many seeds everything has happened: what has not cannot happen any more. */
 const allSitesSeedsMin = 1_500;
+
+/** A standard run, which must reach every coverage mark. */
+export const standardSeeds = 200;
 
 /** A moment from which speed is told. */
 interface Mark {
@@ -37,8 +42,10 @@ export class Summary {
 
   /** Sites that were never hit, once there were enough seeds to tell. */
   get missed(): readonly string[] {
-    if (this.#seeds < allSitesSeedsMin) return [];
-    return allSites.filter((site) => !this.#faults.has(site));
+    return [
+      ...(this.#seeds >= standardSeeds ? coverageMarks : []),
+      ...(this.#seeds >= allSitesSeedsMin ? [...rareMarks, ...allSites] : []),
+    ].filter((mark) => !this.#faults.has(mark));
   }
 
   add(verdict: Verdict): void {
@@ -49,8 +56,8 @@ export class Summary {
     this.#operations += verdict.operations;
     this.#answered += verdict.answered;
     this.#entries += verdict.entries;
-    for (const [name, count] of verdict.faults) {
-      this.#faults.set(name, (this.#faults.get(name) ?? 0) + count);
+    for (const name of verdict.faults.keys()) {
+      this.#faults.set(name, (this.#faults.get(name) ?? 0) + 1);
     }
     const { seed, violation } = verdict;
     if (violation) this.#violations.push(`${violation.checker}: seed ${seed}`);
@@ -70,11 +77,11 @@ export class Summary {
       `${this.#seeds} seeds, ${(this.#simulatedUs / 1e6).toFixed(0)} s, ${this.speed()}`,
       ...(this.#warm === undefined || this.#seeds < 2 * coldSeeds
         ? []
-        : [`behind the first ${coldSeeds}: ${this.#speedSince(this.#warm)}`]),
+        : [`after the first ${coldSeeds}: ${this.#speedSince(this.#warm)}`]),
       `${this.#steps} steps, ${this.#entries} entries committed`,
-      `${this.#operations} operations, ${this.#answered} answered`,
-      `faults: ${faults.map(([name, count]) => `${name} ${count}`).join(", ")}`,
-      ...(this.missed.length === 0 ? [] : [`never happened: ${this.missed.join(", ")}`]),
+      `${this.#operations} operations, ${this.#answered} completed`,
+      `seeds by fault and coverage mark: ${faults.map(([name, count]) => `${name} ${count}`).join(", ")}`,
+      ...(this.missed.length === 0 ? [] : [`never reached: ${this.missed.join(", ")}`]),
       this.#violations.length === 0
         ? "no violations"
         : `violations: ${this.#violations.join(", ")}`,

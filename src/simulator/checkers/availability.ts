@@ -19,7 +19,7 @@ const settleUs = 3_000_000;
 export function checkAvailability(cluster: SimCluster, random: Prng): void {
   const { members, odds, faults, queue } = cluster;
   const scenario: Scenario = scenarios[odds.scenario];
-  if (cluster.judges.membership.voters.length < 3 || scenario.requires?.(odds) === false) return;
+  if (cluster.checkers.membership.voters.length < 3 || scenario.requires?.(odds) === false) return;
   for (const member of members) {
     member.clock.setRate(1);
     // Members that started together would otherwise tick together.

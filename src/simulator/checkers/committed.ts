@@ -19,7 +19,7 @@ export interface MembershipParts {
 }
 
 /** Of one life of a member, as of its last turn. */
-interface Life {
+interface Incarnation {
   /** Up to there it had committed. */
   seen: number;
   /** Term in which it led; 0 if it did not. */
@@ -30,7 +30,7 @@ export class Committed {
   readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
   /** Position is index - 1. */
   readonly #entries: Entry[] = [];
-  readonly #lives = new Map<MemberId, Life>();
+  readonly #lives = new Map<MemberId, Incarnation>();
   readonly #onMembership: (membership: Membership) => void;
   /** Changes that some log holds or held, by their data, with the index they had. */
   readonly #changes: Entry[] = [];

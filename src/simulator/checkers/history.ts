@@ -55,7 +55,7 @@ export class History {
 
   /** A life begins with a store at `revision`. */
   onStart(id: MemberId, revision: number): void {
-    check(revision <= this.latest, name, () => `m${id} starts at the unheard of ${revision}`);
+    check(revision <= this.latest, name, () => `m${id} starts at unknown revision ${revision}`);
     this.#told.set(id, revision);
   }
 
@@ -149,7 +149,7 @@ export class History {
     let agrees = known.length === changes.length;
     for (let i = 0; i < known.length; i++) agrees &&= isSameChange(known[i], changes[i]);
     if (agrees) return;
-    throw new Violation(name, `m${id} applies another revision ${revision} than others did`);
+    throw new Violation(name, `m${id} differs from other members at revision ${revision}`);
   }
 }
 
@@ -161,7 +161,8 @@ function isSameChange(a: Change | undefined, b: Change | undefined): boolean {
 /** @throws {Violation} for bytes that are no pair. */
 export function pairOfRow(row: Uint8Array): { readonly key: string; readonly pair: Pair } {
   const kv = decodeKeyValue(row);
-  if (kv instanceof Malformed) throw new Violation(name, `a row that is no pair: ${kv.why}`);
+  if (kv instanceof Malformed)
+    throw new Violation(name, `a row is not a valid key-value: ${kv.why}`);
   const { createRevision: created, modRevision: modified, version } = kv;
   const value = toLatin1(kv.value);
   return { key: toLatin1(kv.key), pair: { value, created, modified, version } };

@@ -41,7 +41,11 @@ export class LeaseChecker {
   onRevision(revision: number, changes: readonly AppliedChange[]): void {
     for (const { key, pair } of changes) {
       const lease = this.#byKey.get(key);
-      check(lease !== undefined, name, () => `${revision} changes ${key}, which nobody asked for`);
+      check(
+        lease !== undefined,
+        name,
+        () => `${revision} changes ${key}, which no client requested`,
+      );
       if (pair === undefined) lease.onKeyDeleted(revision);
       else lease.onKeyPut(pair.version);
     }
@@ -79,7 +83,7 @@ export class HeldLease {
     check(
       this.#goneUs === undefined || callUs <= this.#goneUs,
       name,
-      () => `lease ${this.id} was gone at ${this.#goneUs} us and lives again, asked at ${callUs}`,
+      () => `lease ${this.id} expired at ${this.#goneUs} us but was renewed at ${callUs}`,
     );
     const us = (ttlSec * 1_000_000) / (1 + this.#driftMax / 1000);
     this.#promisedUs = Math.max(this.#promisedUs, callUs + us);
@@ -94,7 +98,7 @@ export class HeldLease {
 
   onKeyPut(version: number): void {
     check(version === 1, name, () => `${this.key} is put again, as version ${version}`);
-    check(this.#goneUs === undefined, name, () => `${this.key} is put behind the end of its lease`);
+    check(this.#goneUs === undefined, name, () => `${this.key} is written after its lease expired`);
     this.#keyLives = true;
   }
 

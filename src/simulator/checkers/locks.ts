@@ -43,14 +43,14 @@ export class LockChecker {
       const living = this.#lives.findLast((life) => life.key === key && life.gone === Infinity);
       if (pair === undefined && living !== undefined) living.gone = revision;
       if (pair === undefined) continue;
-      check(living === undefined, name, () => `${key} steps in twice, again at ${revision}`);
+      check(living === undefined, name, () => `${key} is queued twice, again at ${revision}`);
       this.#lives.push({ key, created: revision, gone: Infinity });
     }
   }
 
   onTurn({ key, createRevision, revision, floor }: GivenTurn): void {
     const life = this.#lives.find((each) => each.key === key && each.created === createRevision);
-    check(life !== undefined, name, () => `${key} has the lock, it stepped in never`);
+    check(life !== undefined, name, () => `${key} holds the lock but was never queued`);
     const isAlive = life.gone > Math.max(revision, floor);
     const { gone } = life;
     check(isAlive, name, () => `${key} is given the lock at ${revision}/${floor}, gone at ${gone}`);

@@ -40,7 +40,7 @@ export class LogMatching {
     }
     if (known.before === before && isSame(known.entry, entry)) return;
     const place = `${entry.index}@${entry.term}`;
-    throw new Violation(name, `m${id} holds another ${place} than others did`);
+    throw new Violation(name, `m${id} differs from other members at entry ${place}`);
   }
 }
 

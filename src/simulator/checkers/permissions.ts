@@ -2,8 +2,9 @@
 // of users must have been allowed, or refused, by the rights of that very place in the log.
 
 import type { MemberId } from "../../base/brand.ts";
-import { EtcdError } from "../../base/errors.ts";
+import { EtcdError, errNoSpace } from "../../base/errors.ts";
 import { decodePutRequest } from "../../protocol/proto/decodeRequests.ts";
+import { AlarmAction, decodeAlarmRequest } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
 import { readCalled } from "../../state/apply/calledCommand.ts";
@@ -12,13 +13,13 @@ import { type AuthChange, decodeAuthChange } from "../../state/auth/changes.ts";
 import { check, Violation } from "../violation.ts";
 import type { AppliedChange } from "./history.ts";
 
-const name = "rights";
+const name = "permissions";
 
 /** How the keys begin that only user clients touch. */
 export const guardedFrom = "g/";
 
 /** A read, or an event of a watch, as a member let a user see it. */
-export interface Look {
+export interface ReadAttempt {
   readonly user: string;
   readonly key: string;
   /** Last entry that the member had applied. */
@@ -34,7 +35,7 @@ const nobody = "etcdserver: user name is empty";
 export class PermissionChecker {
   /** What each value came to, as its writer was told. */
   readonly #told = new Map<string, Verdict>();
-  readonly #looks: Look[] = [];
+  readonly #looks: ReadAttempt[] = [];
   /** Values in the order of their revisions. */
   readonly #written: string[] = [];
 
@@ -46,18 +47,18 @@ export class PermissionChecker {
     for (const { pair } of changes) this.#written.push(pair?.value ?? "");
   }
 
-  onTold(value: string, refusal: string | undefined): void {
+  onResponse(value: string, refusal: string | undefined): void {
     this.#told.set(value, refusal ?? "allowed");
   }
 
-  onLook(look: Look): void {
+  onRead(look: ReadAttempt): void {
     this.#looks.push(look);
   }
 
   /** @param entries all that is committed; every member has applied it. @returns how much was judged. */
   finish(entries: readonly Entry[]): { readonly refused: number; readonly allowed: number } {
     const looks = this.#looks.toSorted((a, b) => a.applied - b.applied);
-    const model = new RightsModel();
+    const model = new PermissionModel();
     const allowed: string[] = [];
     let [refused, next] = [0, 0];
     const judgeLooks = (index: number): void => {
@@ -65,7 +66,7 @@ export class PermissionChecker {
         next++;
         const wanted = model.verdict(look.user, look.key, "read");
         if (wanted !== "allowed") refused++;
-        this.#compare(`${look.user} looks at ${look.key} at ${look.applied}`, wanted, look.refusal);
+        this.#compare(`${look.user} reads ${look.key} at ${look.applied}`, wanted, look.refusal);
       }
     };
     for (const entry of entries) {
@@ -79,7 +80,7 @@ export class PermissionChecker {
     }
     judgeLooks(Number.POSITIVE_INFINITY);
     const isSame = `${this.#written}` === `${allowed}`;
-    check(isSame, name, () => `written are ${this.#written}, allowed was ${allowed}`);
+    check(isSame, name, () => `written: ${this.#written}; allowed: ${allowed}`);
     return { refused, allowed: allowed.length };
   }
 
@@ -91,9 +92,11 @@ export class PermissionChecker {
 type OnPut = (value: string, verdict: Verdict) => void;
 
 /** Users, roles and keys one by one: no ranges, no caches. */
-class RightsModel {
+class PermissionModel {
   #isEnabled = false;
   #revision = 1;
+  /** Members with a NOSPACE alarm. */
+  readonly #full = new Set<bigint>();
   readonly #users = new Map<string, Set<string>>();
   /** By role, then key: 0 to read, 1 to write, 2 for both. */
   readonly #roles = new Map<string, Map<string, number>>();
@@ -144,14 +147,27 @@ class RightsModel {
     if (kind === CommandKind.auth) {
       const change = decodeAuthChange(body);
       if (mayAll && !(change instanceof Malformed)) this.#change(change);
+    } else if (kind === CommandKind.alarm && mayAll) {
+      this.#alarm(body);
     } else if (kind === CommandKind.put) {
       const put = decodePutRequest(body);
       const key = put instanceof Malformed ? "" : Buffer.from(put.key).toString();
       if (put instanceof Malformed || !key.startsWith(guardedFrom)) return;
       const isOld = !mayAll && by.user !== "" && by.authRevision < this.#revision;
       const verdict = mayAll ? "allowed" : this.verdict(by.user, key, "write");
-      onPut(Buffer.from(put.value).toString(), isOld ? oldRevision : verdict);
+      onPut(Buffer.from(put.value).toString(), this.#withQuota(isOld ? oldRevision : verdict));
     }
+  }
+
+  #withQuota(verdict: Verdict): Verdict {
+    return this.#full.size > 0 ? errNoSpace.message : verdict;
+  }
+
+  #alarm(body: Uint8Array): void {
+    const request = decodeAlarmRequest(body);
+    if (request instanceof Malformed) return;
+    if (request.action === AlarmAction.activate) this.#full.add(request.memberId);
+    else this.#full.delete(request.memberId);
   }
 
   /** Only what user clients ask for; none of it is refused for another reason than that it is so already. */
@@ -194,7 +210,7 @@ class RightsModel {
           this.#revision++;
         return;
       default:
-        throw new Violation(name, `nobody asks for ${change.kind}`);
+        throw new Violation(name, `unexpected auth change ${change.kind}`);
     }
     const after = JSON.stringify([...this.#users].map(([user, held]) => [user, [...held]]));
     if (before !== after) this.#revision++;

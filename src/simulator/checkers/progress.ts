@@ -29,13 +29,13 @@ export function checkProgress(cluster: SimCluster): void {
     cluster,
     requestsEndUs,
     () => workload.openCount === 0,
-    () => `${workload.openCount} requests do not end`,
+    () => `${workload.openCount} requests do not finish`,
   );
   waitFor(
     cluster,
     requestsEndUs,
     () => cluster.operator.openCount === 0,
-    () => `${cluster.operator.openCount} changes of membership do not end`,
+    () => `${cluster.operator.openCount} membership changes do not finish`,
   );
   // What a member that died had asked for may still be on its way.
   cluster.run(lateUs);
@@ -43,22 +43,23 @@ export function checkProgress(cluster: SimCluster): void {
     cluster,
     serveUs,
     () => members.every(({ member }) => member?.status().isRefilling === false),
-    () => "members are not refilled",
+    () => "log repair does not finish",
   );
   // Nobody asks for anything: what was lost on the way has to be sent again all the same.
   waitFor(
     cluster,
     serveUs,
     () => haveAppliedAlike(members),
-    () => "a quiet member lags behind",
+    () => "an idle member does not catch up",
   );
+  checkMaintenanceEnds(cluster);
   for (const member of members) checkServes(cluster, member);
   if (cluster.leaseClients.length + cluster.lockClients.length > 0) checkLeasesEnd(cluster);
   waitFor(
     cluster,
     serveUs,
     () => haveAppliedAlike(members),
-    () => "members do not apply what others did",
+    () => "applied indexes do not converge",
   );
   checkHashes(cluster);
   for (const client of watchClients) {
@@ -82,23 +83,38 @@ export function checkConverges(cluster: SimCluster): void {
   );
 }
 
+function checkMaintenanceEnds(cluster: SimCluster): void {
+  const { maintenance, members } = cluster;
+  const describe = (): string => `requests do not finish: ${maintenance.open.join(", ")}`;
+  // Compactions must finish even while backups are stalled.
+  waitFor(cluster, requestsEndUs, () => !maintenance.open.includes("compaction"), describe);
+  maintenance.resumeBackups();
+  waitFor(cluster, requestsEndUs, () => maintenance.open.length === 0, describe);
+  waitFor(
+    cluster,
+    serveUs,
+    () => members.every(({ member }) => member?.alarms().length === 0),
+    () => "an alarm remains active",
+  );
+}
+
 function checkLeasesEnd(cluster: SimCluster): void {
-  const { judges, members } = cluster;
+  const { checkers, members } = cluster;
   const livingKeys = (): readonly string[] => [
-    ...judges.leases.livingKeys,
-    ...judges.locks.livingKeys,
+    ...checkers.leases.livingKeys,
+    ...checkers.locks.livingKeys,
   ];
   waitFor(
     cluster,
     leasesEndUs,
     () => livingKeys().length === 0,
-    () => `${livingKeys().join()} stay behind the end of their leases`,
+    () => `${livingKeys().join()} remain after their leases expired`,
   );
   waitFor(
     cluster,
     leasesEndUs,
     () => members.every(({ member }) => member?.leases.list().length === 0),
-    () => "leases that nobody keeps alive do not end",
+    () => "abandoned leases do not expire",
   );
 }
 
@@ -110,7 +126,7 @@ function waitFor(
 ): void {
   const endUs = cluster.queue.nowUs + us;
   while (!isDone()) {
-    check(cluster.queue.nowUs < endUs, name, () => `after healing ${message()}`);
+    check(cluster.queue.nowUs < endUs, name, () => `after the faults ended, ${message()}`);
     cluster.run(stepUs);
   }
 }
@@ -131,9 +147,9 @@ function checkServes(cluster: SimCluster, member: SimMember): void {
     cluster,
     serveUs,
     () => state !== "open",
-    () => `m${member.id} does not answer`,
+    () => `m${member.id} does not respond`,
   );
-  check(state === "done", name, () => `after healing m${member.id} refuses a put`);
+  check(state === "done", name, () => `after the faults ended, m${member.id} rejects a put`);
 }
 
 function haveAppliedAlike(members: readonly SimMember[]): boolean {
@@ -144,12 +160,10 @@ function haveAppliedAlike(members: readonly SimMember[]): boolean {
 /** By content, over all rows: unlike the running digest it reads what the store gives. */
 function checkHashes(cluster: SimCluster): void {
   const hashes = new Map<bigint, string>();
-  let floor = 0;
   for (const member of cluster.members) {
     member.visit((service) =>
       service.hashKv(0, {
         onHash: ({ hash, revision, compactRevision }) => {
-          floor = Math.max(floor, compactRevision);
           hashes.set(member.id, `${hash} at ${revision}, compacted ${compactRevision}`);
         },
         onRefused: (error) => void hashes.set(member.id, error.message),
@@ -167,13 +181,15 @@ function checkHashes(cluster: SimCluster): void {
     check(hash === first, name, () => `m${id} holds hash ${hash}, m1 ${first}`);
   }
   // What was compacted leaves the stores too, in steps.
-  const rows = cluster.judges.history.rowsBehind(floor);
-  for (const { id, disk } of cluster.members) {
+  for (const member of cluster.members) {
+    const { id, disk } = member;
+    const floor = (): number => Math.max(0, member.applier?.store.compactedRevision ?? 0);
+    const rows = (): number => cluster.checkers.history.rowsBehind(floor());
     waitFor(
       cluster,
       serveUs,
-      () => disk.storedRows === rows,
-      () => `m${id} stores ${disk.storedRows} rows, compacted at ${floor} it needs ${rows}`,
+      () => disk.storedRows === rows(),
+      () => `m${id} stores ${disk.storedRows} rows, compacted at ${floor()} it needs ${rows()}`,
     );
   }
 }

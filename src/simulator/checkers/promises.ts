@@ -5,9 +5,9 @@ import type { Message } from "../../raft/message.ts";
 import type { DurableRecord } from "../durableRecord.ts";
 import { check, Violation } from "../violation.ts";
 
-const name = "promises";
+const name = "durability";
 
-export class Promises {
+export class DurabilityChecker {
   readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
 
   constructor(disks: ReadonlyMap<MemberId, DurableRecord>) {

@@ -12,9 +12,9 @@ import { check, Violation } from "../violation.ts";
 import { type History, type Pair, pairOfRow } from "./history.ts";
 import type { Writes } from "./writes.ts";
 
-const name = "answers";
+const name = "responses";
 
-export class Answers {
+export class ResponseChecker {
   readonly #history: History;
   readonly #writes: Writes;
 
@@ -70,6 +70,13 @@ export class Answers {
     );
   }
 
+  /** The previous key-values of a clear. */
+  clearedRows(op: Operation, { results: [first], revision }: TxnOutcome): void {
+    const rows = first?.kind === "deleteRange" ? first.prevRows : [];
+    const range = { kind: "range", revision, rows, count: rows.length, more: false } as const;
+    this.#rows(op, this.#living(revision - 1).sort(), range, revision - 1);
+  }
+
   /** @returns what the failed swap read. */
   swap(
     op: Operation,
@@ -81,7 +88,7 @@ export class Answers {
     check(
       holds(guard, before) === succeeded,
       name,
-      () => `${describeOperation(op)}: the guard decides wrongly at ${revision}`,
+      () => `${describeOperation(op)}: the compare has the wrong result at ${revision}`,
     );
     if (succeeded) {
       this.put(op, key, value, revision);
@@ -105,7 +112,7 @@ export class Answers {
     check(
       result.revision <= this.#history.latest,
       name,
-      () => `${describeOperation(op)} is answered from the future, at ${result.revision}`,
+      () => `${describeOperation(op)} returns a future revision, ${result.revision}`,
     );
     const revision = at > 0 ? at : result.revision;
     const keys = key === undefined ? this.#living(revision).sort() : [key];
@@ -120,7 +127,7 @@ export class Answers {
     check(
       revision >= op.floor,
       name,
-      () => `${describeOperation(op)} is answered from the past, at ${revision}`,
+      () => `${describeOperation(op)} returns a stale revision, ${revision}`,
     );
   }
 

@@ -4,15 +4,15 @@ import type { MemberId } from "../../base/brand.ts";
 import type { RangeOutcome } from "../../state/apply/outcome.ts";
 import { describeOperation, type Operation } from "../operation.ts";
 import { check } from "../violation.ts";
-import type { Answers } from "./responses.ts";
+import type { ResponseChecker } from "./responses.ts";
 
 const name = "serializable";
 
 export class Serializable {
-  readonly #answers: Answers;
+  readonly #answers: ResponseChecker;
   readonly #shown = new Map<MemberId, number>();
 
-  constructor(answers: Answers) {
+  constructor(answers: ResponseChecker) {
     this.#answers = answers;
   }
 

@@ -47,16 +47,16 @@ export class WatchChecker {
 export class WatchView {
   readonly watched: Watched;
   readonly #title: string;
-  readonly #judge: WatchChecker;
+  readonly #checker: WatchChecker;
   /** Everything wanted below this has been told. */
   #next: number;
   /** Events of an answer that is not complete. */
   #pieces: WatchEventMessage[] = [];
 
-  constructor(title: string, watched: Watched, parts: { judge: WatchChecker; next: number }) {
+  constructor(title: string, watched: Watched, parts: { checker: WatchChecker; next: number }) {
     this.watched = watched;
     this.#title = title;
-    this.#judge = parts.judge;
+    this.#checker = parts.checker;
     this.#next = parts.next;
   }
 
@@ -67,7 +67,7 @@ export class WatchView {
 
   /** Nothing that it wants is there and was not told. */
   get isComplete(): boolean {
-    return this.#wanted(this.#judge.history.latest).length === 0;
+    return this.#wanted(this.#checker.history.latest).length === 0;
   }
 
   /** Parts of an answer whose rest will not come count for nothing. */
@@ -84,10 +84,10 @@ export class WatchView {
     const told = this.#pieces;
     this.#pieces = [];
     const last = revisionOf(told.at(-1));
-    this.#check(told.length > 0, () => "an answer without events");
+    this.#check(told.length > 0, () => "a response without events");
     this.#check(revision >= last, () => `events up to ${last} under the header of ${revision}`);
     this.#compare(told, this.#wanted(last));
-    this.#judge.events += told.length;
+    this.#checker.events += told.length;
     this.#next = last + 1;
   }
 
@@ -103,15 +103,18 @@ export class WatchView {
 
   /** It cannot go on from where it was. */
   onCompacted(floor: number): void {
-    const isHonest = this.#next < floor && floor <= this.#judge.compacted;
-    this.#check(isHonest, () => `compacted ${floor}, the highest asked ${this.#judge.compacted}`);
+    const isHonest = this.#next < floor && floor <= this.#checker.compacted;
+    this.#check(
+      isHonest,
+      () => `compacted ${floor}, the highest requested is ${this.#checker.compacted}`,
+    );
     this.#next = floor;
   }
 
   #wanted(last: number): { readonly revision: number; readonly change: AppliedChange }[] {
     const wanted = [];
     for (let revision = this.#next; revision <= last; revision++) {
-      for (const change of this.#judge.history.changesOf(revision)) {
+      for (const change of this.#checker.history.changesOf(revision)) {
         if (this.#wants(change)) wanted.push({ revision, change });
       }
     }
@@ -138,7 +141,7 @@ export class WatchView {
       this.#check(
         agrees,
         () =>
-          `told ${describeEvent(event)}, but ${want?.change.key} changed at ${want?.revision} to ` +
+          `received ${describeEvent(event)}, but ${want?.change.key} changed at ${want?.revision} to ` +
           `${want?.change.pair?.value.slice(0, 12) ?? "nothing"}`,
       );
     }
@@ -152,8 +155,8 @@ export class WatchView {
 
   /** It may be missing when it was compacted, and only then. */
   #isPreviousTrue({ prevKv }: WatchEventMessage, key: string, at: number): boolean {
-    const before = this.watched.prevKv ? this.#judge.history.at(key, at - 1) : undefined;
-    if (prevKv === undefined) return before === undefined || at - 1 < this.#judge.compacted;
+    const before = this.watched.prevKv ? this.#checker.history.at(key, at - 1) : undefined;
+    if (prevKv === undefined) return before === undefined || at - 1 < this.#checker.compacted;
     return before !== undefined && toLatin1(prevKv.key) === key && isPair(prevKv, before);
   }
 

@@ -42,7 +42,7 @@ export class Writes {
       return;
     }
     const op = this.#byValue.get(put.pair.value);
-    check(op !== undefined, name, () => `revision ${revision} puts a value that nobody asked for`);
+    check(op !== undefined, name, () => `revision ${revision} puts a value that no client sent`);
     this.#claim(op, revision);
   }
 
@@ -57,7 +57,7 @@ export class Writes {
       check(
         op?.state !== "failed",
         name,
-        () => `${op && describeOperation(op)} was refused and happened at ${revision}`,
+        () => `${op && describeOperation(op)} was rejected but happened at ${revision}`,
       );
     }
     this.#explainTombstones();
@@ -78,9 +78,9 @@ export class Writes {
     if (other !== undefined && other !== op)
       return `revision ${revision} belongs to ${describeOperation(op)} and ${describeOperation(other)}`;
     if (revision <= op.floor)
-      return `${describeOperation(op)} happens at ${revision}, before it was asked for`;
+      return `${describeOperation(op)} happens at ${revision}, before it was requested`;
     if (op.state === "failed")
-      return `${describeOperation(op)} was refused and happens at ${revision}`;
+      return `${describeOperation(op)} was rejected but happens at ${revision}`;
     return undefined;
   }
 
@@ -96,7 +96,7 @@ export class Writes {
         ({ action, callUs, floor }) =>
           action.kind === "delete" && action.key === key && callUs <= appliedUs && floor < revision,
       );
-      check(at >= 0, name, () => `nobody deleted ${key} at ${revision}`);
+      check(at >= 0, name, () => `no client deleted ${key} at ${revision}`);
       for (const op of unknown.splice(at, 1)) this.#revisions[op.id] = revision;
     }
   }

@@ -1,4 +1,6 @@
 // The list, in the order of the table.
+
+import { backgroundMutants } from "./background.ts";
 import { failoverMutants } from "./failover.ts";
 import { memberMutants } from "./member.ts";
 import { membershipMutants } from "./membership.ts";
@@ -17,5 +19,6 @@ export const allMutants: readonly Mutant[] = [
   ...storeMutants,
   ...recoveryMutants,
   ...watchMutants,
+  ...backgroundMutants,
   ...rightsMutants,
 ];

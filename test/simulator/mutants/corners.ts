@@ -9,7 +9,7 @@ export const only = (weights: Partial<Record<FaultKind, number>>): Record<FaultK
 });
 
 const noChanges = { operator: { gapUs: 0 } } as const;
-const quickDisk = { log: "memory", syncUsMax: 1_000, stall: 0, fail: 0, harm: 0 } as const;
+const quickDisk = { log: "memory", syncUsMax: 1_000, stall: 0, fail: 0, damage: 0 } as const;
 
 /** Members that raised their terms alone, and ask first from some moment on. */
 export const turnedOn: Focus = {
@@ -107,7 +107,7 @@ export const rivals: Focus = {
 /** An operator who is never done, and who is refused nothing. */
 export const restless: Focus = {
   operator: { gapUs: 300_000, spares: 3, strict: 0 },
-  disk: { harm: 0 },
+  disk: { damage: 0 },
   faults: { gapUs: 300_000 },
 };
 
@@ -119,14 +119,14 @@ export const lagging = {
 } as const;
 
 /** Disks that are harmed with nearly every crash. */
-export const harmed: Focus = { disk: { log: "pooled", harm: 1 }, faults: { gapUs: 300_000 } };
+export const harmed: Focus = { disk: { log: "pooled", damage: 1 }, faults: { gapUs: 300_000 } };
 
 /** Batches of several sectors that a crash leaves in pieces, while others hold their entries. */
 export const torn: Focus = {
   ...noChanges,
   members: 3,
   compactEntries: 0,
-  disk: { log: "pooled", syncUsMax: 60_000, stall: 50, harm: 0 },
+  disk: { log: "pooled", syncUsMax: 60_000, stall: 50, damage: 0 },
   load: { clients: 8, thinkUsMax: 20_000, large: 2 },
   faults: {
     gapUs: 300_000,
@@ -140,7 +140,7 @@ export const torn: Focus = {
 export const refilling: Focus = {
   ...noChanges,
   members: 3,
-  disk: { log: "pooled", harm: 1 },
+  disk: { log: "pooled", damage: 1 },
   load: { clients: 8, thinkUsMax: 20_000, serializable: 2 },
   faults: { gapUs: 300_000, downUsMax: 5_000, weights: only({ crash: 4, isolate: 1 }) },
 };

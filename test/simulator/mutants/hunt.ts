@@ -1,7 +1,11 @@
 // Seeds against one mutant, until a checker finds it: first the one that did so last time, then from 1 on.
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { runPool } from "../pool.ts";
+import { checkSeed } from "../seedWorker.ts";
 import { foundAt } from "./foundAt.ts";
-import { type Mutant, MutantTree } from "./mutant.ts";
+import { bundleMutant, type Mutant } from "./mutant.ts";
 
 /** A mutant that survives this many seeds is not found. */
 export const mutantSeedsMax = 2_000;
@@ -15,6 +19,8 @@ export interface Find {
   readonly message: string;
   readonly seeds: number;
   readonly seconds: number;
+  /** Violations of the unchanged code that the search met. */
+  readonly failures: readonly string[];
 }
 
 export async function hunt(
@@ -26,31 +32,29 @@ export async function hunt(
   }: { jobs: number; threads?: number; seedsMax?: number },
 ): Promise<Find> {
   const startedMs = performance.now();
-  const tree = await MutantTree.create();
+  const folder = await mkdtemp(join(tmpdir(), "quorlet-mutant-"));
+  const [bundle, first, { focus }] = [join(folder, "seedWorker.cjs"), foundAt[mutant.name], mutant];
   let [seeds, seed] = [0, Number.POSITIVE_INFINITY];
   let [checker, message] = ["", ""];
+  const failures: string[] = [];
   const onFound = (at: number, by: string, why: string): void => {
     if (at < seed) [seed, checker, message] = [at, by, why];
   };
   try {
-    await tree.plant(mutant);
+    await bundleMutant(mutant, bundle);
     const bounds = { threads, seedCpuMsMax, onHang: (at: number) => onFound(at, "hang", "no end") };
-    const parts = { ...bounds, jobs, tree: tree.root, focus: mutant.focus };
-    const lastTime = foundAt[mutant.name] ?? 1;
-    for (const range of [
-      { from: lastTime, count: Math.min(1, seedsMax) },
-      { from: 1, count: seedsMax },
-    ]) {
-      if (seed !== Infinity) break;
-      await runPool({ ...range, ...parts, isOver: () => seed !== Infinity }, (verdict) => {
-        seeds++;
-        const { violation } = verdict;
-        if (violation) onFound(verdict.seed, violation.checker, violation.message);
-      });
-    }
+    const range = { first, from: 1, count: seedsMax, isOver: () => seed !== Infinity };
+    await runPool({ ...range, ...bounds, jobs, bundle, focus }, ({ seed: at, violation }) => {
+      seeds++;
+      if (violation === undefined) return;
+      // A failure counts only if the mutant causes it.
+      const own = checkSeed({ seed: at, focus }).violation;
+      if (own === undefined) onFound(at, violation.checker, violation.message);
+      else failures.push(`seed ${at} also fails without "${mutant.name}": ${own.message}`);
+    });
   } finally {
-    await tree.dispose();
+    await rm(folder, { recursive: true });
   }
   const seconds = (performance.now() - startedMs) / 1000;
-  return { seed: seed === Infinity ? undefined : seed, checker, message, seeds, seconds };
+  return { seed: seed === Infinity ? undefined : seed, checker, message, seeds, seconds, failures };
 }

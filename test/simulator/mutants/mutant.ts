@@ -1,9 +1,6 @@
-// A deliberate bug: one place of the source, replaced in a private copy of the build.
-import { execFile } from "node:child_process";
-import { cp, mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { promisify } from "node:util";
-import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { build, type Plugin } from "esbuild";
 import type { Focus } from "../../../src/simulator/focus.ts";
 import { projectRoot } from "../../support/paths.ts";
 
@@ -40,63 +37,30 @@ export async function patched({ file, find, replace }: Patch): Promise<string> {
   return parts.join(replace);
 }
 
-const run = promisify(execFile);
-
-/** What a seed needs of the build. */
-const folders = ["src", "test/simulator"] as const;
-/** Types and maps are for people. */
-const isCode = (file: string): boolean => !/\.(d\.ts|map)$/.test(file);
-
-/** Only what was patched is compiled: on its own, without a look at types. */
-const compilerOptions = {
-  noCheck: true,
-  noResolve: true,
-  types: [],
-  incremental: false,
-  tsBuildInfoFile: null,
-  declaration: false,
-  sourceMap: false,
-};
-
-/** A copy of the build, without any mutant yet; to be removed by `dispose`. */
-export class MutantTree {
-  readonly root: string;
-
-  private constructor(root: string) {
-    this.root = root;
-  }
-
-  /** @throws when the project is not built. */
-  static async create(): Promise<MutantTree> {
-    const root = tempDir();
-    for (const name of folders) {
-      const built = join(".build", name);
-      await cp(join(projectRoot, built), join(root, built), { recursive: true, filter: isCode });
-    }
-    await cp(join(projectRoot, "package.json"), join(root, "package.json"));
-    await symlink(join(projectRoot, "node_modules"), join(root, "node_modules"));
-    return new MutantTree(root);
-  }
-
-  async plant(mutant: Mutant): Promise<void> {
-    const files: string[] = [];
-    for (const patch of patchesOf(mutant)) {
-      const file = join(this.root, patch.file);
-      await mkdir(dirname(file), { recursive: true });
-      await writeFile(file, await patched(patch));
-      files.push(file);
-    }
-    const config = {
-      extends: join(projectRoot, "tsconfig.json"),
-      compilerOptions: { ...compilerOptions, rootDir: ".", outDir: ".build" },
-      files,
-      include: [],
-    };
-    await writeFile(join(this.root, "tsconfig.json"), JSON.stringify(config));
-    await run(join(projectRoot, "node_modules/.bin/tsc"), ["-p", this.root]);
-  }
-
-  async dispose(): Promise<void> {
-    await rm(this.root, { recursive: true });
-  }
+/** Writes the seed worker, with the mutant applied, to one file. */
+export async function bundleMutant(mutant: Mutant, outfile: string): Promise<void> {
+  const unused = new Set(patchesOf(mutant));
+  const plugin: Plugin = {
+    name: "mutant",
+    setup(bundler) {
+      for (const patch of unused) {
+        const filter = new RegExp(`${patch.file.replaceAll("/", ".")}$`);
+        bundler.onLoad({ filter }, async () => {
+          unused.delete(patch);
+          return { contents: await patched(patch), loader: "ts" };
+        });
+      }
+    },
+  };
+  const entryPoints = [join(projectRoot, "test/simulator/seedWorker.ts")];
+  await build({
+    entryPoints,
+    outfile,
+    bundle: true,
+    platform: "node",
+    target: "node20",
+    plugins: [plugin],
+    logLevel: "silent",
+  });
+  for (const { file } of unused) throw new RangeError(`${mutant.name}: ${file} was not patched`);
 }

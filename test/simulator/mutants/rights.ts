@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 /** No seed has users by itself. Whoever keeps leases knows nothing of them. */
-const focus = { load: { userClients: 3, leaseClients: 0 } } as const;
+const focus = { features: { userClients: 3 }, load: { leaseClients: 0 } } as const;
 
 export const rightsMutants: readonly Mutant[] = [
   {

@@ -1,9 +1,13 @@
 // All mutants as a table, several hunted at a time, told in the order of the list.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { projectRoot } from "../../support/paths.ts";
 import { allMutants } from "./all.ts";
 import { foundAt } from "./foundAt.ts";
 import { type Find, hunt } from "./hunt.ts";
 
-/** @param only part of a name or trap. @returns how many no seed found. */
+/** @param only parts of names or traps, separated by "|".
+ * @returns the number of missed mutants and other failures. */
 export async function printTable({
   jobs,
   only,
@@ -13,7 +17,9 @@ export async function printTable({
   only: string;
   seedsMax: number;
 }): Promise<number> {
-  const chosen = allMutants.filter(({ name, trap }) => `${name} ${trap}`.includes(only));
+  const chosen = allMutants.filter(({ name, trap }) =>
+    only.split("|").some((part) => `${name} ${trap}`.includes(part)),
+  );
   const nameWidth = Math.max(...chosen.map(({ name }) => name.length), 6);
   const trapWidth = Math.max(...chosen.map(({ trap }) => trap.length), 4);
   const line = (...cells: readonly string[]): void => {
@@ -22,6 +28,7 @@ export async function printTable({
   };
   line("mutant", "trap", "  seed", "checker     ", "seconds");
   const finds: (Find | undefined)[] = [];
+  const seeds = { ...foundAt };
   let [begun, told] = [0, 0];
   const tell = (): void => {
     for (let find = finds[told]; find !== undefined; find = finds[++told]) {
@@ -36,18 +43,32 @@ export async function printTable({
     for (let at = begun++; at < chosen.length; at = begun++) {
       const mutant = chosen[at];
       if (mutant === undefined) return;
-      finds[at] = await hunt(mutant, { jobs: 1, threads: jobs, seedsMax });
+      const find = await hunt(mutant, { jobs: 1, threads: jobs, seedsMax });
+      finds[at] = find;
+      for (const failure of find.failures) console.log(failure);
+      if (find.seed !== undefined && find.seed !== seeds[mutant.name]) {
+        seeds[mutant.name] = find.seed;
+        saveFoundAt(seeds);
+      }
       tell();
     }
   };
   await Promise.all(Array.from({ length: jobs }, work));
   const missed = finds.filter((find) => find?.seed === undefined).length;
   const caught = chosen.length - missed;
-  chosen.forEach(({ name }, i) => {
-    const seed = finds[i]?.seed;
-    if (seed !== undefined && seed !== foundAt[name])
-      console.log(`for foundAt.ts:  "${name}": ${seed},`);
-  });
   console.log(`${caught} of ${chosen.length} mutants caught within ${seedsMax} seeds each`);
-  return missed;
+  return missed + finds.flatMap((find) => find?.failures ?? []).length;
+}
+
+/** Saved after each mutant, so that an interrupted run keeps its results. */
+function saveFoundAt(seeds: typeof foundAt): void {
+  const lines = [
+    "// The seed that last caught each mutant, which is tried first. Written by `npm run sim -- --mutants`.",
+    "export const foundAt: Readonly<Record<string, number>> = {",
+    ...allMutants.flatMap(({ name }) =>
+      name in seeds ? `  ${JSON.stringify(name)}: ${seeds[name]},` : [],
+    ),
+    "};\n",
+  ];
+  writeFileSync(join(projectRoot, "test/simulator/mutants/foundAt.ts"), lines.join("\n"));
 }

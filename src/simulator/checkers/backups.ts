@@ -1,0 +1,36 @@
+// A backup is a valid etcd file with the whole history from its compaction to one revision.
+import { BoltFile } from "../../storage/bolt/fileReader.ts";
+import { check } from "../violation.ts";
+import { type History, pairOfRow } from "./history.ts";
+
+const name = "backups";
+
+/** @param revisionMin the member's revision when the backup was requested. */
+export function checkBackup(bytes: Buffer, history: History, revisionMin: number): void {
+  const file = new BoltFile({
+    length: bytes.length,
+    read: (at, length) => bytes.subarray(at, at + length),
+  });
+  const found = new Set<string>();
+  let [last, compacted] = [1, 0];
+  for (const { name: bucket, rows } of file.buckets()) {
+    const isKeys = bucket.toString() === "key";
+    for (const { key, value } of rows) {
+      if (isKeys) {
+        last = key.readUInt32BE(4);
+        const row = pairOfRow(value);
+        const change = history.changesOf(last)[key.readUInt32BE(13)];
+        const isEqual = change?.key === row.key && (change.pair?.value ?? "") === row.pair.value;
+        check(isEqual, name, () => `a backup has a wrong row for ${row.key} at ${last}`);
+        found.add(`${last} ${row.key}`);
+      } else if (key.toString() === "scheduledCompactRev") compacted = value.readUInt32BE(4);
+    }
+  }
+  check(last >= revisionMin, name, () => `a backup ends at ${last}, requested at ${revisionMin}`);
+  const expect = (revision: number | undefined, key: string): void =>
+    check(found.has(`${revision} ${key}`), name, () => `a backup lacks ${key} at ${revision}`);
+  for (const key of history.living({ from: "", to: "\xff", revision: compacted }))
+    expect(history.at(key, compacted)?.modified, key);
+  for (let revision = compacted + 1; revision <= last; revision++)
+    for (const { key } of history.changesOf(revision)) expect(revision, key);
+}

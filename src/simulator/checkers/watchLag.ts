@@ -1,0 +1,94 @@
+// A watcher is cancelled as compacted, and a progress request is ignored, only if the client lagged:
+// it started in the past, it stopped reading, or its member needed a snapshot.
+import type { WatchId } from "../../protocol/proto/watch.ts";
+import type { SimMember } from "../simMember.ts";
+import { check } from "../violation.ts";
+
+const name = "watches";
+const pollUs = 200_000;
+
+/** Observes one stream on the member's side. */
+export class WatchLag {
+  readonly #member: SimMember;
+  /** Start revisions of all watchers. */
+  readonly #starts = new Map<WatchId, number>();
+  readonly #upToDate = new Set<WatchId>();
+  #applier: SimMember["applier"];
+  #isStalled = false;
+  #progressOwed = 0;
+
+  constructor(member: SimMember) {
+    this.#member = member;
+    this.#applier = member.applier;
+  }
+
+  get isProgressOwed(): boolean {
+    return this.#progressOwed > 0;
+  }
+
+  onCreate(id: WatchId, start: number): void {
+    this.#noticeSnapshot();
+    this.#starts.set(id, start);
+    this.#progressOwed = 0;
+    if (!this.#isStalled && (start === 0 || start > this.#revision)) this.#upToDate.add(id);
+  }
+
+  onCancel(id: WatchId): void {
+    this.#starts.delete(id);
+    this.#upToDate.delete(id);
+  }
+
+  setStalled(isStalled: boolean): void {
+    this.#isStalled = isStalled;
+    this.#onLag();
+  }
+
+  onProgressRequest(): void {
+    this.#noticeSnapshot();
+    const isDue = [...this.#starts].every(
+      ([id, start]) => this.#upToDate.has(id) && start <= this.#revision + 1,
+    );
+    if (!isDue || this.#starts.size === 0) return;
+    this.#progressOwed++;
+    this.#member.later(pollUs, () => this.#checkProgress());
+  }
+
+  onProgress(id: WatchId | undefined): void {
+    this.#noticeSnapshot();
+    if (id === undefined && this.#progressOwed > 0) this.#progressOwed--;
+    if (this.#isStalled) return;
+    for (const each of id === undefined ? this.#starts.keys() : [id]) this.#upToDate.add(each);
+  }
+
+  onCompacted(id: WatchId): void {
+    this.#noticeSnapshot();
+    check(
+      !this.#upToDate.has(id),
+      name,
+      () => `m${this.#member.id} cancels watcher ${id}, whose client kept up`,
+    );
+    this.onCancel(id);
+  }
+
+  get #revision(): number {
+    return this.#member.applier?.revision ?? 0;
+  }
+
+  #checkProgress(): void {
+    this.#noticeSnapshot();
+    if (!this.isProgressOwed) return;
+    const isWorking = this.#member.member?.insides.hub.isCatchingUp === true;
+    check(isWorking, name, () => `m${this.#member.id} ignores a progress request`);
+    this.#member.later(pollUs, () => this.#checkProgress());
+  }
+
+  #noticeSnapshot(): void {
+    if (this.#applier !== this.#member.applier) this.#onLag();
+    this.#applier = this.#member.applier;
+  }
+
+  #onLag(): void {
+    this.#upToDate.clear();
+    this.#progressOwed = 0;
+  }
+}

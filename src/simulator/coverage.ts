@@ -1,0 +1,106 @@
+// Coverage marks: rare states, and pairs of activities that were in progress on one member at once.
+import { AlarmKind } from "../protocol/proto/maintenanceCodec.ts";
+import type { Applier } from "../state/apply/applier.ts";
+import type { WatchHub } from "../state/watch/hub.ts";
+import type { World } from "./simMember.ts";
+
+/** In the order of their bits. */
+const activities = [
+  "backup",
+  "defragment",
+  "read",
+  "catchUp",
+  "deletion",
+  "compaction",
+  "noSpace",
+  "snapshot",
+];
+const snapshotBit = 1 << activities.indexOf("snapshot");
+
+const pairsOf = (names: readonly string[]): readonly string[] =>
+  names.flatMap((first, i) => names.slice(i + 1).map((second) => `${first}+${second}`));
+
+/** Marks that a standard run must reach. */
+export const coverageMarks: readonly string[] = [
+  ...pairsOf(activities.slice(0, -2)),
+  ...["backup", "defragment", "compaction"].map((name) => `${name}+noSpace`),
+  "backup.verified",
+  "backup.stalled",
+  "defragment.done",
+  "compaction.physical",
+  "compaction.automatic",
+  "corruptionCheck.hashed",
+  "index.split",
+  "permission.granted",
+  "permission.denied",
+  "permission.watchCancelled",
+  "quota.recovered",
+  "read.txn",
+  "read.stream",
+  "read.prevKv",
+  "read.compares",
+  "timer.fired",
+  "watch.deferredProgress",
+  "watch.fragment",
+  "write.throttled",
+];
+
+/** Marks that only a long run must reach. */
+export const rareMarks: readonly string[] = [
+  ...["read", "catchUp", "deletion"].map((name) => `${name}+noSpace`),
+  ...["backup", "defragment", "compaction", "noSpace"].map((name) => `${name}+snapshot`),
+];
+
+/** Observes one incarnation of a member. */
+export class Coverage {
+  /** Requests in progress, counted by their clients. */
+  readonly open = { backup: 0, defragment: 0, read: 0 };
+  readonly #world: World;
+  readonly #seen = new Set<number>();
+  #active = 0;
+  #wasFull = false;
+  /** Undefined after a snapshot, whose index has chunks of the normal size. */
+  #keyCount: number | undefined = Number.POSITIVE_INFINITY;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  afterTurn({ store, alarms }: Applier, hub: WatchHub): void {
+    const { sites, odds, queue } = this.#world;
+    const { quotaBytes, chunkKeys, congestedBytes } = odds.features;
+    const { backup, defragment, read } = this.open;
+    const isFull = quotaBytes > 0 && alarms.list(AlarmKind.noSpace).length > 0;
+    if (this.#wasFull && !isFull && queue.nowUs < odds.faultsUs) sites.count("quota.recovered");
+    this.#wasFull = isFull;
+    if (chunkKeys > 0 && this.#keyCount !== undefined) {
+      if (this.#keyCount <= chunkKeys && store.keyCount > chunkKeys) sites.count("index.split");
+      this.#keyCount = store.keyCount;
+    }
+    if (congestedBytes > 0 && store.isAhead && store.pendingBytes > congestedBytes)
+      sites.count("write.throttled");
+    this.#mark(
+      Number(backup > 0) |
+        (Number(defragment > 0) << 1) |
+        (Number(read > 0) << 2) |
+        (Number(hub.isCatchingUp) << 3) |
+        (Number(!store.isSettled || store.isAhead) << 4) |
+        (Number(!store.compactionSettled) << 5) |
+        (Number(isFull) << 6),
+    );
+  }
+
+  onSnapshot(): void {
+    this.#keyCount = undefined;
+    this.#mark(this.#active | snapshotBit);
+  }
+
+  #mark(active: number): void {
+    if (active === this.#active) return;
+    this.#active = active;
+    if (this.#seen.has(active)) return;
+    this.#seen.add(active);
+    for (const pair of pairsOf(activities.filter((_, bit) => active & (1 << bit))))
+      this.#world.sites.count(pair);
+  }
+}

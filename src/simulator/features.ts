@@ -1,0 +1,88 @@
+// Swarm testing: each seed enables a random subset of the features and shrinks some thresholds, so
+// that small data takes the paths of large data.
+import type { Prng } from "../base/prng.ts";
+import type { MemberConfig, TaskLimits } from "../member/memberParts.ts";
+
+/** The values of each feature when it is on. 0 is off, or the production limit. */
+const choices = {
+  /** Mean time between maintenance requests of each kind. */
+  defragmentUs: [150_000, 1_000_000],
+  backupUs: [400_000, 2_000_000],
+  physicalCompactUs: [200_000, 1_500_000],
+  /** One backup in so many is not read until the end of the run. */
+  stalledBackup: [3, 10],
+  /** Retention of automatic compaction. */
+  historyMs: [0, 1_000],
+  quotaBytes: [0, 3_000, 20_000],
+  corruptionCheckMs: [1_000, 4_000],
+  /** Clients whose permissions change. */
+  userClients: [0, 0, 1],
+  /** Swaps also compare all keys, in steps before they are proposed. */
+  rangeGuards: [1],
+  /** Reads also use read-only transactions and RangeStream. */
+  readForms: [1],
+  /** One more request in so many deletes all keys. */
+  clear: [8, 20],
+  clearPrevKv: [1],
+  /** One such deletion in so many is followed at once by two puts and a compaction. */
+  compactAfterClear: [1, 3],
+  /** Watch clients accept any number of messages. */
+  fastWatchers: [1],
+  /** Members can request a turn after a delay. */
+  timers: [1],
+  fragmentBytes: [60],
+  stepRows: [4, 32],
+  changedKeys: [2, 20],
+  chunkKeys: [2, 4],
+  congestedBytes: [1],
+  watchRows: [1, 3],
+  watchBytes: [1],
+} as const;
+
+export type Features = Readonly<Record<keyof typeof choices, number>>;
+
+const featuresOf = (pick: (values: readonly number[]) => number): Features =>
+  Object.fromEntries(
+    Object.entries(choices).map(([name, values]) => [name, pick(values)]),
+  ) as Features;
+
+export const noFeatures = featuresOf(() => 0);
+
+/** Some seeds have few features, since one can mask the defects of another. Others have most. */
+export function drawFeatures(random: Prng): Features {
+  const percent = 10 + random.integer(90);
+  return featuresOf((values) =>
+    random.integer(100) < percent ? (values[random.integer(values.length)] ?? 0) : 0,
+  );
+}
+
+/** @param hasFaults the quota is raised when the faults end, so that the final checks can write. */
+export function configOf(features: Features, hasFaults: () => boolean): Partial<MemberConfig> {
+  const { historyMs, quotaBytes, corruptionCheckMs: everyMs, fragmentBytes } = features;
+  const quota = {
+    get bytes() {
+      return hasFaults() ? quotaBytes : 2 ** 30;
+    },
+  };
+  return {
+    taskLimits: limitsOf(features),
+    dataChecks: { atStart: everyMs > 0, everyMs, compactedEveryMs: everyMs },
+    ...(historyMs > 0 && { autoCompaction: { mode: "periodic", periodMs: historyMs } }),
+    ...(quotaBytes > 0 && { quota }),
+    ...(fragmentBytes > 0 && { eventBytesMax: fragmentBytes }),
+  };
+}
+
+function limitsOf(features: Features): TaskLimits {
+  const { stepRows, changedKeys, chunkKeys, congestedBytes, watchRows, watchBytes } = features;
+  return {
+    ...(stepRows > 0 && { stepRows }),
+    ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
+    ...(chunkKeys > 0 && { chunkKeys }),
+    ...(congestedBytes > 0 && { congestedBytes }),
+    watch: {
+      ...(watchRows > 0 && { roundRowsMax: watchRows }),
+      ...(watchBytes > 0 && { bytesAtOnceMax: watchBytes }),
+    },
+  };
+}

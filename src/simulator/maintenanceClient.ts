@@ -1,0 +1,172 @@
+// Requests defragmentations, backups and physical compactions from any member, and checks the results.
+import type { MemberId } from "../base/brand.ts";
+import { errBackupCut, errStopped, errTooManyRequests } from "../base/errors.ts";
+import type { MemberService } from "../member/service.ts";
+import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
+import { Writer } from "../protocol/proto/writer.ts";
+import { CommandKind } from "../state/apply/command.ts";
+import type { CheckerSet } from "./checkerSet.ts";
+import { checkBackup } from "./checkers/backups.ts";
+import type { SimMember, World } from "./simMember.ts";
+import { check } from "./violation.ts";
+
+const name = "maintenance";
+const pollUs = 100_000;
+/** Time that the client takes for one piece of a backup. */
+const readUsMax = 200_000;
+
+type RequestKind = "defragment" | "backup" | "compaction";
+
+export class MaintenanceClient {
+  readonly #world: World;
+  readonly #checkers: CheckerSet;
+  readonly #members: readonly SimMember[];
+  readonly #open = new Set<{ readonly kind: RequestKind; readonly at: MemberId }>();
+  readonly #writer = new Writer();
+  #isRunning = true;
+  #mayStall = true;
+
+  constructor(world: World, checkers: CheckerSet, members: readonly SimMember[]) {
+    this.#world = world;
+    this.#checkers = checkers;
+    this.#members = members;
+  }
+
+  /** Requests without a response. */
+  get open(): readonly RequestKind[] {
+    return Array.from(this.#open, ({ kind }) => kind);
+  }
+
+  begin(): void {
+    const { defragmentUs, backupUs, physicalCompactUs } = this.#world.odds.features;
+    this.#repeat(defragmentUs, (member, service) => this.#defragment(member, service));
+    this.#repeat(backupUs, (member, service) => this.#backup(member, service));
+    this.#repeat(physicalCompactUs, (member, service) => this.#compact(member, service));
+  }
+
+  end(): void {
+    this.#isRunning = false;
+  }
+
+  resumeBackups(): void {
+    this.#mayStall = false;
+  }
+
+  onCrash(id: MemberId): void {
+    for (const request of this.#open) if (request.at === id) this.#open.delete(request);
+  }
+
+  #repeat(meanUs: number, request: (member: SimMember, service: MemberService) => void): void {
+    if (meanUs === 0) return;
+    const { queue, random } = this.#world;
+    queue.after(1 + random.integer(2 * meanUs), () => {
+      if (!this.#isRunning) return;
+      const member = this.#members[random.integer(this.#members.length)];
+      member?.later(0, () => member.visit((service) => request(member, service)));
+      this.#repeat(meanUs, request);
+    });
+  }
+
+  /** @returns the function that ends the request. */
+  #track(kind: RequestKind, { id, coverage }: SimMember): () => void {
+    const { trace } = this.#world;
+    const request = { kind, at: id };
+    this.#open.add(request);
+    if (kind !== "compaction") coverage.open[kind]++;
+    if (trace.on) trace.line(`m${id} receives a ${kind} request`);
+    return () => {
+      check(this.#open.delete(request), name, () => `m${id} responds twice to a ${kind} request`);
+      if (kind !== "compaction") coverage.open[kind]--;
+      if (trace.on) trace.line(`m${id} ends a ${kind} request`);
+    };
+  }
+
+  #defragment(member: SimMember, service: MemberService): void {
+    const end = this.#track("defragment", member);
+    const compacted = member.applier?.store.compactedRevision ?? -1;
+    service.defragment({
+      onDone: () => {
+        end();
+        this.#world.sites.count("defragment.done");
+        check(
+          isSwept(member, compacted),
+          name,
+          () => `m${member.id} defragmented without reclaiming compaction ${compacted}`,
+        );
+      },
+      onRefused: (error) => {
+        end();
+        const isExpected = error === errStopped || error === errTooManyRequests;
+        check(isExpected, name, () => `m${member.id} fails to defragment: ${error.message}`);
+      },
+    });
+  }
+
+  #backup(member: SimMember, service: MemberService): void {
+    const { random, sites, odds } = this.#world;
+    const end = this.#track("backup", member);
+    const { applier } = member;
+    const { revision } = service.state;
+    const stalls = random.oneIn(odds.features.stalledBackup);
+    const pieces: Buffer[] = [];
+    const resume = (): void =>
+      stalls && this.#mayStall ? member.later(5 * pollUs, resume) : run.resume();
+    const run = service.backups.open({
+      onBegin: () => {},
+      onBytes: (bytes) => {
+        pieces.push(Buffer.from(bytes));
+        if (stalls) sites.count("backup.stalled");
+        member.later(random.integer(readUsMax), resume);
+        return !this.#mayStall;
+      },
+      onEnd: () => {
+        end();
+        checkBackup(Buffer.concat(pieces), this.#checkers.history, revision);
+        sites.count("backup.verified");
+      },
+      onRefused: (error) => {
+        end();
+        // Only a snapshot may interrupt it, or the recovery from NOSPACE if it stalls.
+        const mayBeCut = member.applier !== applier || (stalls && odds.features.quotaBytes > 0);
+        check(error !== errBackupCut || mayBeCut, name, () => `m${member.id} interrupts a backup`);
+      },
+    });
+  }
+
+  #compact(member: SimMember, service: MemberService): void {
+    const end = this.#track("compaction", member);
+    const revision = this.#checkers.history.latest;
+    this.#checkers.watches.onCompact(revision);
+    const body = encodeCompactionRequest(this.#writer, { revision, physical: true });
+    let isDone = false;
+    const expectSwept = (expected: boolean): void =>
+      check(
+        isSwept(member, revision) === expected,
+        name,
+        () => `m${member.id} responds too ${expected ? "early" : "late"} to compaction ${revision}`,
+      );
+    const poll = (): void => {
+      if (isDone) return;
+      expectSwept(false);
+      member.later(pollUs, poll);
+    };
+    const onSettled = (): void => {
+      isDone = true;
+      end();
+      this.#world.sites.count("compaction.physical");
+      // A member that stops responds early, and runs no later event.
+      if (!isSwept(member, revision)) member.later(1, () => expectSwept(true));
+    };
+    service.propose(CommandKind.compact, body, {
+      onOutcome: ({ kind }) => {
+        if (kind !== "compact") return end();
+        service.compactionSettled(revision, onSettled);
+        member.later(pollUs, poll);
+      },
+      onRefused: end,
+    });
+  }
+}
+
+const isSwept = ({ applier }: SimMember, revision: number): boolean =>
+  (applier?.store.sweptRevision ?? -1) >= revision;

@@ -1,0 +1,77 @@
+// Defects where background tasks meet. Ordinary seeds must find them, so none has a focus.
+import type { Mutant } from "./mutant.ts";
+
+const trap = "background work";
+
+export const backgroundMutants: readonly Mutant[] = [
+  {
+    name: "a compaction cancels deferred watchers",
+    trap,
+    file: "src/state/watch/hub.ts",
+    find: `    if (this.#deferrals.has(watcher)) return;\n`,
+    replace: ``,
+  },
+  {
+    name: "the history of deferred watchers is not held",
+    trap,
+    file: "src/state/watch/deferrals.ts",
+    find: `store.hold(revision)`,
+    replace: `store.hold(store.revision + 1_000)`,
+  },
+  {
+    name: "a progress request during deferred events is dropped",
+    trap,
+    file: "src/state/watch/hub.ts",
+    find: `    this.#deferrals.queueProgress(stream);\n`,
+    replace: ``,
+  },
+  {
+    name: "a backup pins a store that is being replaced",
+    trap,
+    file: "src/member/store/storeCopy.ts",
+    find: `"sweep", "write", "pin"`,
+    replace: `"sweep", "write"`,
+  },
+  {
+    name: "a stalled backup and a defragmentation block compaction",
+    trap,
+    file: "src/member/store/storeCopy.ts",
+    find: `else locks.exclude();`,
+    replace: `else locks.exclude("sweep");`,
+  },
+  {
+    name: "a physical compaction waits for later compactions",
+    trap,
+    file: "src/member/store/historyTasks.ts",
+    find: `store.sweptRevision < waiter.revision`,
+    replace: `!store.compactionSettled`,
+  },
+  {
+    name: "a defragmentation shares a copy from before its compaction",
+    trap,
+    file: "src/member/store/defragment.ts",
+    find: `request.compacted <= sweptRevision`,
+    replace: `request.compacted <= Infinity`,
+  },
+  {
+    name: "a defragmentation misses the last batch",
+    trap,
+    file: "src/member/store/storeCopy.ts",
+    find: `    yield locks.isWriterIdle;\n`,
+    replace: ``,
+  },
+  {
+    name: "a backup omits applied entries",
+    trap,
+    file: "src/member/snapshots/backups.ts",
+    find: `.index >= wanted`,
+    replace: `.index >= 0`,
+  },
+  {
+    name: "a split chunk miscounts its deleted keys",
+    trap,
+    file: "src/state/mvcc/sortedKeys.ts",
+    find: `    chunk.dead -= dead;\n`,
+    replace: ``,
+  },
+];
