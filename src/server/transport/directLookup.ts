@@ -26,7 +26,7 @@ async function queryDns(host: string): Promise<readonly string[]> {
     // After a timeout, a later search domain could yield the address of a different host.
     if (failure === "ETIMEOUT") break;
   }
-  throw new Error(`cannot resolve ${host} (${failure})`);
+  throw Object.assign(new Error(`cannot resolve ${host} (${failure})`), { code: failure });
 }
 
 /** @param text in the format of hosts(5). */

@@ -19,6 +19,8 @@ export interface NameSources {
 export const systemLookupMsMax = 100;
 /** For this long, a result of the system resolver takes precedence over a direct lookup. */
 const freshMs = 5_000;
+/** While DNS times out for a known name, one lookup in this many still goes to the system resolver. */
+const timeoutsPerSystemLookup = 100;
 /** Limit of names that are being resolved, and of remembered results. */
 const namesMax = 1_024;
 
@@ -28,7 +30,10 @@ export class NameResolver {
   /** Calls of the system resolver, waiting or in flight. */
   readonly #queued = new Map<string, Promise<Addresses>>();
   #queueTail: Promise<unknown> = Promise.resolve();
-  readonly #known = new Map<string, { addresses: Addresses; freshUntilMs: number }>();
+  readonly #known = new Map<
+    string,
+    { addresses: Addresses; freshUntilMs: number; timeouts: number }
+  >();
 
   constructor(sources: NameSources) {
     this.#sources = sources;
@@ -46,9 +51,23 @@ export class NameResolver {
   /** Concurrent calls for one name share a lookup. */
   resolve(host: string): Promise<Addresses> {
     const result =
-      this.#lookups.get(host) ?? this.#race(host).finally(() => this.#lookups.delete(host));
+      this.#lookups.get(host) ?? this.#lookUp(host).finally(() => this.#lookups.delete(host));
     this.#lookups.set(host, result);
     return result;
+  }
+
+  // A hanging getaddrinfo also delays the exit of the process. Avoid it if DNS does not respond and
+  // earlier addresses can be used.
+  async #lookUp(host: string): Promise<Addresses> {
+    const known = this.#known.get(host);
+    if (known !== undefined) {
+      const timedOut = await this.#sources.direct(host).then(
+        () => false,
+        ({ code }: NodeJS.ErrnoException) => code === "ETIMEOUT",
+      );
+      if (timedOut && ++known.timeouts % timeoutsPerSystemLookup !== 0) return known.addresses;
+    }
+    return this.#race(host);
   }
 
   #race(host: string): Promise<Addresses> {
@@ -91,7 +110,7 @@ export class NameResolver {
 
   #remember(host: string, addresses: Addresses, freshUntilMs: number): Addresses {
     if (this.#known.size >= namesMax) this.#known.clear();
-    this.#known.set(host, { addresses, freshUntilMs });
+    this.#known.set(host, { addresses, freshUntilMs, timeouts: 0 });
     return addresses;
   }
 }

@@ -24,7 +24,7 @@ test("hanging names occupy one pool thread, and other names still resolve", asyn
     system,
     direct: async (host) => {
       if (host !== "healthy") return hang();
-      if (address === undefined) throw new Error("ETIMEOUT");
+      if (address === undefined) throw new Error("ESERVFAIL");
       return at(address);
     },
   });
@@ -32,9 +32,17 @@ test("hanging names occupy one pool thread, and other names still resolve", asyn
   for (address of ["127.0.0.2", "127.0.0.3", undefined]) {
     for (const host of ["lost1", "lost2", "lost3"]) void names.resolve(host);
     const found = names.resolve("healthy");
+    await new Promise(setImmediate);
     t.mock.timers.tick(systemLookupMsMax);
     assert.deepEqual(await found, at(address ?? "127.0.0.3"));
   }
+  assert.equal(system.mock.callCount(), 1);
+});
+
+test("a known name is not passed to the system resolver while DNS times out", async (t) => {
+  const system = t.mock.fn(async () => at("127.0.0.2"));
+  const names = new NameResolver({ system, direct: () => Promise.reject({ code: "ETIMEOUT" }) });
+  for (let i = 0; i < 3; i++) assert.deepEqual(await names.resolve("lost"), at("127.0.0.2"));
   assert.equal(system.mock.callCount(), 1);
 });
 
