@@ -38,7 +38,8 @@ export class Inbox {
     const { snapshots, cluster, leases, monitor, checks, tally } = this.#parts;
     switch (frameKind(bytes)) {
       case FrameKind.bulk:
-        snapshots.onFrame(from, bytes);
+        // Creating a store on a hung disk would block the thread.
+        if (!this.#parts.room.isStalled) snapshots.onFrame(from, bytes);
         break;
       case FrameKind.membership:
         if (!cluster.changes.onFrame(from, bytes)) tally.onBadFrame(from);

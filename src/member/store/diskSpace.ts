@@ -24,6 +24,10 @@ export class DiskSpace {
     this.#parts = parts;
   }
 
+  get isStalled(): boolean {
+    return this.#parts.isStalled?.() === true;
+  }
+
   /** No client's write is taken. */
   get isFull(): boolean {
     return this.#parts.raftLog.isOutOfSpace || this.#parts.isStoreFull();
@@ -34,7 +38,7 @@ export class DiskSpace {
    * its sender tries again until there is room.
    */
   accepts(datas: readonly Uint8Array[]): boolean {
-    if (this.#parts.isStalled?.() === true) return false;
+    if (this.isStalled) return false;
     if (!this.isFull || datas.length === 0) return true;
     const { raftLog, isStoreFull, isBacklogFull } = this.#parts;
     const bytes = datas.reduce((sum, { length }) => sum + length, 0);
