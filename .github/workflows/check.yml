@@ -1,4 +1,4 @@
-# What .ci/run proves, on GitHub's machines: it installs what it needs by itself, as root on Debian.
+# Runs .ci/run, which installs its own tools and needs root on Debian.
 name: check
 on: [push, pull_request]
 jobs:
