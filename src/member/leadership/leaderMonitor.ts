@@ -85,7 +85,7 @@ export class LeaderMonitor {
       return;
     }
     this.#probes.tick(0);
-    if (raft.leader !== noMember && pending.isOverdue(this.#config.timing.electionTicks))
+    if (raft.leader !== noMember && pending.isOverdue(this.#config.timing.electionTicks, Infinity))
       this.#probes.send(raft.leader, { type: "stalled" });
   }
 

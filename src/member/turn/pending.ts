@@ -159,12 +159,12 @@ export class Pending {
     return bytes;
   }
 
-  /** Whether the oldest batch has waited `ticks` longer than a slow link needs to transmit it. */
-  isOverdue(ticks: number): boolean {
+  /** Whether the oldest batch has waited `ticks`, plus the time to transmit it at this rate. */
+  isOverdue(ticks: number, bytesPerTick = forwardBytesPerTick): boolean {
     const [oldest] = this.#waiting.values();
     if (oldest === undefined) return false;
     const sinceTick = Math.max(oldest.bornTick, this.#electionTick);
-    return this.#tick - sinceTick >= ticks + oldest.bodyBytes / forwardBytesPerTick;
+    return this.#tick - sinceTick >= ticks + oldest.bodyBytes / bytesPerTick;
   }
 
   /** Bytes of the proposed commands without an outcome. */
