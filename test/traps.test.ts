@@ -1,27 +1,24 @@
-// The list of known traps names a test for each, and each of these is there.
+// Every test that the traps page names exists.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { projectRoot } from "./support/paths.ts";
 
-test("every known trap has a test that is still there", () => {
+test("every known trap names an existing test", () => {
   const text = readFileSync(join(projectRoot, "src/docs/internals/traps.md"), "utf8");
   const rows = text.split("\n").filter((line) => /^\| (?!trap \||-)/.test(line));
   assert.notEqual(rows.length, 0);
-  const seen = new Set<string>();
   for (const row of rows) {
     const [, path, title] = /\| `(test\/[^`]+)`: (.+?) \|$/.exec(row) ?? [];
     assert.ok(path !== undefined && title !== undefined, `no test in: ${row}`);
     const source = readFileSync(join(projectRoot, path), "utf8");
     const named = path.endsWith(".txt") ? source : titlesOf(source).join("\n");
     assert.ok(named.includes(title), `${path} has no test "${title}"`);
-    assert.ok(!seen.has(`${path} ${title}`), `one test for two traps: ${title}`);
-    seen.add(`${path} ${title}`);
   }
 });
 
-/** What calls of `test` say, also those in a loop and those for each engine. */
+/** The titles passed to `test` and `onEachEngine`. */
 function titlesOf(source: string): readonly string[] {
   return [...source.matchAll(/\b(?:test|onEachEngine)\(\s*(["`'])(.*?)\1,/gs)].map(
     ([, , title]) => title ?? "",

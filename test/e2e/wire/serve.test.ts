@@ -121,7 +121,7 @@ test("a mistake is one line and etcd's exit code", async () => {
     [["--nmae", "x"], /^quorlet: flag provided but not defined: --nmae; did you mean --name\?$/, 2],
     [
       ["serve", ...secure, "--cert-file", "/nowhere"],
-      /^quorlet: --cert-file and --key-file belong/,
+      /^quorlet: --cert-file and --key-file must be set together/,
       1,
     ],
     [["serve", "--config-file", "/nowhere"], /^quorlet: \/nowhere: ENOENT/, 1],
