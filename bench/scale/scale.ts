@@ -1,5 +1,6 @@
 // The scale-* commands, which measure large numbers of keys, leases and watchers.
 import type { Command } from "commander";
+import { interrupted } from "../interrupt.ts";
 import type { Caller } from "../load/caller.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
@@ -74,7 +75,10 @@ async function run(measure: Measure, options: BenchOptions & ScaleOptions): Prom
   await using target = await openTarget(options);
   const callers = await connectTo(target, options.conns);
   try {
-    for (const line of await measure(callers, target, options)) console.log(line);
+    const lines = await measure(callers, target, options);
+    // Cleanup deletes keys, which scale-expiry would report as expired.
+    interrupted.throwIfAborted();
+    for (const line of lines) console.log(line);
   } finally {
     for (const caller of callers) caller.close();
   }
