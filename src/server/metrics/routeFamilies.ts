@@ -15,6 +15,7 @@ export function writeRoutes(text: MetricsText, link: PeerLink, peers: readonly M
       text.sample(states, [peer, ["state", each]], Number(each === state));
     }
   }
+  if (routes.every(({ roundTripMs }) => roundTripMs === undefined)) return;
   const trips = "quorlet_peer_round_trip_seconds";
   text.family(trips, "gauge", "Latest round-trip time to each peer in another process.");
   for (const { peer, roundTripMs } of routes) {
