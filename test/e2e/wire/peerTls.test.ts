@@ -25,6 +25,7 @@ async function run(t: TestContext, rows: readonly (readonly string[])[]) {
     const spare = `https://127.0.0.1:${ports[2 * count + i]}`;
     const args = [
       serverEntry,
+      "--warm-up=false",
       "--name",
       `m${i}`,
       "--data-dir",

@@ -108,7 +108,16 @@ for (const archive of archives) {
     for (let life = 0; life < 2; life++) {
       const child = new Child({
         command: process.execPath,
-        args: [serverEntry, verb, "--data-dir", dataDir, "--store-engine", engine, ...flags],
+        args: [
+          serverEntry,
+          verb,
+          "--warm-up=false",
+          "--data-dir",
+          dataDir,
+          "--store-engine",
+          engine,
+          ...flags,
+        ],
       });
       try {
         const [, endpoint = ""] = await child.line({
