@@ -149,5 +149,3 @@ export class MemberProcesses implements AsyncDisposable {
     rmSync(this.folder, { recursive: true, force: true });
   }
 }
-
-export { freePorts };
