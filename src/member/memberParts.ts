@@ -32,6 +32,8 @@ export interface TaskLimits {
   readonly stepRows?: number;
   /** Keys that may change during a defragmentation before it restarts. */
   readonly changedKeysMax?: number;
+  /** Pages in one message of a backup. */
+  readonly backupPages?: number;
   /** Keys in a chunk of the sorted index. */
   readonly chunkKeys?: number;
   /** Unwritten bytes from which writes are throttled. */

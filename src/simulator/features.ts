@@ -76,6 +76,7 @@ export function configOf(features: Features, hasFaults: () => boolean): Partial<
 function limitsOf(features: Features): TaskLimits {
   const { stepRows, changedKeys, chunkKeys, congestedBytes, watchRows, watchBytes } = features;
   return {
+    backupPages: 2,
     ...(stepRows > 0 && { stepRows }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
     ...(chunkKeys > 0 && { chunkKeys }),

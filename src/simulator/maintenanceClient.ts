@@ -13,7 +13,7 @@ import { check } from "./violation.ts";
 const name = "maintenance";
 const pollUs = 100_000;
 /** Time that the client takes for one piece of a backup. */
-const readUsMax = 200_000;
+const readUsMax = 100_000;
 
 type RequestKind = "defragment" | "backup" | "compaction";
 
@@ -84,6 +84,10 @@ export class MaintenanceClient {
   #defragment(member: SimMember, service: MemberService): void {
     const end = this.#track("defragment", member);
     const compacted = member.applier?.store.compactedRevision ?? -1;
+    const { random, odds } = this.#world;
+    // A small store is replaced after a few writes to the disk.
+    if (odds.features.backupUs > 0 && random.oneIn(4))
+      member.later(random.integer(2 * odds.disk.storeUsMax), () => this.#backup(member, service));
     service.defragment({
       onDone: () => {
         end();

@@ -12,14 +12,15 @@ export const pieceBytes = 32_768;
 
 export class BackupFile {
   readonly #rows: PinnedRows;
-  readonly #pieces = new Pieces();
+  readonly #pieces: Pieces;
   #file: DbFileWriter;
   #state: EtcdFile;
   #shape: FileShape | undefined;
   #isWritten = false;
 
   /** @param rows belong to the caller, who must not read them meanwhile. */
-  constructor(rows: PinnedRows) {
+  constructor(rows: PinnedRows, piecePages = pieceBytes / pageBytes) {
+    this.#pieces = new Pieces(piecePages * pageBytes);
     this.#rows = rows;
     this.#file = new DbFileWriter(() => {});
     this.#state = new EtcdFile(rows, this.#file);
@@ -71,8 +72,14 @@ export class BackupFile {
 /** Splits written pages into pieces. */
 class Pieces {
   readonly #whole: Buffer[] = [];
-  #open = Buffer.allocUnsafeSlow(pieceBytes);
+  readonly #size: number;
+  #open: Buffer;
   #length = 0;
+
+  constructor(size: number) {
+    this.#size = size;
+    this.#open = Buffer.allocUnsafeSlow(size);
+  }
 
   get hasWhole(): boolean {
     return this.#whole.length > 0;
@@ -85,7 +92,7 @@ class Pieces {
   /** @param fillBytes number of zeros to add after the bytes. */
   add(bytes: Buffer, fillBytes: number): void {
     for (let at = 0; at < bytes.length; ) {
-      const count = Math.min(bytes.length - at, pieceBytes - this.#length);
+      const count = Math.min(bytes.length - at, this.#size - this.#length);
       bytes.copy(this.#open, this.#length, at, at + count);
       at += count;
       this.#advance(count);
@@ -100,16 +107,16 @@ class Pieces {
     const whole = this.#whole.shift();
     if (whole !== undefined || this.#length === 0) return whole;
     const rest = this.#open.subarray(0, this.#length);
-    this.#open = Buffer.allocUnsafeSlow(pieceBytes);
+    this.#open = Buffer.allocUnsafeSlow(this.#size);
     this.#length = 0;
     return rest;
   }
 
   #advance(count: number): void {
     this.#length += count;
-    if (this.#length < pieceBytes) return;
+    if (this.#length < this.#size) return;
     this.#whole.push(this.#open);
-    this.#open = Buffer.allocUnsafeSlow(pieceBytes);
+    this.#open = Buffer.allocUnsafeSlow(this.#size);
     this.#length = 0;
   }
 }

@@ -34,6 +34,7 @@ type Ports = Pick<MemberPorts, "clock" | "home" | "requestTurn">;
 interface BackupsParts extends Pick<MemberCore, "raft" | "tally"> {
   readonly scheduler: Scheduler;
   readonly locks: StoreLocks;
+  readonly backupPages: number | undefined;
   /** The current state, which a snapshot replaces. */
   readonly applier: () => Applier;
 }
@@ -119,7 +120,7 @@ export class Backups implements BackupRequests {
   }
 
   *#send(run: Run, rows: PinnedRows): Task {
-    const file = new BackupFile(rows);
+    const file = new BackupFile(rows, this.#parts.backupPages);
     while (rows.isOpen) {
       let count = 0;
       const hasTime = (): boolean => ++count < backupRowsMax && this.#parts.scheduler.hasTime();

@@ -41,7 +41,7 @@ export class StoreMaintenance {
   constructor(config: MemberConfig, ports: MemberPorts, parts: StoreMaintenanceParts) {
     const { scheduler, tally: counters, applier } = parts;
     const { clock, home, log, fail } = ports;
-    const { stepRows, changedKeysMax } = config.taskLimits ?? {};
+    const { stepRows, changedKeysMax, backupPages } = config.taskLimits ?? {};
     const locks = new StoreLocks({
       isWriterIdle: () => this.#writer.isIdle,
       isPinned: () => this.#isPinned(config.timing.tickMs),
@@ -59,7 +59,7 @@ export class StoreMaintenance {
       onBadFrame: (from) => counters.onBadFrame(from),
       freeDirectory: () => this.defragment.restart(),
     });
-    this.backups = new Backups(ports, { ...parts, locks });
+    this.backups = new Backups(ports, { ...parts, locks, backupPages });
     const tookSec = counters.defragSec;
     this.defragment = new Defragment({ ...shared, home, log, fail, changedKeysMax, tookSec });
     this.history = new HistoryTasks({ ...shared, counters, stepRows });
