@@ -681,7 +681,7 @@ export class Member implements MemberService {
     store.whileWorking(this.#heartbeat.beat);
     this.#reads.onApplied(applied);
     this.#pump.resume();
-    this.#ports.log.info("took over a snapshot", { index: applied, revision: store.revision });
+    this.#ports.log.info("applied snapshot", { index: applied, revision: store.revision });
     this.#ports.requestTurn();
   }
 

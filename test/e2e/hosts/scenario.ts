@@ -45,11 +45,7 @@ export async function wholeLife(
     for (const host of [4, 5]) await cluster.add(host);
   });
   for (const host of [4, 5]) {
-    assert.match(
-      cluster.outputOf(host),
-      /took over a snapshot/,
-      "it joined by snapshot, under load",
-    );
+    assert.match(cluster.outputOf(host), /applied snapshot/, "it joined by snapshot, under load");
   }
   await play("from five hosts to one", async (note) => {
     while (cluster.inhabited.length > 1) {
