@@ -123,8 +123,10 @@ function without(row: Uint8Array, tag: number): Uint8Array {
   if (at < 0) return row;
   const to = afterField(row, tag, at);
   const short = Buffer.allocUnsafe(row.length - (to - at + 1));
-  short.set(row.subarray(0, at - 1));
-  short.set(row.subarray(to), at - 1);
+  // For a key of usual length, loops cost less than two views.
+  if (at > loopBytesMax) short.set(row.subarray(0, at - 1));
+  else for (let i = 0; i < at - 1; i++) short[i] = row[i] ?? 0;
+  for (let i = to; i < row.length; i++) short[at - 1 + i - to] = row[i] ?? 0;
   return short;
 }
 

@@ -140,13 +140,13 @@ class Scan {
     const from = fromLatin1(this.#next);
     const { to } = keyRange(this.#guard.key, this.#guard.rangeEnd);
     this.#next = undefined;
-    this.#store.read.visitKeys({ from, to }, (key, version) => {
+    this.#store.read.visitVersions({ from, to }, (key, version) => {
       if (isSpent(left)) {
-        this.#next = key;
+        this.#next = key();
         return false;
       }
       left.keys--;
-      if (version !== undefined && !this.#passes(version, left)) this.#fail(key);
+      if (version !== undefined && !this.#passes(version, left)) this.#fail(key());
       return !this.#hasMoreFailed;
     });
   }

@@ -20,7 +20,7 @@ export interface ReadBounds {
 export const defaultReadBounds: ReadBounds = {
   keysAtOnce: 2_048,
   bytesAtOnce: 2 * partBytesMin,
-  step: { keys: 1_024, rows: 128, bytes: partBytesMin },
+  step: { keys: 1_024, rows: 256, bytes: partBytesMin },
 };
 
 /** Measures a read that is tried at once, for an answer of at most `bytesMax`. */

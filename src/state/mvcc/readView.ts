@@ -145,6 +145,15 @@ export class ReadView {
     index.visit(range, (slot) => visit(index.text(slot), index.current(slot)));
   }
 
+  /** The same, but creates the text of a key only on request. */
+  visitVersions(
+    range: KeyBounds,
+    visit: (key: () => string, version: KeyVersion | undefined) => boolean,
+  ): void {
+    const { index } = this.#state;
+    index.visit(range, (slot) => visit(() => index.text(slot), index.current(slot)));
+  }
+
   /** See putKeys.ts. */
   keysPutAfter(since: Parameters<typeof keysPutAfter>[1]): ReadonlySet<string> | undefined {
     return keysPutAfter(this.#state, since);

@@ -137,7 +137,7 @@ function called({ applier }: Machine, { body }: Command) {
 test("a long compare is checked in steps, and applying it reads only what has changed", (t) => {
   const machine = fill(fill(new Machine(), "k", 6_000), "x", changedRowsMax + 1);
   const { member, finish } = called(machine, commandOf(guardedPut));
-  assert.ok(finish() > 40);
+  assert.ok(finish() > 20);
   const [proposed] = member.proposed;
   assert.ok(proposed);
   const rows = t.mock.method(machine.applier.store.read, "rowOf").mock;
