@@ -1,8 +1,8 @@
 // Which callers a server accepts by their certificate: the same rules for clients and peers.
-import type { X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { commonNameOf, remoteCertificate, remoteChain } from "./remoteCertificate.ts";
+import { commonNameOf, remoteChain, remoteFields } from "./remoteCertificate.ts";
 import type { TlsFiles } from "./tlsFiles.ts";
 
 /** Rules for the certificates of callers. */
@@ -37,9 +37,12 @@ export function certificateError(
   files: Pick<TlsFiles, "issuers" | "revocationFault">,
   { allowedCn, allowedHostname, crlFile }: CertificatePolicy,
 ): string | undefined {
-  const certificate = remoteCertificate(socket);
-  if (certificate === undefined) return "client didn't provide a certificate";
-  if (!socket.authorized && !isAcceptedByGo(socket, certificate, files.issuers)) {
+  // `authorized` is also true for a resumed TLS 1.3 session that never had a certificate.
+  const fields = remoteFields(socket);
+  if (fields === undefined) return "client didn't provide a certificate";
+  // Parsing is expensive, and most connections do not need it.
+  const parsed = (): X509Certificate => new X509Certificate(fields.raw);
+  if (!socket.authorized && !isAcceptedByGo(socket, parsed(), files.issuers)) {
     return `failed to verify client certificate: ${reasonOf(socket)}`;
   }
   const revocationFault = crlFile === undefined ? undefined : checkRevocation(socket, files);
@@ -47,7 +50,7 @@ export function certificateError(
   const isAllowed =
     (allowedCn === undefined || hasCommonName(socket, partsOf(allowedCn))) &&
     (allowedHostname === undefined ||
-      partsOf(allowedHostname).some((host) => isFor(certificate, host)));
+      partsOf(allowedHostname).some((host) => isFor(parsed(), host)));
   return isAllowed ? undefined : "client certificate authentication failed";
 }
 
@@ -118,7 +121,7 @@ function reasonOf({ authorizationError }: TLSSocket): string {
 }
 
 function hasCommonName(socket: TLSSocket, allowed: readonly string[]): boolean {
-  const name = commonNameOf(socket.getPeerCertificate().subject);
+  const name = commonNameOf(remoteFields(socket)?.subject);
   return name !== undefined && allowed.includes(name);
 }
 

@@ -1,7 +1,7 @@
 // TLS for clients, on connections that were accepted elsewhere.
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import { commonNameOf } from "./remoteCertificate.ts";
+import { commonNameOf, remoteFields } from "./remoteCertificate.ts";
 import { TlsAcceptor, type TlsAcceptorOptions } from "./tlsAcceptor.ts";
 
 export interface ClientTlsServerOptions extends TlsAcceptorOptions {
@@ -32,10 +32,7 @@ export class ClientTlsServer {
     gate.guard(this.#server);
     this.#server.on("secureConnection", (socket) => {
       if (!socket.destroyed)
-        onSecure(
-          socket,
-          namesUsers ? commonNameOf(socket.getPeerCertificate().subject) : undefined,
-        );
+        onSecure(socket, namesUsers ? commonNameOf(remoteFields(socket)?.subject) : undefined);
     });
   }
 

@@ -3,8 +3,20 @@
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:tls";
 
+type Fields = Pick<PeerCertificate, "raw" | "subject">;
+const fieldsBySocket = new WeakMap<TLSSocket, Fields>();
+
+/** The remote certificate of a completed handshake. Cached, since Node.js decodes it on each call. */
+export function remoteFields(socket: TLSSocket): Fields | undefined {
+  if (!fieldsBySocket.has(socket)) {
+    const { raw, subject } = socket.getPeerCertificate() ?? {};
+    if (raw !== undefined) fieldsBySocket.set(socket, { raw, subject });
+  }
+  return fieldsBySocket.get(socket);
+}
+
 export function remoteCertificate(socket: TLSSocket): X509Certificate | undefined {
-  const raw: Buffer | undefined = socket.getPeerCertificate()?.raw;
+  const raw = remoteFields(socket)?.raw;
   return raw && new X509Certificate(raw);
 }
 
