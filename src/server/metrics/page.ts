@@ -1,6 +1,5 @@
 // The page that Prometheus scrapes: etcd's names where etcd has the same metric, quorlet_ for our
 // own. The member's thread renders it from numbers that are already there.
-import { monitorEventLoopDelay } from "node:perf_hooks";
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { MemberNumbers } from "../../member/counters.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
@@ -8,6 +7,7 @@ import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";
 import { type GatedChecks, writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
+import { LoopDelay } from "./loopDelay.ts";
 import {
   writeByPeer,
   writeDefrag,
@@ -21,9 +21,6 @@ import { writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
 import { type Labels, MetricsText } from "./text.ts";
 import type { DiskCounters } from "./timedDisk.ts";
-
-const loopResolutionMs = 20;
-const nsPerSec = 1e9;
 
 export interface HealthNumbers {
   readonly successes: number;
@@ -52,17 +49,16 @@ export interface MetricsSources {
 
 export class MetricsPage {
   readonly #sources: MetricsSources;
-  readonly #loop = monitorEventLoopDelay({ resolution: loopResolutionMs });
+  readonly #loop = new LoopDelay();
   readonly #runtime = new Runtime();
   #scrapes = 0;
 
   constructor(sources: MetricsSources) {
     this.#sources = sources;
-    this.#loop.enable();
   }
 
   close(): void {
-    this.#loop.disable();
+    this.#loop.stop();
     this.#runtime.close();
   }
 
@@ -94,7 +90,7 @@ export class MetricsPage {
     writeClients(text, this.#sources.grpc);
     writeGrpc(text, this.#sources.grpc);
     writeOurs(text, numbers);
-    this.#writeLoop(text);
+    this.#loop.write(text);
     writeProcess(text, readProcess());
     this.#runtime.write(text);
     this.#scrapes++;
@@ -107,19 +103,6 @@ export class MetricsPage {
     const inFlight = "promhttp_metric_handler_requests_in_flight";
     text.gauge(inFlight, "Scrapes in progress, including this one.", 1);
     return text.take();
-  }
-
-  // Delay of the event loop since the last scrape. The measured timer includes its own interval,
-  // which is subtracted.
-  #writeLoop(text: MetricsText): void {
-    const name = "quorlet_event_loop_delay_seconds";
-    text.family(name, "summary", "Event loop delay in seconds since the last scrape.");
-    const floorNs = loopResolutionMs * 1e6;
-    for (const quantile of [0.5, 0.99, 1]) {
-      const lateNs = Math.max(0, this.#loop.percentile(quantile * 100) - floorNs);
-      text.sample(name, [["quantile", `${quantile}`]], lateNs / nsPerSec);
-    }
-    this.#loop.reset();
   }
 }
 
