@@ -150,7 +150,7 @@ const extensions = {
     "how the NOSPACE alarm is cleared: below 90% of the quota, or only by alarm disarm",
   ),
   "store-engine": choice(storeEngines, "LMDB binding; existing data is converted if necessary"),
-  "warm-up": flag(true, "JIT-compile the put and get paths while idle after startup"),
+  "warm-up": flag(false, "JIT-compile the put and get paths while idle after startup"),
 };
 
 const noV2 = "the v2 API is not implemented";

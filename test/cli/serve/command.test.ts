@@ -179,7 +179,7 @@ test("every flag that dev shares with the server produces the same option", () =
     "max-request-bytes": ["1e9", "requests"],
     "watch-progress-notify-interval": ["1ms", "watchProgressMs"],
     "lease-reads": ["true", "leaseReads"],
-    "warm-up": ["false", "warmUp"],
+    "warm-up": ["true", "warmUp"],
   };
   assert.deepEqual(
     Object.keys(samples),
