@@ -6,6 +6,7 @@ import { StartError } from "../base/startError.ts";
 import { linkUrl } from "../server/host/address.ts";
 import type { PeerTls } from "../server/tls/peerTls.ts";
 import { askForMembers } from "../server/transport/fetchMembers.ts";
+import { outgoingHint } from "../server/transport/setupHints.ts";
 import { type DataMarker, inspectDataDir } from "../storage/directory/dataDir.ts";
 import { type ClusterSeed, type MemberSeed, seedMembers, tokenFor } from "./identity.ts";
 
@@ -85,9 +86,6 @@ async function joining(wanted: WantedMember): Promise<PlannedMember> {
     others.flatMap(({ peerUrls }) => peerUrls),
     { tls: wanted.tls, isBest: (seed) => selfIn(seed) !== undefined },
   );
-  if (running === undefined) {
-    throw new StartError(`no member of the initial cluster returned the list of members`);
-  }
   const self = selfIn(running);
   if (self === undefined) {
     throw new StartError(
@@ -104,12 +102,13 @@ async function joining(wanted: WantedMember): Promise<PlannedMember> {
 
 /**
  * Returns the first of the best answers, else the first of all: a member that lags may not know the
- * new one yet. Undefined if none answers.
+ * new one yet.
+ * @throws {StartError} with the error of each URL if none responds.
  */
 async function askAll(
   urls: readonly string[],
   { tls, isBest }: { tls: PeerTls | undefined; isBest: (seed: ClusterSeed) => boolean },
-): Promise<ClusterSeed | undefined> {
+): Promise<ClusterSeed> {
   const answers = urls.map(async (url) => {
     const members = parseMembers(JSON.parse(await askForMembers(url, tls)));
     return members ?? Promise.reject(new Error(`${url} returned no member list`));
@@ -118,7 +117,18 @@ async function askAll(
     const seed = await answer;
     return isBest(seed) ? seed : Promise.reject(new Error("the member list may be outdated"));
   });
-  return Promise.any(best).catch(() => Promise.any(answers).catch(() => undefined));
+  return Promise.any(best)
+    .catch(() => Promise.any(answers))
+    .catch(({ errors }: AggregateError) => {
+      const reasons = urls.map((url, at) => {
+        const reason = `${errors[at].message || errors[at].code}`.trim();
+        const { hint } = outgoingHint(url, reason);
+        return `; ${url}: ${reason}${hint ? ` (${hint})` : ""}`;
+      });
+      throw new StartError(
+        `no member of the initial cluster returned the list of members${reasons.join("")}`,
+      );
+    });
 }
 
 /** @returns undefined if `json` is not a valid answer of a member. */

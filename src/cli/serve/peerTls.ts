@@ -14,6 +14,7 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
   const text = (flag: string): string | undefined => settings.text(flag) || undefined;
   const pair = bothOrNone(text("peer-cert-file"), text("peer-key-file"));
   const secure = listen.find(({ isTls }) => isTls);
+  warnOfPlain(settings, listen);
   // As in etcd, configured files have priority over created certificates.
   if (pair.certFile === undefined && settings.bool("peer-auto-tls")) {
     return { auto: true, ...ownValidity(settings), ...limits };
@@ -40,7 +41,6 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
       `AllowedCN and AllowedHostname are mutually exclusive (cn=${found.allowedCn}, hostname=${found.allowedHostname})`,
     );
   }
-  warnOfPlain(settings, listen);
   const given = Object.entries(found).filter(([, value]) => value !== undefined);
   // A member that listens without TLS may still call others with TLS, for example if they are
   // behind proxies.
@@ -55,7 +55,12 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
  * they may be meant for outgoing calls.
  */
 function warnOfPlain(settings: Settings, listen: readonly ServerUrl[]): void {
-  const flags = ["peer-cert-file", "peer-client-cert-auth"].filter((it) => settings.isChanged(it));
+  const flags = [
+    "peer-cert-file",
+    "peer-client-cert-auth",
+    "peer-trusted-ca-file",
+    "peer-auto-tls",
+  ].filter((it) => settings.isChanged(it));
   if (flags.length === 0) return;
   const names = flags.map((flag) => `--${flag}`).join(", ");
   for (const { text } of listen.filter(({ isTls }) => !isTls)) {

@@ -1,4 +1,6 @@
-// URLs in etcd's flags: only a scheme and host:port.
+// URLs in etcd's flags: a scheme and host:port. Advertised peer URLs may also have a path.
+
+import { withoutPath } from "../../server/api/peerUrls.ts";
 import { type Address, parseAddress } from "../../server/host/address.ts";
 import { ConfigError } from "./configError.ts";
 
@@ -13,9 +15,13 @@ export interface ServerUrl {
   readonly isTls: boolean;
 }
 
+/** Flags with the URLs that peers dial, which may lead through a proxy. */
+const flagsWithPaths = ["initial-advertise-peer-urls", "initial-cluster"];
+
 /** @throws {ConfigError} with the name of the flag. */
 export function parseServerUrl(flag: string, text: string): ServerUrl {
-  const [, scheme = "", rest = ""] = /^([a-z]+):\/\/([^/]*)\/?$/i.exec(text) ?? [];
+  const origin = flagsWithPaths.includes(flag) ? withoutPath(text) : text;
+  const [, scheme = "", rest = ""] = /^([a-z]+):\/\/([^/]*)\/?$/i.exec(origin) ?? [];
   const known = schemes.find((one) => one === scheme.toLowerCase());
   if (known === undefined) {
     throw new ConfigError(

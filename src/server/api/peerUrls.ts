@@ -9,14 +9,19 @@ const threads = /^inproc:$/;
 
 /**
  * @returns the URLs, trimmed and sorted; undefined if there are none or one of them is not
- * scheme://host:port without a path.
+ * scheme://host:port. Only ws and wss URLs may have a path.
  */
 export function checkPeerUrls(texts: readonly string[]): readonly string[] | undefined {
   const urls = texts.map((text) => text.trim());
   return urls.length > 0 && urls.every(isPeerUrl) ? urls.sort() : undefined;
 }
 
-function isPeerUrl(text: string): boolean {
+/** Removes a path that needs neither escaping nor normalization. */
+export const withoutPath = (url: string): string =>
+  url.replace(/(?<=:\d{1,5})(\/[\w~-][\w.~-]*)+\/?$/, "");
+
+function isPeerUrl(url: string): boolean {
+  const text = /^wss?:/.test(url) ? withoutPath(url) : url;
   const [, scheme = "", rest = ""] = /^([a-z][a-z0-9+.-]*:)\/\/(.*)$/i.exec(text) ?? [];
   if (threads.test(scheme)) return /^[\w.-]+$/.test(rest);
   if (!schemes.test(scheme) && !sockets.test(scheme)) return false;

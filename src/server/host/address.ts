@@ -22,5 +22,5 @@ export function parseAddress(text: string): Address | undefined {
 
 /** Address for dialling the peer with this URL: etcd's `http` becomes `ws`, with or without TLS. */
 export function linkUrl(peerUrl: string): string {
-  return peerUrl.replace(/^http/, "ws");
+  return peerUrl.replace(/^http/, "ws").replace(/\/$/, "");
 }

@@ -15,6 +15,7 @@ import type { Exclusion, PeerIdentity, PeerStatus } from "../transport/handshake
 import { MixedLink } from "../transport/mixed.ts";
 import { listenForPeers, type PeerAcceptor, type PeerListener } from "../transport/peerListener.ts";
 import { PortLink } from "../transport/port.ts";
+import { RejectionLog } from "../transport/rejectionLog.ts";
 import { refuse, SocketLink } from "../transport/socket.ts";
 import { linkUrl } from "./address.ts";
 import { bindEvery } from "./bindEvery.ts";
@@ -75,8 +76,10 @@ export class PeerNetwork {
   }
 
   /** @throws {BindError} for an address that is in use or not on this machine. */
-  async listen({ listen, tls, reusePort = false }: MeshEndpoint): Promise<void> {
+  async listen({ listen, urls, tls, reusePort = false }: MeshEndpoint): Promise<void> {
+    const rejections = new RejectionLog(this.#log);
     const acceptor: PeerAcceptor = {
+      onMisconfigured: (rejection) => rejections.note(rejection, false),
       accept: (request, stream, head) => {
         if (this.#sockets !== undefined) this.#sockets.accept(request, stream, head);
         else refuse(stream, { status: 503, why: "the member is starting" });
@@ -84,6 +87,13 @@ export class PeerNetwork {
       members: () => this.#members?.(),
     };
     this.#tls = tls && new PeerTls(withOwn(tls, listen), this.#log);
+    const servesTls = listen.some(({ isTls }) => isTls);
+    for (const url of this.#tls?.uncoveredUrls(servesTls ? urls : []) ?? []) {
+      this.#log.warn("the peer certificate is not valid for an advertised URL", {
+        url,
+        hint: "add the host as a subject alternative name (SAN), unless a proxy terminates TLS",
+      });
+    }
     for (const { isTls, ...address } of listen) {
       const rules = { reusePort, ...(isTls && this.#tls !== undefined && { tls: this.#tls }) };
       const bound = await bindEvery(address, (at) => listenForPeers(acceptor, { ...at, ...rules }));

@@ -1,7 +1,7 @@
 // Peer TLS: etcd's --peer-… flags as Node's settings. One certificate serves incoming and outgoing
 // connections, unless there is a separate one for outgoing ones.
 import type { Socket } from "node:net";
-import { type ConnectionOptions, TLSSocket } from "node:tls";
+import { type ConnectionOptions, checkServerIdentity, TLSSocket } from "node:tls";
 import type { Log } from "../../base/ports.ts";
 import { steadyClock } from "../transport/steadyClock.ts";
 import { callerAddressFault } from "./peerAddress.ts";
@@ -52,6 +52,15 @@ export class PeerTls {
     const fault = `${why} (${skipFlag} disables this check)`;
     this.gate.warn(socket, fault);
     return fault;
+  }
+
+  /** The TLS URLs among these for which peers would reject this member's certificate. */
+  uncoveredUrls(urls: readonly string[]): readonly string[] {
+    const certificate = this.#isAuto ? undefined : this.gate.certificate?.toLegacyObject();
+    return urls.filter((url) => {
+      const host = /^(?:https|wss):\/\/\[?([^/\]]+)\]?:\d/.exec(url)?.[1];
+      return certificate && host && checkServerIdentity(host, certificate) !== undefined;
+    });
   }
 
   /** Options for one outgoing connection, with the present certificates. */

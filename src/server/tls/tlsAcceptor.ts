@@ -1,9 +1,11 @@
 // The TLS side of a server, for clients and peers alike: reloads certificates while it runs, and
 // checks those of callers.
+import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Server, TLSSocket, TlsOptions } from "node:tls";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import { incomingHint } from "../transport/setupHints.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
 import { asksCallers, type CertificatePolicy, certificateError } from "./certificatePolicy.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
@@ -51,6 +53,12 @@ export class TlsAcceptor {
     return this.#rules !== undefined;
   }
 
+  /** The certificate that callers currently receive. */
+  get certificate(): X509Certificate | undefined {
+    const { cert } = this.#files.settings;
+    return cert === undefined ? undefined : new X509Certificate(`${cert}`);
+  }
+
   /** Options for a server that is then passed to `guard`. */
   get serverOptions(): TlsOptions {
     return {
@@ -61,8 +69,16 @@ export class TlsAcceptor {
     };
   }
 
-  /** Call it before adding other listeners: they then see that a rejected socket is destroyed. */
-  guard(server: Server): void {
+  /**
+   * Existing `secureConnection` listeners receive only accepted sockets. Later ones must check that
+   * the socket is not destroyed, so they cannot be combined with `close`.
+   *
+   * @param close takes over a socket whose certificate was rejected.
+   */
+  guard(
+    server: Server,
+    close: (socket: TLSSocket, reason: string) => void = (socket) => socket.destroy(),
+  ): void {
     let { generation } = this.#files;
     server.prependListener("connection", (socket: Socket) => {
       // Node.js caches the address at its first use, and cannot get it from a closed socket.
@@ -73,9 +89,16 @@ export class TlsAcceptor {
       server.setSecureContext(this.#files.settings);
     });
     server.on("tlsClientError", (error, socket) => this.#reject(socket, error.message));
-    server.prependListener("secureConnection", (socket: TLSSocket) => {
+    const listeners = server.listeners("secureConnection");
+    server.removeAllListeners("secureConnection");
+    server.on("secureConnection", (socket: TLSSocket) => {
       const fault = this.#rules && certificateError(socket, this.#files, this.#rules);
-      if (fault !== undefined) this.#reject(socket, fault);
+      if (fault === undefined) {
+        for (const listener of listeners) listener.call(server, socket);
+        return;
+      }
+      this.warn(socket, fault);
+      close(socket, fault);
     });
   }
 
@@ -87,6 +110,7 @@ export class TlsAcceptor {
       "remote-addr": from,
       "server-name": `${socket.servername || ""}`,
       error,
+      ...incomingHint(error),
       ...(serialNumber !== undefined && {
         subject: commonNameOf(subject) ?? "",
         issuer: commonNameOf(issuer) ?? "",

@@ -2,8 +2,10 @@
 import { request as plainRequest } from "node:http";
 import { request as tlsRequest } from "node:https";
 import type { PeerTls } from "../tls/peerTls.ts";
+import { protocolHeader, rejectionOf } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
 import { membersPath } from "./peerListener.ts";
+import { ownVersions, versionsText } from "./protocolVersion.ts";
 
 /** Time for each peer's response. */
 const responseMsMax = 5_000;
@@ -12,10 +14,11 @@ const responseLengthMax = 1 << 20;
 
 /** @returns the peer's JSON; rejects if there is no valid response. */
 export function askForMembers(peerUrl: string, tls: PeerTls | undefined): Promise<string> {
-  const url = `${peerUrl.replace(/^ws/, "http")}${membersPath}`;
+  const url = `${peerUrl.replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
   const ask = url.startsWith("https:") ? tlsRequest : plainRequest;
   const options = {
     agent: false,
+    headers: { [protocolHeader]: versionsText(ownVersions) },
     lookup: peerNames.lookup,
     signal: AbortSignal.timeout(responseMsMax),
     ...tls?.callOptions(),
@@ -32,7 +35,7 @@ export function askForMembers(peerUrl: string, tls: PeerTls | undefined): Promis
       });
       response.on("end", () => {
         if (response.statusCode === 200) resolve(text);
-        else reject(new Error(`${peerUrl} responded with status ${response.statusCode}`));
+        else reject(new Error(rejectionOf(response)));
       });
     });
     request.on("error", reject);

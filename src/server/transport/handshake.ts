@@ -24,6 +24,15 @@ const header = {
 /** Header that tells a refused member the reason. */
 export const rejectionHeader = "x-quorlet-refused";
 
+/** Marks a request as a member's, which is then sent the reason for a rejected certificate. */
+export const protocolHeader = header.protocol;
+
+/** Describes an error response from a peer or a proxy. */
+export function rejectionOf(response: IncomingMessage): string {
+  const why = response.headers[rejectionHeader];
+  return `refused with ${response.statusCode}: ${typeof why === "string" ? why : "no reason given"}`;
+}
+
 /** Most characters of a peer's own URLs, joined by commas; a longer text is ignored. */
 export const peerUrlLengthMax = 1_024;
 
@@ -156,7 +165,7 @@ function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
   const text = headers[header.peerUrl];
   if (typeof text !== "string" || text.length > peerUrlLengthMax) return [];
   const urls = text.split(",");
-  return urls.every((url) => /^(https?|wss?):\/\/[^\s/,@]+$/.test(url)) ? urls : [];
+  return urls.every((url) => /^(https?|wss?):\/\/[^\s/,@]+(\/[\w.~/-]*)?$/.test(url)) ? urls : [];
 }
 
 /**

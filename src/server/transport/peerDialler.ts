@@ -16,8 +16,10 @@ import {
   type PeerStatusOf,
   peerPath,
   rejectionHeader,
+  rejectionOf,
 } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
+import { outgoingHint } from "./setupHints.ts";
 
 export interface DialTarget {
   readonly self: PeerIdentity;
@@ -147,6 +149,7 @@ export class PeerDialler {
       address,
       lane,
       why,
+      ...outgoingHint(address, why),
       failures: this.#failures,
     });
     this.#reasons.set(address, why);
@@ -175,9 +178,4 @@ function isRefused(causes: readonly NodeJS.ErrnoException[]): boolean {
 // between them. With a zero mask, ws sends the bytes unchanged: 14 instead of 95 µs for 16 KiB.
 function zeroMask(mask: Buffer): void {
   mask.fill(0);
-}
-
-function rejectionOf(response: IncomingMessage): string {
-  const why = response.headers[rejectionHeader];
-  return `refused with ${response.statusCode}: ${typeof why === "string" ? why : "no reason given"}`;
 }

@@ -8,9 +8,11 @@ import {
   type ServerResponse,
 } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import type { AddressInfo } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { PeerTls } from "../tls/peerTls.ts";
+import { protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
+import type { Refused } from "./rejectionLog.ts";
 import { refuse } from "./socket.ts";
 
 export const membersPath = "/quorlet/members";
@@ -18,6 +20,10 @@ export const membersPath = "/quorlet/members";
 export const peerConnectionsMax = 256;
 /** Time for the TLS hello and the headers; then the connection is closed. */
 const helloMsMax = 5_000;
+/** Time for a caller with a rejected certificate to send its request and receive the reason. */
+const explainMsMax = 1_000;
+const tlsHandshakeRecord = 0x16;
+const notAnUpgrade = "the request is not a WebSocket upgrade";
 
 export interface PeerListenerOptions {
   readonly host: string;
@@ -33,6 +39,8 @@ export interface PeerAcceptor {
   accept(request: IncomingMessage, stream: Duplex, head: Buffer): void;
   /** JSON about the members, for those that want to join; undefined while nothing is known. */
   members?(): string | undefined;
+  /** Receives connections that failed before `accept` because of a configuration error. */
+  onMisconfigured?(rejection: Refused): void;
 }
 
 export interface PeerListener {
@@ -48,17 +56,21 @@ export async function listenForPeers(
 ): Promise<PeerListener> {
   const { tls, host, port: wantedPort, reusePort = false } = options;
   const server = serverOf(tls, async (request, response) => {
+    removePathPrefix(request);
     const why = await tls?.addressFault(request.socket);
     if (why === undefined) respond(link, request, response);
-    else response.writeHead(403, { connection: "close" }).end(why);
+    else
+      response.writeHead(403, { connection: "close", [rejectionHeader]: printable(why) }).end(why);
   });
   server.maxConnections = peerConnectionsMax;
   server.on("upgrade", async (request, stream, head) => {
     stream.on("error", () => stream.destroy());
+    removePathPrefix(request);
     const why = await tls?.addressFault(request.socket);
     if (why === undefined) link.accept(request, stream, head);
     else refuse(stream, { status: 403, why });
   });
+  if (tls === undefined) reportTlsHandshakes(server, link);
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
     const address = { host, port: wantedPort, reusePort };
@@ -71,11 +83,46 @@ export async function listenForPeers(
   return { port, close: () => closed(server) };
 }
 
+/** A proxy that serves this member under a path need not remove that path. */
+function removePathPrefix(request: IncomingMessage): void {
+  request.url = request.url?.replace(/^[\w.~/-]+(?=\/quorlet\/)/, "");
+}
+
+function reportTlsHandshakes(server: Server, link: PeerAcceptor): void {
+  server.on("clientError", (error: Error & { rawPacket?: Buffer }, socket: Socket) => {
+    const { remoteAddress = "unknown" } = socket;
+    if (error.rawPacket?.[0] === tlsHandshakeRecord) {
+      const why = "received a TLS handshake on a port without TLS";
+      link.onMisconfigured?.({ who: remoteAddress, why, remoteAddress });
+    }
+    if (socket.writable) refuse(socket, { status: 400, why: "invalid or incomplete HTTP request" });
+    else socket.destroy();
+  });
+}
+
+/** Node.js cannot send a TLS alert, so a member receives the reason as an HTTP response. */
+function explainRejection(socket: Socket, reason: string): void {
+  const timer = setTimeout(() => socket.destroy(), explainMsMax);
+  socket.on("close", () => clearTimeout(timer));
+  socket.on("error", () => socket.destroy());
+  socket.once("data", (request: Buffer) => {
+    // Other reasons may name local files.
+    const why = /^(client |failed to verify)/.test(reason) ? reason : "client certificate rejected";
+    if (request.includes(protocolHeader)) refuse(socket, { status: 403, why });
+    else socket.destroy();
+  });
+}
+
+const printable = (text: string): string => text.replace(/[^ -~]/g, "?");
+
 function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerResponse): void {
   response.setHeader("connection", "close");
   const isMemberList = request.method === "GET" && request.url === membersPath;
   // Refuse pages in browsers.
   if (!isMemberList || request.headers.origin !== undefined) {
+    const [who, { remoteAddress }] = [senderIn(request.headers), request.socket];
+    if (who !== "") link.onMisconfigured?.({ who, why: notAnUpgrade, remoteAddress });
+    response.setHeader(rejectionHeader, notAnUpgrade);
     response.writeHead(426, { upgrade: "websocket", connection: "Upgrade, close" }).end();
     return;
   }
@@ -89,7 +136,7 @@ function serverOf(tls: PeerListenerOptions["tls"], onRequest: RequestListener): 
   if (tls === undefined) return createServer(timeouts, onRequest);
   const options = { ...timeouts, ...tls.gate.serverOptions, handshakeTimeout: helloMsMax };
   const server = createTlsServer(options, onRequest);
-  tls.gate.guard(server);
+  tls.gate.guard(server, explainRejection);
   return server;
 }
 

@@ -1,13 +1,14 @@
 // Logs refused connections: the first of a kind as a warning, its repeats less often.
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
-
+import { incomingHint } from "./setupHints.ts";
 import { steadyClock } from "./steadyClock.ts";
 
 export interface Refused {
   /** The id that the sender claims, or its address. */
   readonly who: string;
   readonly why: string;
+  readonly remoteAddress?: string | undefined;
 }
 
 export class RejectionLog {
@@ -20,10 +21,11 @@ export class RejectionLog {
   }
 
   /** @param expected whether this refusal is part of normal operation. */
-  note({ who, why }: Refused, expected: boolean): void {
+  note({ who, why, remoteAddress }: Refused, expected: boolean): void {
     const message = "refused a peer connection";
-    if (expected) this.#log.debug(message, { who, why });
-    else this.#rateLimited.warn(`${who} ${why}`, message, { who, why });
+    const fields = { who, why, ...(remoteAddress && { "remote-addr": remoteAddress }) };
+    if (expected) this.#log.debug(message, fields);
+    else this.#rateLimited.warn(`${who} ${why}`, message, { ...fields, ...incomingHint(why) });
   }
 
   /** The sender was accepted: log its next refusal again. */

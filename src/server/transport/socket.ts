@@ -171,8 +171,9 @@ export class SocketLink implements PeerLink {
     const peer = verdict.kind === "accepted" ? this.#peers.get(verdict.from) : undefined;
     if (verdict.kind === "refused") {
       this.#refusedHandshakes++;
-      const who = senderIn(request.headers) || `${request.socket.remoteAddress}`;
-      this.#refusals.note({ who, why: verdict.why }, isRoutine(verdict.why));
+      const { remoteAddress = "unknown" } = request.socket;
+      const who = senderIn(request.headers) || remoteAddress;
+      this.#refusals.note({ who, why: verdict.why, remoteAddress }, isRoutine(verdict.why));
       refuse(stream, verdict, responseHeaders(self, request.headers));
     } else if (peer === undefined || this.#closed) {
       stream.destroy();

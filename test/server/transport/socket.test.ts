@@ -215,7 +215,7 @@ test("what a sender says about itself is taken whole or not at all", async (t) =
     { birth: "ff", url: "https://[::1]:2", want: "255 https://[::1]:2" },
     { birth: "1", url: "http://a:1,ws://b:2", want: "1 http://a:1,ws://b:2" },
     { birth: "0", url: "http://a:1,,b", want: "0 " },
-    { birth: "1".repeat(13), url: "http://a:1/path", want: "0 " },
+    { birth: "1".repeat(13), url: "http://a:1/path?query", want: "0 " },
     { birth: "-1", url: "javascript:alert(1)", want: "0 " },
     { birth: "", url: `http://${"a".repeat(peerUrlLengthMax)}:1`, want: "0 " },
     { birth: "0", url: "http://user@evil:1", want: "0 " },

@@ -1,0 +1,85 @@
+// Likely causes of connection errors, for the `hint` field of log lines. The first match applies.
+
+type Hints = readonly (readonly [error: RegExp, hint: string])[];
+
+const untrusted = /unable.to.(verify|get)|self.signed|signature.failure/i;
+const outOfDate = /has.expired|not.yet.valid/i;
+
+const atBothEnds: Hints = [
+  [
+    /cluster ID mismatch/,
+    "the members belong to different clusters: --initial-cluster and --initial-cluster-token must be the same on all initial members, and a later member needs --initial-cluster-state=existing",
+  ],
+  [
+    /addressed to another member|another member responded/,
+    "the peer URL leads to the wrong member: check the advertised URLs and the routes of any proxy",
+  ],
+  [
+    /with 426|not a WebSocket upgrade/,
+    "a proxy dropped the WebSocket upgrade: it must use HTTP/1.1 and forward the Upgrade and Connection headers",
+  ],
+  [outOfDate, "renew the certificate, or correct the system clock"],
+];
+
+const outgoing: Hints = [
+  [
+    /client certificate: INVALID_PURPOSE/,
+    "this member's certificate is only valid for servers: add the extended key usage clientAuth, or set --peer-client-cert-file",
+  ],
+  [
+    /failed to verify client certificate/,
+    "the peer does not trust this member's CA: add it to --peer-trusted-ca-file on the peer",
+  ],
+  [/didn't provide a certificate/, "set --peer-cert-file and --peer-key-file on this member"],
+  [/certificate purpose/, "the peer's certificate must have the extended key usage serverAuth"],
+  [
+    /does not match certificate's altnames/,
+    "the peer's certificate must list the host of its peer URL as a subject alternative name (SAN)",
+  ],
+  [untrusted, "this member does not trust the peer's CA: add it to --peer-trusted-ca-file"],
+  [
+    /wrong version number|packet length too long/,
+    "the URL requires TLS, but the peer's port does not use it",
+  ],
+  [
+    /ECONNREFUSED/,
+    "the peer is not running, listens on another address, or a firewall rejects its port",
+  ],
+  [
+    /timed out|was aborted|ETIMEDOUT|E(HOST|NET)UNREACH/,
+    "the peer's host is down or overloaded, or a firewall blocks its port",
+  ],
+  [/ENOTFOUND|EAI_AGAIN/, "the host name in the peer URL does not resolve"],
+  [/with 50[234]: no reason/, "a proxy responded that it cannot reach the peer"],
+  [
+    /with \d+: no reason/,
+    "the response is not from a peer listener: check the URL's port and path",
+  ],
+  [
+    /^(ws|http):.*(socket hang up|ECONNRESET)/,
+    "the peer is stopping, or its port requires TLS and the URL must start with https",
+  ],
+];
+
+const incoming: Hints = [
+  [untrusted, "the CA of the remote certificate is not in this member's trusted CA file"],
+  [
+    /http request|wrong version number/,
+    "this port requires TLS: the remote end must use an https URL",
+  ],
+  [/TLS handshake on/, "use https in --listen-peer-urls, or http in the advertised peer URL"],
+  [
+    /alert (unknown ca|bad certificate)|socket hang up/,
+    "unless this was a port check, the remote end rejected this member's certificate: check its CA and subject alternative names (SAN)",
+  ],
+];
+
+function find(hints: Hints, error: string): { readonly hint?: string } {
+  const hint = [...atBothEnds, ...hints].find(([pattern]) => pattern.test(error))?.[1];
+  return hint === undefined ? {} : { hint };
+}
+
+export const outgoingHint = (url: string, error: string): { readonly hint?: string } =>
+  find(outgoing, `${url} ${error}`);
+
+export const incomingHint = (error: string): { readonly hint?: string } => find(incoming, error);

@@ -1,0 +1,108 @@
+// Two misconfigured members: the log of each names the cause.
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { after, describe, test } from "node:test";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { MemberId } from "../../../src/base/brand.ts";
+import type { LogFields } from "../../../src/base/ports.ts";
+import { PeerNetwork } from "../../../src/server/host/peerNetwork.ts";
+import type { PeerTlsSettings } from "../../../src/server/tls/peerTls.ts";
+import {
+  CertificateFolder,
+  hasOpenssl,
+  type Issued,
+  noOpensslReason,
+} from "../../support/certificates.ts";
+
+interface End {
+  readonly tls?: PeerTlsSettings;
+  readonly clusterId?: bigint;
+  readonly logs: RegExp;
+}
+
+async function open(id: bigint, { tls, clusterId = 1n, logs }: End) {
+  const [port = 0] = await freePorts(1);
+  const events = new EventEmitter();
+  let text = "";
+  const warn = (message: string, fields?: LogFields): void => {
+    text += `${message} ${Object.values(fields ?? {}).join(" ")}\n`;
+    if (logs.test(text)) events.emit("logged");
+  };
+  const logged = once(events, "logged", { signal: AbortSignal.timeout(20_000) }).catch(() => {});
+  const network = new PeerNetwork({ debug() {}, info() {}, warn, error: warn });
+  const listen = [{ host: "127.0.0.1", port, isTls: tls !== undefined }];
+  await network.listen({ listen, urls: [`https://127.0.0.1:${port}`], ...(tls && { tls }) });
+  network.open({
+    self: { clusterId, id: MemberId(id) },
+    electionTicks: 10,
+    standingOf: () => "member",
+    onExcluded() {},
+    members: () => "",
+  });
+  const verify = (): Promise<void> => logged.then(() => assert.match(text, logs));
+  return { network, port, verify, [Symbol.dispose]: () => network.close() };
+}
+
+async function connect(from: End, to: End): Promise<void> {
+  using dialler = await open(1n, from);
+  using listener = await open(2n, to);
+  const peerUrls = [`${from.tls ? "https" : "http"}://127.0.0.1:${listener.port}`];
+  dialler.network.follow([
+    { id: MemberId(2n), name: "", birth: 0, peerUrls, clientUrls: [], isLearner: false },
+  ]);
+  await Promise.all([dialler.verify(), listener.verify()]);
+  assert.equal(dialler.network.link.connected(MemberId(2n)), false);
+}
+
+describe("both ends log the cause", { skip: !hasOpenssl() && noOpensslReason }, () => {
+  const [own, other] = [new CertificateFolder(), new CertificateFolder()];
+  after(() => {
+    for (const folder of [own, other]) folder[Symbol.dispose]();
+  });
+  const tlsOf = ({ cert, key }: Issued): PeerTlsSettings => ({
+    certFile: cert,
+    keyFile: key,
+    trustedCaFile: own.ca.cert,
+  });
+  const [tls, foreign] = [tlsOf(own.issue("valid")), tlsOf(other.issue("foreign"))];
+
+  test("different cluster tokens", () =>
+    connect(
+      { logs: /--initial-cluster-token/ },
+      { clusterId: 2n, logs: /127\.0\.0\.1 .*--initial-cluster-token/ },
+    ));
+
+  test("a missing SAN", () => {
+    const misnamed = tlsOf(own.issue("misnamed", { extensions: "subjectAltName=IP:127.0.0.9" }));
+    return connect(
+      { tls, logs: /must list the host/ },
+      { tls: misnamed, logs: /add the host as a/ },
+    );
+  });
+
+  test("a dialling member with the wrong CA", () =>
+    connect(
+      { tls: foreign, logs: /peer does not trust this member's CA/ },
+      { tls, logs: /not in this member's trusted CA file/ },
+    ));
+
+  test("a listening member with the wrong CA", () =>
+    connect(
+      { tls, logs: /does not trust the peer's CA/ },
+      { tls: foreign, logs: /rejected this member's certificate/ },
+    ));
+
+  test("a server-only certificate", () => {
+    const serverOnly = tlsOf(own.issue("server", { extensions: "extendedKeyUsage=serverAuth" }));
+    return connect(
+      { tls: serverOnly, logs: /only valid for servers/ },
+      { tls, logs: /must include clientAuth/ },
+    );
+  });
+
+  test("an http URL for a TLS port", () =>
+    connect({ logs: /must start with https/ }, { tls, logs: /this port requires TLS/ }));
+
+  test("an https URL for a port without TLS", () =>
+    connect({ tls, logs: /port does not use it/ }, { logs: /use https in --listen-peer-urls/ }));
+});
