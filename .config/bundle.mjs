@@ -1,12 +1,12 @@
-// Joins what the compiler made into the few files that a package holds: a thread that reads 370 modules one by
-// one spends half of its start on that. The modules stay beside them, for tests.
+// Bundles the compiler's output into the files of the package, which halves a thread's startup
+// time. The separate modules remain available for tests.
 //
 //   .build/bundle/main.js, server.js      the command, and the part of it that runs members
 //   .build/bundle/quorlet.js              what programs import
 //   .build/bundle/testing.js              what tests import
 //   .build/bundle/browser.js              what pages import
 //   .build/bundle/member.js, load.js, …   threads
-//   .build/bundle/ui                      the live page, compressed
+//   .build/bundle/ui                      the dashboard, compressed
 //   .build/bundle/*.cjs                   what main.js and member.js run from cached bytecode
 //   .build/bundle/types, types/cjs        declarations, for modules and for CommonJS
 //   .build/bundle/LICENSES.txt            of the packages within
@@ -25,7 +25,7 @@ import { gzipSync } from "node:zlib";
 const folder = ".build/bundle";
 const rooms = [".build/src", ".build/workers", ".build/bench"];
 
-/** Threads and programs are named by where their modules lie; in the bundle all lie in one folder. */
+/** Rewrites the paths of threads and programs, which share one directory in the bundle. */
 const sideBySide = {
   name: "side by side",
   setup({ onLoad }) {
@@ -37,7 +37,7 @@ const sideBySide = {
   },
 };
 
-/** The server has files of its own: what both share would be dozens, and a call from a shell waits for each. */
+/** The server is bundled separately, because dozens of shared chunks would slow every CLI command. */
 const serverApart = {
   name: "server apart",
   setup({ onResolve }) {
@@ -71,7 +71,7 @@ const required = {
   },
 };
 
-/** Puts a module with this text in the place of those that match. */
+/** Replaces the matching modules with this source text. */
 const replaced = (filter, contents) => ({
   name: "replaced",
   setup({ onLoad }) {
@@ -90,9 +90,9 @@ const importedPack = {
   },
 };
 
-/** Leaves out what is loaded only for other verbs than put, get and del. */
+/** Omits the modules that put, get and del do not need. */
 const withoutOtherVerbs = {
-  name: "without other verbs",
+  name: "without other commands",
   setup({ onResolve }) {
     onResolve({ filter: /^\.\/(commands\/\w+|typedClient|complete|execute|page)\.js$/ }, ({ kind, path }) =>
       kind === "dynamic-import" ? { path, external: true } : undefined,
@@ -154,7 +154,7 @@ async function bundleForNode() {
     splitting: true,
     platform: "node",
     target: "node20",
-    // Piscina looks for files of its own. The others carry what members and clients say: `npm update` mends them.
+    // Piscina looks for files of its own. The others parse network input, so `npm update` must be able to patch them.
     // Native packages are asked for by name at run time.
     external: ["piscina", "msgpackr", "ws"],
     plugins: [sideBySide, required],
@@ -298,7 +298,7 @@ async function bundle(options) {
     .map((path) => {
       const { name, version } = JSON.parse(readFileSync(join(path, "package.json"), "utf8"));
       const file = readdirSync(path).find((entry) => /^licen[cs]e/i.test(entry));
-      if (file === undefined) throw new Error(`${path} tells no license`);
+      if (file === undefined) throw new Error(`${path} has no license`);
       return [`${name} ${version}`, readFileSync(join(path, file), "utf8")];
     });
 }

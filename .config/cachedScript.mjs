@@ -1,6 +1,6 @@
-// Part of the bundle: runs a script with the bytecode that an earlier run left beside it. Whoever can write there can
-// change the script as well, so the cache needs no more trust than the code. Node's own compile cache is missing in
-// Node 20, and lies in a folder that all users share.
+// Runs a bundled script with the bytecode that an earlier run cached next to it. Anyone who can
+// modify the cache can also modify the script, so it needs no extra trust. Node's compile cache is
+// unavailable in Node 20, and uses a directory shared by all users.
 const fs = process.getBuiltinModule("node:fs");
 
 /**

@@ -1,4 +1,4 @@
-// `npm start`: builds, then runs the server in this very process, so that a signal for it reaches it.
+// `npm start`: builds, then runs the server in the same process, so that it receives signals.
 import { spawnSync } from "node:child_process";
 
 const { status } = spawnSync(process.execPath, [".config/build.mjs"], { stdio: "inherit" });

@@ -1,4 +1,4 @@
-// Entry of the browser's worker that runs the simulator for the live page.
+// Entry of the browser's worker that runs the simulator for the dashboard.
 import type { Recording, RunName } from "../src/server/inspect/scene.ts";
 import { recordSeed } from "../src/simulator/recorder.ts";
 import { recordTour } from "../src/simulator/tour.ts";

@@ -1,4 +1,5 @@
-// Ports through which pure rooms reach the outside world. Simulator and server provide their own.
+// Interfaces through which deterministic modules reach their environment. The simulator and the
+// server implement them.
 
 /** Time that only moves forward, in milliseconds from an arbitrary start. */
 export interface Clock {

@@ -24,10 +24,13 @@ export const requestBytesCeiling = 128 << 20;
 /** @throws {RangeError} for values that cannot be configured. */
 export function requestLimitsOf(wanted: Partial<RequestLimits>): RequestLimits {
   const { txnOpsMax, requestBytesMax } = { ...defaultRequestLimits, ...wanted };
-  if (!isCount(txnOpsMax)) throw new RangeError(`txnOpsMax is a count, not ${txnOpsMax}`);
+  if (!isCount(txnOpsMax))
+    throw new RangeError(`txnOpsMax must be a non-negative integer; received ${txnOpsMax}`);
   if (!isCount(requestBytesMax) || requestBytesMax > requestBytesCeiling) {
     const range = `from 0 to ${requestBytesCeiling}`;
-    throw new RangeError(`requestBytesMax is a number of bytes ${range}, not ${requestBytesMax}`);
+    throw new RangeError(
+      `requestBytesMax must be an integer ${range}; received ${requestBytesMax}`,
+    );
   }
   return { txnOpsMax, requestBytesMax };
 }

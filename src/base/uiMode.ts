@@ -1,4 +1,4 @@
-// What the live page of a member may do.
+// What the dashboard of a member may do.
 
 export const uiModes = ["off", "read", "write"] as const;
 export type UiMode = (typeof uiModes)[number];

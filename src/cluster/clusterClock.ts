@@ -52,7 +52,7 @@ export class ClusterClock {
   async #advance(ms: number): Promise<void> {
     const { compacts, timing = defaultTiming, clients, settled } = this.#parts;
     const steps = compacts ? stepsWithCompaction : 1;
-    // Members end a lease half an election timeout after its expiry (docs/decisions/0009).
+    // Members end a lease half an election timeout after its expiry (src/docs/internals/leases.md).
     const graceMs = (timing.electionTicks * timing.tickMs) / 2;
     // A new leader starts to count time with its first commit.
     await settled();

@@ -1,4 +1,4 @@
-// Computes the ids of clusters and members as etcd does (docs/semantics.md, Ids).
+// Computes the ids of clusters and members as etcd does (src/docs/reference/semantics.md, IDs).
 import { createHash } from "node:crypto";
 import { MemberId } from "../base/brand.ts";
 

@@ -39,7 +39,7 @@ export interface SupervisorHooks {
   onRemoved(supervisor: Supervisor, why: string): void;
   /** Ids of all removed members that this one knows. */
   onOthersRemoved?(ids: readonly bigint[]): void;
-  /** The live page asks through this member. Never rejects. */
+  /** The dashboard asks through this member. Never rejects. */
   onOrder?(order: Order | undefined): Promise<OrderOutcome>;
 }
 

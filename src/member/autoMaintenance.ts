@@ -1,5 +1,4 @@
-// The work that a member does by itself: it compacts history, keeps its store within the quota, and compares its data with
-// those of other members.
+// Automatic maintenance: history compaction, quota enforcement and corruption checks.
 
 import { MemberId } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";

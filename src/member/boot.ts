@@ -111,7 +111,7 @@ function progressTicksOf({ watchProgressMs, timing }: MemberConfig): number {
 
 /**
  * Checks that the log continues the history in the store. If it does not, the log restarts at the
- * end of the store, and a leader refills what is missing (docs/decisions/0007).
+ * end of the store, and a leader refills what is missing (src/docs/internals/consensus.md).
  *
  * @throws {LogFault} if there is no other voter to refill the log, or if the log lost its end
  * without noticing: then it may have acknowledged more than it holds.

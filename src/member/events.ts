@@ -36,8 +36,8 @@ export interface SlowMs {
 }
 
 /**
- * Longest wait of a client's request: 5 s and two election timeouts (docs/semantics.md, Time of a
- * request).
+ * Longest wait of a client's request: 5 s and two election timeouts (src/docs/reference/semantics.md,
+ * Timeouts).
  */
 export function requestTicksMax(timing: MemberTiming): number {
   return Math.ceil(5_000 / timing.tickMs) + 2 * timing.electionTicks;

@@ -1,4 +1,4 @@
-// What the live page sees of a member. Nothing here checks permissions, and nothing may be changed.
+// What the dashboard sees of a member. Nothing here checks permissions, and nothing may be changed.
 
 import type { Message } from "../raft/message.ts";
 import type { Applier } from "../state/apply/applier.ts";

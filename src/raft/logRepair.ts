@@ -1,5 +1,5 @@
-// A member whose disk lost entries that it had acknowledged: it follows the leader and is refilled,
-// but does not vote until it holds everything that it may have acknowledged (docs/decisions/0007).
+// Log repair: a member that lost acknowledged entries receives them from the leader, and does not
+// vote until it has every entry that it may have acknowledged (src/docs/internals/consensus.md).
 import { LogIndex, type MemberId, Term } from "../base/brand.ts";
 import type { Core } from "./core.ts";
 

@@ -1,4 +1,4 @@
-// Handing leadership over: bring the successor up to date, then tell it to campaign (thesis 3.10).
+// Leadership transfer: the successor catches up and then starts an election (thesis 3.10).
 import { type MemberId, noMember } from "../base/brand.ts";
 import type { Core, LeaderState } from "./core.ts";
 import type { Progress } from "./progress.ts";

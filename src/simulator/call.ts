@@ -1,4 +1,4 @@
-// One operation at one member: hands it over, and lets the checkers judge what comes back.
+// Submits one operation to a member and passes the response to the checkers.
 
 import {
   EtcdError,

@@ -1,4 +1,4 @@
-// What a revision changed, as the history of a store tells it.
+// Reads the changes of a revision from a store's history.
 
 import { rowKeyText } from "../protocol/proto/row.ts";
 import { isTombstone, rowOfStored } from "../state/mvcc/row.ts";

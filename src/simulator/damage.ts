@@ -1,6 +1,5 @@
-// Harm to what a disk held for certain. Only where the log can know of it: a batch that was written and
-// synced behind the place proves that it was whole. The last batches of all could vanish without a trace
-// (docs/decisions/0007), and no protocol helps a member that does not know what it forgot.
+// Corrupts synced data where the log can detect it, that is, before a later synced batch. The loss
+// of the last batches is undetectable (src/docs/internals/consensus.md, Log repair).
 import type { Prng } from "../base/prng.ts";
 import { segmentHeadBytes } from "../storage/wal/segment.ts";
 import { type FaultyDisk, sector } from "./faultyDisk.ts";

@@ -1,4 +1,4 @@
-// A LogDisk in memory that loses, tears and refuses what it is told to.
+// An in-memory LogDisk with injectable lost, torn and failed writes.
 import { assert } from "../base/assert.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { LogDisk, SegmentFile } from "../storage/wal/logDisk.ts";
@@ -63,7 +63,7 @@ class FileState {
 
   /** As if it had always been so. */
   patch(offset: number, bytes: Uint8Array): void {
-    assert(this.unsynced.length === 0, "harm is done to what is synced");
+    assert(this.unsynced.length === 0, "corruption requires a fully synced file");
     this.#overwrite(bytes, offset);
   }
 

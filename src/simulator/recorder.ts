@@ -1,5 +1,4 @@
-// Records a run for the live page: a step for each event that the trace tells of. It only reads, so
-// a seed does the same with and without it.
+// Records a run for the dashboard, one step per trace event, without affecting the run.
 
 import type { Member } from "../member/member.ts";
 import { Probe, raftViewOf } from "../server/inspect/probe.ts";

@@ -1,4 +1,4 @@
-// The store home of a member in the simulator: whatever engine is in use is watched, also after a snapshot.
+// The store backend of a simulated member. It instruments each engine, including after a snapshot.
 import type { Engine } from "../storage/engine.ts";
 import type { IncomingStore, StoreBackend } from "../storage/storeBackend.ts";
 import type { CrashSite } from "./sites.ts";

@@ -1,5 +1,5 @@
-// The places where faults happen: each has a name and is counted, and a member can be told to crash
-// at its n-th passage of one, in the middle of whatever it is doing there.
+// Named and counted fault injection points. A member can be set to crash the nth time it passes
+// one.
 import type { MemberId } from "../base/brand.ts";
 import { faultKinds } from "./odds.ts";
 import { scenarioNames } from "./scenarios.ts";

@@ -1,4 +1,4 @@
-// One line per event. Off, it costs a look at a flag: nobody may build a line without asking `on`.
+// One line per event. Callers must check `on` before they build a line.
 import type { EventQueue } from "./eventQueue.ts";
 
 export type TraceSink = (line: string) => void;

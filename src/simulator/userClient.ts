@@ -1,4 +1,4 @@
-// Users who write, read and watch keys of their own, while somebody gives them rights and takes them away.
+// Users who write, read and watch their keys while permissions are granted and revoked.
 
 import { noLease } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";

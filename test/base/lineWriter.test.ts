@@ -1,4 +1,4 @@
-// A log that nobody can or will read harms nobody.
+// A closed or blocked log output does not affect the process.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lineWriter } from "../../src/base/lineWriter.ts";

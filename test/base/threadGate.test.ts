@@ -1,4 +1,4 @@
-// The gate between a thread and whoever may end it.
+// The gate that prevents terminating a thread in a critical section.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";

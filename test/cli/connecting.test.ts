@@ -1,4 +1,4 @@
-// How the command finds a cluster: endpoints, variables, certificates, DNS; and what it says when nobody answers.
+// How the CLI connects (endpoints, variables, certificates, DNS), and its connection errors.
 
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";

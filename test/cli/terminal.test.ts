@@ -1,4 +1,4 @@
-// What people type at a terminal: passwords that nobody sees, transactions and watches line by line, top.
+// Interactive use in a terminal: password prompts, transactions, watches and top.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { serverEntry } from "../support/paths.ts";

@@ -1,4 +1,4 @@
-// Harm on request: what a killed, paused or cut off member does, and that it ends when it is told to.
+// Fault injection and healing: killed, paused and partitioned members.
 import assert from "node:assert/strict";
 import test from "node:test";
 import { Cluster } from "../../src/quorlet.ts";

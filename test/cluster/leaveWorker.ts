@@ -1,4 +1,4 @@
-// A member thread whose peers' door cannot be closed, and that crashes.
+// A member thread that crashes and cannot close its peer listener.
 import { workerData } from "node:worker_threads";
 import type { MemberThreadData } from "../../src/server/host/control.ts";
 import { MemberHost } from "../../src/server/host/memberHost.ts";

@@ -1,4 +1,4 @@
-// What a process of one member was told reaches the thread that has to act by it.
+// The options of a single-member process reach its member thread.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";

@@ -1,4 +1,4 @@
-// When old history goes by itself: the windows of etcd, under and above an hour, and who compacts.
+// Automatic compaction: retention periods below and above an hour, and which member compacts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errCompacted, errTimeout } from "../../src/base/errors.ts";

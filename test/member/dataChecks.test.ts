@@ -1,4 +1,4 @@
-// Members whose data differ are found, at their start and while somebody leads, and nobody else is blamed.
+// Initial and periodic corruption checks identify exactly the members whose data differ.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, noMember, Revision } from "../../src/base/brand.ts";

@@ -1,5 +1,4 @@
-// A member that builds its store anew goes on serving, dies at any step of it without loss, and lets a snapshot
-// have the place beside the store.
+// Defragmentation keeps serving, survives a crash at any step, and yields to an incoming snapshot.
 import assert from "node:assert/strict";
 import test from "node:test";
 import type { MemberId } from "../../src/base/brand.ts";

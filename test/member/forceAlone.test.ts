@@ -1,4 +1,4 @@
-// The last resort: one member goes on without the others, with everything that its log holds.
+// --force-new-cluster: one member continues alone with its entire log.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberId } from "../../src/base/brand.ts";

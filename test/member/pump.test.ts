@@ -1,4 +1,4 @@
-// The pump while a snapshot is taken over: raft goes on hearing, but nothing of it is carried out.
+// While a snapshot is installed, Raft receives messages but the pump defers the resulting work.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";

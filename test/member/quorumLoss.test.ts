@@ -1,4 +1,4 @@
-// A member that lost the majority tells its callers at once, and serves them again as soon as it is back.
+// A member rejects requests immediately without a quorum, and serves them when it is restored.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noMember } from "../../src/base/brand.ts";

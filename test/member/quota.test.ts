@@ -1,4 +1,4 @@
-// The quota of a store: who is refused, when the alarm goes on and off, and what is told ahead.
+// The storage quota: rejected writes, the NOSPACE alarm and early warnings.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, noMember } from "../../src/base/brand.ts";

@@ -1,4 +1,4 @@
-// Slow work is told in the log with etcd's keys: each request once, without its values, within bounds.
+// Slow requests are logged once with etcd's fields, without values and at a limited rate.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";

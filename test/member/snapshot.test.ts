@@ -1,4 +1,4 @@
-// Members whose logs let go of entries: who lags gets a snapshot of the state, and goes on from there.
+// A member that lags behind a compacted log receives a snapshot and resumes from it.
 import assert from "node:assert/strict";
 import test from "node:test";
 import type { MemberId } from "../../src/base/brand.ts";
@@ -222,7 +222,7 @@ test("a receiver that dies in the middle of a transfer begins anew", () => {
   assertCaughtUp(cluster);
 });
 
-test("trap: two snapshots close together, the second while the first is taken over (etcd #18055)", () => {
+test("trap: a second snapshot arrives while the first is being installed (etcd #18055)", () => {
   const cluster = started(8);
   const [away] = followersOf(cluster);
   cluster.cut.add(away);

@@ -75,7 +75,7 @@ for (const frame of frames) {
       assert.equal(typeof decodeSnapshotFrame(bytes.subarray(0, to)), "string", `${to} bytes`);
     }
     const longer = Buffer.concat([bytes, Buffer.of(0)]);
-    assert.equal(decodeSnapshotFrame(forged(longer, 0, [1])), "the body is wrong");
+    assert.equal(decodeSnapshotFrame(forged(longer, 0, [1])), "the body is invalid");
   });
 }
 

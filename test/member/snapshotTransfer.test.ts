@@ -325,7 +325,7 @@ test("a peer that is silent, or gets no further, is given up", () => {
   const silent = worldWith(rowsOf(1, 1));
   silent.sender.turn();
   for (let i = 0; i <= silentTicksMax; i++) silent.sender.tick();
-  assert.deepEqual(silent.sender.end, { kind: "failed", why: "the peer is silent" });
+  assert.deepEqual(silent.sender.end, { kind: "failed", why: "the peer stopped responding" });
   const stuck = worldWith(rowsOf(1, 1));
   for (let i = 0; i <= stalledTicksMax; i++) {
     stuck.sender.onAck({ kind: "ack", transfer: 5, next: 0, got: 0, done: false });

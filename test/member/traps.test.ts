@@ -8,7 +8,7 @@ import { addLearner, addVoter, change, listOf, memberId, put } from "./changeSup
 const stepCount = 40;
 
 for (const seed of [1, 2, 3, 4]) {
-  test(`trap: etcd #20967: every member lists what raft counts by, at any time (seed ${seed})`, () => {
+  test(`trap: etcd #20967: the member list always matches Raft's configuration (seed ${seed})`, () => {
     const random = new Prng(seed);
     const cluster = new LocalCluster(3, seed, { changePolicy: { learnersMax: 3 } });
     cluster.tick(30);

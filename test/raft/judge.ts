@@ -1,4 +1,4 @@
-// Judges a cluster by Raft's promises (Raft paper, figure 3), from outside and after every turn.
+// Checks Raft's safety properties (Raft paper, figure 3) after every turn.
 import assert from "node:assert/strict";
 import { LogIndex, type MemberId, type Term } from "../../src/base/brand.ts";
 import { changed, decodeChange } from "../../src/raft/membership.ts";

@@ -1,4 +1,4 @@
-// Changes of membership: their meaning, their bytes, and bytes of somebody else.
+// Membership changes: semantics, encoding and malformed input.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";

@@ -1,4 +1,4 @@
-// Members on a stage: every message waits until it is delivered by hand, and all that happens is told.
+// A Raft cluster with manual message delivery and a transcript of all events.
 import assert from "node:assert/strict";
 import { LogIndex, type MemberId, noMember, Term } from "../../src/base/brand.ts";
 import type { RaftConfig } from "../../src/raft/config.ts";

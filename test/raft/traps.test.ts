@@ -88,7 +88,7 @@ test("trap: openraft #1796: pre-vote and check-quorum can be turned on one membe
   }
 });
 
-test("trap: etcd #11483, #20418: a read is answered, lost or silent, and a fresh id works", () => {
+test("trap: etcd #11483, #20418: a read is confirmed, reported lost or dropped, and a retry with a new ID succeeds", () => {
   const stage = stageOf({});
   stage.elect(one);
   stage.act(two, ({ node }) => node.readIndex(1));
@@ -303,7 +303,7 @@ function change(stage: Stage, id: MemberId, what: MembershipChange): MembershipR
   return result;
 }
 
-test("trap: Ongaro 2015: no change of membership before an entry of the leader's term is committed", () => {
+test("trap: Ongaro 2015: a membership change waits for a committed entry of the leader's term", () => {
   // The scenario of the note: S1 leads four, appends a change alone and is cut off; S2 leads and
   // changes something else. If both could begin at once, their majorities would not meet.
   const stage = new Stage();
@@ -331,7 +331,7 @@ test("trap: Ongaro 2015: no change of membership before an entry of the leader's
     assert.deepEqual(membersOf(stage, id).voters, [two, three, four]);
 });
 
-test("trap: etcd #7280, #11284, #12359, #7625: a change counts from the moment it is in the log", () => {
+test("trap: etcd #7280, #11284, #12359, #7625: a membership change takes effect when it is appended", () => {
   const stage = stageOf({});
   stage.elect(one);
   stage.propose(one, "a");
@@ -373,7 +373,7 @@ test("trap: etcd #10998: a promoted learner that does not know of it yet must vo
   assert.deepEqual(membersOf(stage, three).voters, ids, "now it knows");
 });
 
-test("trap: etcd #21178: a learner that comes back with an empty directory is filled again", () => {
+test("trap: etcd #21178: a learner that returns with an empty directory catches up", () => {
   const stage = new Stage();
   const voters = [one, two];
   for (const id of ids) stage.add(id, { voters, learners: [three] });

@@ -1,4 +1,4 @@
-// The verbs of raft transcripts, one row each with an example.
+// The commands of Raft transcripts, each with an example.
 import { LogIndex, MemberId } from "../../src/base/brand.ts";
 import type { RaftConfig } from "../../src/raft/config.ts";
 import { describeMembership } from "../../src/raft/describe.ts";

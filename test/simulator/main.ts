@@ -1,4 +1,4 @@
-// The simulator's command: many seeds at once, or one told line by line.
+// The simulator's command line: runs many seeds, or traces one.
 //   npm run sim -- --seeds 1000 --from 1 --jobs 2
 //   npm run sim -- --seeds 2000 --budget 120    as many of them as fit into so many seconds
 //   npm run sim -- --seed 17 --trace

@@ -1,4 +1,4 @@
-// The simulator on a few seeds, that a seed tells the same twice, and that each broken part is found.
+// Runs a few seeds, and checks that they replay identically and that defects are detected.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";

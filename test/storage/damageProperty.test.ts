@@ -94,7 +94,7 @@ const harms: Readonly<Record<string, Harm>> = {
   },
   "lost sectors": (disk, random) => {
     const { name, offset } = placeIn(disk, random);
-    // Were the last batch lost with its seal, nothing would tell: docs/decisions/0007, Undetected.
+    // Were the last batch lost with its seal, nothing would tell: src/docs/internals/consensus.md, Log repair.
     const { current } = disk.files.get(name) ?? assert.fail();
     const seal = sectorOf(current.findLastIndex((byte) => byte !== 0));
     const at = Math.min(sectorOf(offset), seal);

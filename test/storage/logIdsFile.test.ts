@@ -1,4 +1,4 @@
-// Births of peers: the first one counts, over all lives of the member that remembers it.
+// The first log ID recorded for a peer persists across restarts.
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// The micro benchmarks of this room still run.
+// Smoke test of the storage microbenchmarks.
 import assert from "node:assert/strict";
 import os from "node:os";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// Pages that went bad since the start checked them: whoever reads rows by pages is told so by a fault that
-// names the table, never by a mistake of ours, and gets no memory for lengths that cannot be.
+// Pages corrupted after startup cause a storage error that names the table, never an assertion
+// failure or an oversized allocation.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";

@@ -1,4 +1,4 @@
-// The small parts of the storage room: checksums, the sync switch, the entry index, recent entries.
+// Storage utilities: checksums, the sync mode, the entry index and recent entries.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";

@@ -1,4 +1,4 @@
-// Which faults of a disk end a member for good, and which its next start may mend.
+// Which disk faults stop a member permanently, and which a restart may repair.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isPermanent } from "../../src/server/host/permanent.ts";

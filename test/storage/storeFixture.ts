@@ -1,4 +1,4 @@
-// What the store tests share: options of a home with small defaults, rows, and steps as promises.
+// Fixtures of the store tests: backend options, rows and promise wrappers.
 import { type TestContext, test } from "node:test";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";

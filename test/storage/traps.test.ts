@@ -52,7 +52,7 @@ function dataOf(disk: FaultyDisk, index: number): number {
   return at >= 0 ? at : assert.fail(`entry ${index} is there`);
 }
 
-test("trap: bit flip in an acknowledged record: refilled by others, refused alone", () => {
+test("trap: bit flip in an acknowledged record: repaired by peers, or rejected without peers", () => {
   const disk = logOfNine();
   disk.flip(first, dataOf(disk, 5) + 7, 2);
   const alone = faultOf(() => open(disk.clone()));
@@ -64,7 +64,7 @@ test("trap: bit flip in an acknowledged record: refilled by others, refused alon
   assert.deepEqual(refilled.initialState().refill, { index: 9, term: 1 });
 });
 
-test("trap: torn write at the end is cut, and nothing else", () => {
+test("trap: only a torn write at the end is truncated", () => {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk, { sync: "pooled" }));
   log.save({ entries: entries(1, 4, 1, 400) }, true, () => {});
@@ -76,7 +76,7 @@ test("trap: torn write at the end is cut, and nothing else", () => {
   assert.equal(after.tornTail, true);
 });
 
-test("trap: lost write in the middle is no torn tail: what follows proves that it was there", () => {
+test("trap: a lost write in the middle is not mistaken for a torn tail", () => {
   const disk = logOfNine();
   const { offset, bytes } = disk.writes.at(-3) ?? assert.fail();
   disk.patch(first, offset, new Uint8Array(bytes));
@@ -201,7 +201,7 @@ for (const code of ["EIO", "ENOSPC"]) {
   });
 }
 
-test("trap: failed fsync stops the member for good: the page cache cannot be trusted", async () => {
+test("trap: failed fsync stops the member permanently: the page cache cannot be trusted", async () => {
   for (const sync of ["inline", "pooled"] as const) {
     const disk = new FaultyDisk();
     const log = openRaftLog(options(disk, { sync }));
@@ -231,7 +231,7 @@ function limitFiles(bytes: number | "unlimited"): boolean {
   }
 }
 
-onEachEngine("trap: a failed batch of the store stops the member for good", async (name, t) => {
+onEachEngine("trap: a failed batch of the store stops the member permanently", async (name, t) => {
   const directory = path.join(folder, name);
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: 1 << 20 });
   await submit(engine, { puts: numbered(0, 9, 100) });

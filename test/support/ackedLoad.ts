@@ -1,4 +1,4 @@
-// Concurrent writers that remember every acknowledged write, and the judge who looks for them later.
+// Concurrent writers that record acknowledged writes, and a check that none was lost.
 import assert from "node:assert/strict";
 import { KvClient, type StoredPair } from "./kvClient.ts";
 import { untilAnswered } from "./turns.ts";

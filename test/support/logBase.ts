@@ -1,4 +1,4 @@
-// How far back the log of a member reaches that is down: told by its files.
+// Reads the start of a stopped member's log from its files.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { MemberId } from "../../src/base/brand.ts";

@@ -1,4 +1,4 @@
-// A connection that sends what it is told, sound or not.
+// A connection that sends arbitrary bytes.
 import assert from "node:assert/strict";
 import { connect, type Socket } from "node:net";
 

@@ -1,4 +1,4 @@
-// A program at a real terminal: tmux tells each thing that it writes, as it writes it.
+// Runs a program in a real terminal (tmux) and streams its output.
 import { execFileSync, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";

@@ -1,4 +1,4 @@
-// Raw bytes to a gRPC server and back, through the reference Node client: an independent judge of the wire.
+// Sends raw gRPC messages through grpc-js, as an independent check of the wire format.
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 
 const callTimeoutMs = 30_000;

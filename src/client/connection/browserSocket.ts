@@ -29,7 +29,7 @@ export function dialWith(Socket: WebSocketClass): DialSocket {
       events.onBytes(data instanceof ArrayBuffer ? new Uint8Array(data) : undefined);
     };
     socket.onclose = ({ reason, code = 0 }) => {
-      const why = isOpen ? "the connection was lost" : "it cannot be reached";
+      const why = isOpen ? "the connection was lost" : "the member is unreachable";
       events.onClose(reason || why, code);
     };
     // Browsers give no details here, and `onclose` follows.

@@ -21,7 +21,7 @@ export type ProposeLeaseCommand = (
 
 /**
  * Half an election timeout. This is the maximum age of a proof of leadership and of an answer in
- * transit, and the delay between the end of a lease and its expiry (docs/decisions/0009).
+ * transit, and the delay between the end of a lease and its expiry (src/docs/internals/leases.md).
  */
 export function graceMsOf({ electionTicks, tickMs }: MemberTiming): number {
   return (electionTicks * tickMs) / 2;

@@ -1,6 +1,6 @@
 // A leader's work for the leases during one term: it counts their time, renews them and proposes
 // their expiry. A client may count its TTL from the moment when it receives an answer, which is
-// later than any time that the leader knows. docs/decisions/0009 explains why two margins of half
+// later than any time that the leader knows. src/docs/internals/leases.md explains why two margins of half
 // an election timeout keep a lease from expiring too early.
 
 import type { LeaseId, LogIndex, Term } from "../../base/brand.ts";

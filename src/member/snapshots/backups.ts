@@ -1,5 +1,5 @@
 // Sends the whole state as a file to callers (Maintenance.Snapshot). Each file shows one pinned
-// moment, and each turn sends a limited part. See docs/decisions/0017.
+// moment, and each turn sends a limited part.
 import type { LogIndex } from "../../base/brand.ts";
 import {
   type EtcdError,

@@ -154,9 +154,9 @@ export function decodeSnapshotFrame(bytes: Uint8Array): SnapshotFrame | string {
     return "the checksum is wrong";
   }
   const transfer = readCount(frame, transferOffset);
-  if (transfer === undefined || frame[typeOffset + 1] !== 0) return "the head is wrong";
+  if (transfer === undefined || frame[typeOffset + 1] !== 0) return "the header is invalid";
   const sequence = frame.readUInt32LE(sequenceOffset);
-  return decodeBody(frame, { transfer, sequence }, checksum) ?? "the body is wrong";
+  return decodeBody(frame, { transfer, sequence }, checksum) ?? "the body is invalid";
 }
 
 interface Place {

@@ -135,7 +135,7 @@ export class SnapshotReceiver {
     if (this.#ackedTicks >= ackTicks) this.#isAckDue = true;
     // After "finishing", nothing more is needed from the leader.
     if (this.#step === "building" && this.#silentTicks > leaderSilentTicksMax) {
-      this.giveUp("the leader is silent");
+      this.giveUp("the leader stopped responding");
     }
   }
 

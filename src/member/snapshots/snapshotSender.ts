@@ -158,7 +158,7 @@ export class SnapshotSender {
     this.#silentTicks++;
     this.#stalledTicks++;
     this.#waitedTicks++;
-    if (this.#silentTicks > silentTicksMax) this.#fail("the peer is silent");
+    if (this.#silentTicks > silentTicksMax) this.#fail("the peer stopped responding");
     else if (this.#stalledTicks > stalledTicksMax) this.#fail("the peer makes no progress");
     else if (this.#connection !== undefined) this.#askIfSilent();
     else if (this.#waitedTicks >= this.#resendTicks) {

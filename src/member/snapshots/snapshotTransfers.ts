@@ -1,6 +1,6 @@
 // Transfers snapshots of the state between members. A leader sends them to peers that need entries
 // which its log no longer has. A follower builds a new store from the snapshot, after which raft's
-// log then starts. See docs/decisions/0008.
+// log then starts. See src/docs/internals/consensus.md.
 
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";

@@ -1,7 +1,7 @@
-// Tells peers that a busy member is not gone. Some commands cannot be cut into steps, such as a txn
-// that compares a million keys before it writes. While one advances, the member repeats its last
-// heartbeats, or its last answer to one. To raft these are duplicates, which a network may deliver
-// anyway: they confirm no new read and commit nothing new. A thread that stands still sends none.
+// Keeps heartbeats flowing during a command that cannot be split into steps, such as a txn that
+// compares a million keys before it writes. The member repeats its last heartbeats or heartbeat
+// response. Raft treats these as duplicates: they confirm no new read and commit nothing new. A
+// hung thread sends none.
 import type { MemberId, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Outbox } from "./outbox.ts";

@@ -9,7 +9,7 @@ import type { PeerLink } from "../peer/link.ts";
 type Writers = Map<MemberId, FrameWriter>;
 
 export class Outbox {
-  /** Set while a live page is open. */
+  /** Set while a dashboard is open. */
   observer: MemberObserver | undefined = undefined;
   readonly #link: PeerLink;
   readonly #writers: Writers = new Map();

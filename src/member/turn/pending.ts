@@ -70,7 +70,7 @@ interface Batch {
 export type ProposeBatches = (datas: readonly Uint8Array[]) => boolean;
 
 export class Pending {
-  /** Set while a live page is open. */
+  /** Set while a dashboard is open. */
   observer: MemberObserver | undefined = undefined;
   readonly #self: MemberId;
   readonly #incarnation: number;

@@ -30,7 +30,7 @@ interface Confirmed {
 
 /**
  * Starts one quorum round. Every attempt needs a new id, since raft never confirms a repeated one
- * (see docs/traps.md).
+ * (see src/docs/internals/traps.md).
  */
 export type AskReadIndex = (requestId: number) => void;
 

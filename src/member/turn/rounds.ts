@@ -1,7 +1,7 @@
 // Decides when waiting commands are proposed. While a leader has uncommitted entries, it holds new
 // ones back, so that a busy cluster needs a sync and a frame per round instead of per batch. This
 // saves nothing while all wait for a distant peer, so the delay ends after a short time if enough
-// data is waiting (docs/decisions/0006).
+// data is waiting (src/docs/internals/consensus.md).
 import type { Clock } from "../../base/ports.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RaftNode } from "../../raft/node.ts";

@@ -1,6 +1,6 @@
 // Protocol between clients in other threads or behind a WebSocket and a member: all calls, stream
 // messages and answers of a turn in one batch. A batch is a sequence of records, each a msgpack
-// array (decision 0010):
+// array (src/docs/internals/runtime.md):
 //
 //   client to member                          member to client
 //   [1, method, path]                         [4, id, message]       a call is answered

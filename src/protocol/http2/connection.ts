@@ -294,7 +294,7 @@ export class Connection {
       this.#countIdle(1);
       return;
     }
-    if (length % 6 !== 0) throw sizeFault("SETTINGS length is no multiple of 6");
+    if (length % 6 !== 0) throw sizeFault("SETTINGS length is not a multiple of 6");
     // High cost, since each SETTINGS frame may require a look at every waiting stream.
     this.#countIdle(settingsCost);
     for (let at = frame.from; at < frame.to; at += 6) {

@@ -13,7 +13,8 @@ export function stripPadding(frame: Frame, into: Fragment, withPriority: boolean
   let from = frame.from;
   let to = frame.to;
   if (frame.flags & Flag.padded) {
-    if (from >= to) throw new ConnectionFault(ErrorCode.frameSizeError, "no room for padding");
+    if (from >= to)
+      throw new ConnectionFault(ErrorCode.frameSizeError, "frame too short for padding");
     to -= frame.bytes[from] as number;
     from += 1;
   }

@@ -1,6 +1,6 @@
 // Delays answers to PING until there is other output. Clients such as Go's send a PING for each
 // answer, to measure the path. An immediate reply would cost an extra write and wake-up for every
-// call; here it is sent together with the call's answer (decision 0013).
+// call; here it is sent together with the call's answer (src/docs/internals/runtime.md).
 import type { Timers } from "./timers.ts";
 
 /** A connection as `HeldPings` sees it. */

@@ -129,7 +129,7 @@ export class HpackDecoder {
     const length = this.#integer(7);
     const from = this.#at;
     const to = from + length;
-    if (to > this.#to) throw compressionFault("string behind the end of the block");
+    if (to > this.#to) throw compressionFault("string exceeds the header block");
     this.#at = to;
     return coded ? this.#huffman(from, to) : this.#bytes.toString("latin1", from, to);
   }

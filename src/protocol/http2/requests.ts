@@ -115,7 +115,7 @@ export class Requests implements StreamHost {
     const openId = this.#assembly.streamId;
     const continues = frame.type === FrameType.continuation;
     if (openId === 0 ? continues : !continues || frame.streamId !== openId) {
-      throw new ConnectionFault(ErrorCode.protocolError, "CONTINUATION expected, or not expected");
+      throw new ConnectionFault(ErrorCode.protocolError, "missing or unexpected CONTINUATION");
     }
   }
 

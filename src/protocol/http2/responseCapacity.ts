@@ -1,4 +1,4 @@
-// Room for answers that wait for their clients: on one connection, and on all together.
+// Limits the buffered response bytes, per connection and in total.
 
 import { ByteBudget } from "./limits.ts";
 import { type InLine, ResponseQueue, takenTimes } from "./responseQueue.ts";

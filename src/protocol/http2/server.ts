@@ -1,4 +1,4 @@
-// All HTTP/2 connections of a door: flushes those with output, applies time limits, shuts down.
+// The HTTP/2 connections of a listener: flushing, timeouts and shutdown.
 import type { Duplex } from "node:stream";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { HeldPings } from "./heldPings.ts";

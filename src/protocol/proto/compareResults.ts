@@ -1,4 +1,4 @@
-// What a member found out about the compares of a txn before it proposed it (decision 0024). The
+// What a member found out about the compares of a txn before it proposed it (src/docs/internals/background-work.md). The
 // findings are the only field of an operation that is appended to the failure branch. Every release
 // refuses such an empty operation from a client, and ignores it in the log.
 //

@@ -1,5 +1,5 @@
-// Descriptors of messages, enums and methods, decoded from their encoded form at first use. For
-// doors that need field names: JSON and reflection.
+// Descriptors of messages, enums and methods, decoded at first use. JSON, reflection and the
+// command line need them for field names.
 import { unreachable } from "../../base/assert.ts";
 import { encodedFiles } from "./generatedDescriptors.ts";
 import { Reader } from "./reader.ts";

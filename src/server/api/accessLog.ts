@@ -46,7 +46,7 @@ type NameOf = (call: CallMetadata) => string;
 
 /** Calls that are not logged, since they change nothing and reveal no keys or values. */
 const untold = /^\/grpc\.|\/LeaseKeepAlive$|\.Inspect\/(Hello|Harm)$/;
-/** Calls of the live page. All but the orders only read. */
+/** Calls of the dashboard. All but the orders only read. */
 const pageReads = /\.Inspect\/(?!Order$)/;
 const reads: ReadonlySet<string> = new Set([
   "/etcdserverpb.KV/Range",
@@ -117,7 +117,7 @@ class MethodLogger {
 
   #factsOf(message: Uint8Array): Facts {
     if (this.#request !== undefined) return factsOf(message, this.#request);
-    // The requests of the live page are JSON. A search may hold a part of a value.
+    // The requests of the dashboard are JSON. A search may hold a part of a value.
     const isTold = /^Inspect\/(?!Search)/.test(this.#method) && message.length > 0;
     return isTold ? { json: utf8Text(message.subarray(0, keyBytesMax)) } : {};
   }

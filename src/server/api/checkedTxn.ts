@@ -1,5 +1,5 @@
 // A txn that writes and has long compares: they are checked in steps, and the txn is then proposed
-// with the findings (decision 0024).
+// with the findings (src/docs/internals/background-work.md).
 
 import { unreachable } from "../../base/assert.ts";
 import { type EtcdError, errCanceled } from "../../base/errors.ts";

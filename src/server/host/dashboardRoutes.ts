@@ -1,4 +1,4 @@
-// The paths of the live page. What serves them is loaded at the first request, not at the start.
+// The paths of the dashboard. What serves them is loaded at the first request, not at the start.
 import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
 import type { Log } from "../../base/ports.ts";
 import type { UpgradeHandler } from "../gateway/http1.ts";

@@ -1,5 +1,5 @@
 // Checks a large store and indexes its keys in one pass over the file, before LMDB opens it. Another
-// thread checks (checkThread.ts), and this one builds the index meanwhile (decision 0023).
+// thread checks (checkThread.ts), and this one builds the index meanwhile (src/docs/internals/storage.md).
 import { on } from "node:events";
 import { Worker } from "node:worker_threads";
 import { Mistake } from "../../base/assert.ts";

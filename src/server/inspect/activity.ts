@@ -1,5 +1,5 @@
-// The stream of what a member does: one pulse of bounded size at a fixed interval, whatever the
-// load. Without a reader there is no timer and no observer.
+// Streams a member's activity as samples of bounded size at a fixed interval, regardless of load.
+// Without a reader there is no timer and no observer.
 
 import { latin1Of, utf8Bytes } from "../../base/bytes.ts";
 import { errTooManyRequests } from "../../base/errors.ts";

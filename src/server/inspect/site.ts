@@ -1,4 +1,4 @@
-// The dashboard on a member's client port. The host loads this room at the first request for it.
+// The dashboard on a member's client port. The host loads this module on first use.
 import type { IncomingMessage } from "node:http";
 import type { MethodTable } from "../api/call.ts";
 import { type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";

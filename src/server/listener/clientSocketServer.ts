@@ -1,4 +1,4 @@
-// The WebSocket server of a member, for batches of calls from embedded clients (decision 0010).
+// The WebSocket server of a member, for batches of calls from embedded clients (src/docs/internals/runtime.md).
 //
 // accept(request: IncomingMessage, socket: Duplex, head: Buffer): void
 //

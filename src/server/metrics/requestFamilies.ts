@@ -52,8 +52,8 @@ export function writeRequests(text: MetricsText, { tally: { requests } }: Member
   const sends = [
     ["watch_stream_duration", "the events of a turn to all watchers", turn],
     ["watch_stream_duration_per_event", "one event, as the mean of a turn", event],
-    ["control_stream_duration", "that a watcher began or ended", control],
-    ["progress_duration", "a message of progress", progress],
+    ["control_stream_duration", "a watch creation or cancellation response", control],
+    ["progress_duration", "a progress notification", progress],
   ] as const;
   for (const [part, what, histogram] of sends) {
     const name = `etcd_debugging_server_watch_send_loop_${part}_seconds`;

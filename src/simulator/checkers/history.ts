@@ -1,5 +1,5 @@
-// The one history of the key space, as the first member to apply each revision tells it; every other
-// member, in every life, must tell the same. Whatever clients see is judged against it.
+// The reference history, recorded from the first member to apply each revision. Every incarnation
+// of every member, and everything that clients observe, must match it.
 
 import { type MemberId, Revision } from "../../base/brand.ts";
 import { equalBytes, toLatin1 } from "../../base/bytes.ts";

@@ -1,5 +1,5 @@
-// A lock is given to whoever stands first in line, alive, and to nobody whose place was gone already when the
-// cluster was last asked about it.
+// Checks that a lock goes to the first live waiter, and never to one whose key was already deleted
+// at the last quorum read.
 import { check } from "../violation.ts";
 import type { AppliedChange } from "./history.ts";
 

@@ -1,5 +1,5 @@
-// Every answer tells the truth about the state at the revision of its header, and that revision fits
-// between call and return: with etcd's revisions, that is linearizability, decided exactly.
+// Checks linearizability exactly: each response matches the state at its header's revision, and
+// that revision was current between the call and its return.
 //
 // Revisions order all writes, and a read's header names the state that it saw. Put every operation at
 // its revision, reads behind the write of theirs in order of their calls. This order is legal when each

@@ -1,6 +1,5 @@
-// A watcher is told of every change that it asked for: in order, each once, all of a revision together,
-// with the pair as it became and, on request, as it was before. Where it goes on after a loss of its
-// stream nothing is missing and nothing comes again. Progress and compactions are promises as well.
+// Checks that watch events are complete, ordered, unique and grouped by revision, including after a
+// reconnection. Also verifies previous values, progress notifications and compaction errors.
 import { toLatin1 } from "../../base/bytes.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { EventType, type WatchEventMessage } from "../../protocol/proto/watch.ts";

@@ -1,4 +1,4 @@
-// Evaluates the compares of a txn: attributes of keys against operands (docs/semantics.md, Txn).
+// Evaluates the compares of a txn: attributes of keys against operands (src/docs/reference/semantics.md, Txn).
 
 import { noLease } from "../../base/brand.ts";
 import { compareBytes, emptyBytes } from "../../base/bytes.ts";

@@ -159,8 +159,8 @@ export class EtcdRows {
 
   #keyRow({ key, value }: BoltEntry): TableRow | undefined {
     const isTombstone = key.length === revisionBytes + 1 && key[revisionBytes] === tombstoneMark;
-    if (key.length !== revisionBytes && !isTombstone) throw damaged("a revision of another length");
-    if (compareBytes(this.#lastKey, key) >= 0) throw damaged("revisions that do not ascend");
+    if (key.length !== revisionBytes && !isTombstone) throw damaged("invalid revision length");
+    if (compareBytes(this.#lastKey, key) >= 0) throw damaged("revisions are out of order");
     this.#lastKey = key;
     const [main, sub] = [integerOf(key, 0), integerOf(key, 9)];
     if (sub > subMax) throw damaged(`revision ${main} with change ${sub}`);
@@ -198,7 +198,7 @@ export class EtcdRows {
       else if (tag === 0x18) remainingSec = reader.int64();
       else reader.skip(tag, 3);
     }
-    if (reader.fault !== undefined || id === noLease) throw damaged("a lease that is none");
+    if (reader.fault !== undefined || id === noLease) throw damaged("invalid lease record");
     const changedIndex = this.#applied.index;
     return { key: leaseRowKey(id), value: leaseRow({ id, ttlSec, remainingSec, changedIndex }) };
   }
@@ -261,7 +261,7 @@ function alarmOf(key: Uint8Array, { noSpaceHeir }: NewCluster): EngineRow {
     else if (tag === 0x10) kind = reader.int32();
     else reader.skip(tag, 2);
   }
-  if (reader.fault !== undefined || kind < 1 || kind > 255) throw damaged("an alarm that is none");
+  if (reader.fault !== undefined || kind < 1 || kind > 255) throw damaged("invalid alarm record");
   if (kind === AlarmKind.noSpace) memberId = noSpaceHeir ?? memberId;
   return alarmRow({ memberId, kind });
 }
@@ -271,14 +271,14 @@ function checkNamed(key: Uint8Array, found: { readonly name: string } | Malforme
     throw new BoltFileError(`a user or role has a name of more than ${nameBytesMax} bytes`);
   }
   if (found instanceof Malformed || found.name !== utf8Text(key)) {
-    throw damaged("a user or role that is none");
+    throw damaged("invalid user or role record");
   }
 }
 
 /** A u64, big endian. */
 function integerOf(bytes: Uint8Array, at: number): number {
   const value = bytes.length < at + 8 ? -1 : Number(asBuffer(bytes).readBigUInt64BE(at));
-  if (!Number.isSafeInteger(value) || value < 0) throw damaged("a number that is none");
+  if (!Number.isSafeInteger(value) || value < 0) throw damaged("invalid integer");
   return value;
 }
 

@@ -1,4 +1,4 @@
-// Checks the compares of a txn in steps before it is proposed (decision 0024). Each step reads the
+// Checks the compares of a txn in steps before it is proposed (src/docs/internals/background-work.md). Each step reads the
 // present state and first checks the keys that were put since the last one, so it holds no revision.
 
 import { fromLatin1 } from "../../base/bytes.ts";

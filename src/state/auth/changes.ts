@@ -127,7 +127,7 @@ export function readChange(action: AuthAction, message: Uint8Array): AuthChange 
     case AuthAction.renew:
       return readTokenChange("renew", message);
     default:
-      return new Malformed(`unknown change of users ${action}`);
+      return new Malformed(`unknown auth change ${action}`);
   }
 }
 

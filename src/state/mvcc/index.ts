@@ -237,7 +237,7 @@ export class Index {
   /**
    * Drops what is no longer visible from `revision` on: in each life the puts before the last one
    * at or below `revision`, and lives that ended before it. A tombstone exactly at `revision`
-   * stays, for a watch that starts there (docs/semantics.md, Compaction).
+   * stays, for a watch that starts there (src/docs/reference/semantics.md, Compaction).
    *
    * @param drop receives the dropped revisions.
    * @returns true if nothing is left of the key, so that it can be removed.

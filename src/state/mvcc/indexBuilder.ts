@@ -1,5 +1,5 @@
 // Builds the index from the rows of a store, which arrive in the order of revisions: from the
-// engine, from the check of its file, or from a snapshot (decision 0023).
+// engine, from the check of its file, or from a snapshot (src/docs/internals/storage.md).
 import { LeaseId, noLease } from "../../base/brand.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import { type Engine, Table } from "../../storage/engine.ts";

@@ -1,5 +1,4 @@
-// One bit for each range of hashes, while a table of keys is filled. It tells that most new keys
-// are new, which spares the look at the records in their buckets.
+// A bitmap of the hashes added to a key table, which avoids the bucket lookup for most new keys.
 export class SeenHashes {
   readonly #bits: Int32Array;
   readonly #shift: number;

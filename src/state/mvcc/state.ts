@@ -1,4 +1,4 @@
-// The mutable state of a store, which the files of this room share. Other rooms do not use it.
+// The mutable state of a store, private to the files of this directory.
 
 import type { Revision } from "../../base/brand.ts";
 import type { Engine } from "../../storage/engine.ts";

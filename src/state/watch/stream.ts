@@ -11,7 +11,7 @@ import type { Watcher, WatcherId } from "./watcher.ts";
  * resumes.
  */
 export interface WatchSink {
-  /** The client's `host:port`, for the live page. */
+  /** The client's `host:port`, for the dashboard. */
   readonly address?: string | undefined;
   onEvents(id: WatcherId, message: EventMessage): boolean;
   /** The watcher was cancelled, because it needs revisions below `compactRevision`. */

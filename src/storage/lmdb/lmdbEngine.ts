@@ -40,7 +40,7 @@ export interface LmdbOptions {
   readonly owner?: StoreOwner;
   /** Each row of the file was just checked, so the first scan of a table skips the checksums. */
   readonly isChecked?: boolean;
-  /** Closed while a batch is under way: the thread must not be terminated then (decision 0002). */
+  /** Closed while a batch is under way: the thread must not be terminated then (src/docs/internals/runtime.md). */
   readonly gate?: ThreadGate;
 }
 

@@ -1,5 +1,5 @@
-// Handles a damaged log that others can refill (docs/decisions/0007): intact entries stay, the rest
-// is set aside, and the log records how far it may have acknowledged entries.
+// Prepares a damaged log for repair by a leader: keeps intact entries, sets the rest aside, and
+// records the last entry that may have been acknowledged (src/docs/internals/consensus.md).
 //
 // The order ensures that a crash never loses this record together with its evidence:
 // 1. a small file, the note, stores term, vote, floor and the number of the next batch;

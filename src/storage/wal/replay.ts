@@ -20,7 +20,7 @@
 // A member that lost its vote could vote twice, so each vote is written in two batches
 // (raftLog.ts). When a tail is cut, the newest head after the cut still shows for whom this member
 // may have voted. After damage, the newest head shows in the same way how far the log had come;
-// docs/decisions/0007 describes what follows.
+// src/docs/internals/consensus.md describes what follows.
 //
 // A segment is synced before the next one is written, so heads of later segments prove the end of
 // earlier ones, and the unused rest of a segment is no gap.

@@ -1,4 +1,4 @@
-// Harms the member that is chosen in the ring, and mends the harm.
+// Buttons that inject and heal faults on the selected member.
 import { useState } from "preact/hooks";
 import type { Order } from "../../server/inspect/protocol.ts";
 import type { Id, Scene, SceneMember } from "../../server/inspect/scene.ts";

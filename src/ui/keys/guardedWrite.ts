@@ -1,4 +1,4 @@
-// Writes by compare-and-set, so that nobody overwrites what they have not seen.
+// Writes with compare-and-swap, so that concurrent changes are not overwritten.
 import type { Client } from "../../client/client.ts";
 import type { Pair } from "../../client/results.ts";
 import { compare, op } from "../../client/txn.ts";

@@ -1,4 +1,4 @@
-// One user's view of one cluster: the connections, and what they have told.
+// One user's view of a cluster: the connections and the state that they reported.
 import { signal } from "@preact/signals";
 import { errAuthFailed, errUserEmpty } from "../../base/errors.ts";
 import { Client } from "../../client/client.ts";

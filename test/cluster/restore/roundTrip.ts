@@ -1,5 +1,5 @@
-// npm run test:move [-- KEYS]: three members of etcd are killed, Quorlet goes on from their
-// directories, and etcd from a snapshot of Quorlet. Every member must tell the same content.
+// npm run test:move [-- KEYS]: migrates three killed etcd members to Quorlet, and back through a
+// snapshot. Every member must return the same data.
 import assert from "node:assert/strict";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";

@@ -1,4 +1,4 @@
-// Real threads and files under seeded harm: as many rounds as fit into the time that a test may take.
+// Seeded fault injection on real threads and files, for as many rounds as the time limit allows.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { scaled } from "../../support/scale.ts";

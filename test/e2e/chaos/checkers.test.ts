@@ -1,4 +1,4 @@
-// The judges of the rounds, each on a history that is right and on lies about it.
+// Runs each chaos checker on valid and invalid histories.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Violation } from "../../../src/simulator/violation.ts";

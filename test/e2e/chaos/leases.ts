@@ -1,5 +1,5 @@
-// Clients that hold leases through every fault, and judge for themselves: a lease is never shorter than it
-// was promised, a revoked one is gone with its key. What is let go is to end by itself, later.
+// Clients that hold leases during faults. A lease must not expire early, a revoked lease must lose
+// its key, and an abandoned lease must expire.
 import { setTimeout as wait } from "node:timers/promises";
 import { Prng } from "../../../src/base/prng.ts";
 import { check } from "../../../src/simulator/violation.ts";

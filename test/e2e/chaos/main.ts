@@ -1,4 +1,4 @@
-// Rounds of harm to real threads and files, from the command line. Needs a build.
+// Runs rounds of fault injection on real threads and files. Requires a build.
 //   npm run chaos -- --rounds 200 --from 1
 //   npm run chaos -- --heavy 100000 --rounds 5
 //   npm run chaos -- --mutants [--only "part of a name"]

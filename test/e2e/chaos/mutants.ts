@@ -1,5 +1,5 @@
-// Deliberate bugs that rounds of harm to real threads must find; pauses and cuts each one that shows by
-// nothing else. Planted in a copy of the build: line by line the compiler leaves the code as it is.
+// Deliberate defects that chaos rounds must detect, including one that needs a pause and one that
+// needs a partition. They are applied to a copy of the build, whose lines match the source.
 import { cp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { tempDir } from "../../../bench/harness/tempDir.ts";

@@ -1,4 +1,4 @@
-// What a round that failed tells: enough to see what happened, and to try it again.
+// The report of a failed round, with the information needed to reproduce it.
 import { describeAction } from "../../../src/simulator/operation.ts";
 import { Violation } from "../../../src/simulator/violation.ts";
 import type { Call } from "./call.ts";

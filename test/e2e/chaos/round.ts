@@ -1,4 +1,4 @@
-// One seed on the running cluster: load and faults, then healing, then everything is judged.
+// Runs one seed on the cluster: load and faults, then healing, then verification.
 import { setTimeout as wait } from "node:timers/promises";
 import { Prng } from "../../../src/base/prng.ts";
 import { check } from "../../../src/simulator/violation.ts";

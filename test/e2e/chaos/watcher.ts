@@ -1,5 +1,5 @@
-// A client that watches through every fault: when its stream ends, or by whim, it goes on at another
-// member from the revision after the last that it was told of, as a client library does.
+// A client that watches during faults. When its stream ends, or at random, it resumes on another
+// member from the next revision.
 import { setTimeout as wait } from "node:timers/promises";
 import type { Prng } from "../../../src/base/prng.ts";
 import { check } from "../../../src/simulator/violation.ts";

@@ -1,5 +1,4 @@
-// Live configuration: a program always has the newest settings, typed and checked; whoever changes them loses no change
-// of somebody else.
+// Live configuration: typed, validated settings that stay current, without lost updates.
 import { type Client, json } from "../../../src/quorlet.ts";
 
 export interface Settings {

@@ -1,4 +1,4 @@
-// The lab itself: harm is real, in one direction, and nothing of it stays behind.
+// The network lab: faults take effect, are directional, and are removed afterwards.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createSocket, type Socket } from "node:dgram";

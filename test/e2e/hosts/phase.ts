@@ -1,5 +1,4 @@
-// One act on the running cluster under load of its own, after which everything is judged: the promises of
-// every answer, the order of each key, the same state at all members.
+// Runs one action under load, then verifies the responses, the order per key, and convergence.
 import { type Call, keySpace } from "../chaos/call.ts";
 import type { Settled } from "../chaos/checkers/settled.ts";
 import { Load } from "../chaos/load.ts";

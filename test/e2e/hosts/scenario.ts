@@ -1,5 +1,4 @@
-// What befalls a cluster on several hosts, always under load, and every history is judged; the same
-// wherever the hosts are.
+// Fault scenarios under load for any cluster on several hosts. Every history is verified.
 import assert from "node:assert/strict";
 import { Settled } from "../chaos/checkers/settled.ts";
 import { type Blow, drawBlows, everyKind, strike } from "./faults.ts";

@@ -1,4 +1,4 @@
-// Who changed what: the lines that a member writes, through every door.
+// The access log, for every protocol.
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -133,7 +133,7 @@ test("reads and watches are told when they are wanted", async () => {
   );
 });
 
-test("values and passwords are nowhere in it, and each login is", async () => {
+test("the log contains every login, but no values or passwords", async () => {
   await new User(wire).ask("Auth/Authenticate", "AuthenticateRequest", {
     name: "ann",
     password: secret,

@@ -39,7 +39,7 @@ after(async () => {
   await member[Symbol.asyncDispose]();
 });
 
-test("CVE-2026-33413: nobody asks for members, alarms, leases or a compaction", async () => {
+test("CVE-2026-33413: member, alarm, lease and compaction requests require a user", async () => {
   const calls: readonly (readonly [string, string, object])[] = [
     ["Cluster/MemberList", "MemberListRequest", {}],
     ["Maintenance/Alarm", "AlarmRequest", {}],
@@ -64,7 +64,7 @@ test("CVE-2026-33343: a txn within a txn needs the same permissions", async () =
   assert.equal(await ann.ask("KV/Txn", "TxnRequest", compared), denied, "what is compared is told");
 });
 
-test("CVE-2026-44283: prev_kv and a lease ask for more, in a txn too", async () => {
+test("CVE-2026-44283: prev_kv and leases require extra permissions, also in a txn", async () => {
   for (const [fields, want] of [
     [{}, "ok"],
     [{ prev_kv: true }, denied],
@@ -76,14 +76,14 @@ test("CVE-2026-44283: prev_kv and a lease ask for more, in a txn too", async () 
   }
 });
 
-test("CVE-2023-32082: a lease does not tell the keys of others", async () => {
+test("CVE-2023-32082: a lease does not reveal the keys of other users", async () => {
   const ask = (keys: boolean): Promise<string> =>
     ann.ask("Lease/LeaseTimeToLive", "LeaseTimeToLiveRequest", { ID: 7, keys });
   assert.deepEqual([await ask(false), await ask(true)], ["ok", denied]);
   assert.equal(await ann.ask("Lease/LeaseRevoke", "LeaseRevokeRequest", { ID: 7 }), denied);
 });
 
-test("GHSA-xg4h-6gfc-h4m8: the right to one key watches no other", async () => {
+test("GHSA-xg4h-6gfc-h4m8: permission for one key does not allow watching others", async () => {
   for (const end of ["\0", "b"]) {
     const refused = await ann.watch("a", end).next();
     assert.ok(refused.kind === "ok");
@@ -93,7 +93,7 @@ test("GHSA-xg4h-6gfc-h4m8: the right to one key watches no other", async () => {
   }
 });
 
-test("permissions are asked for while an alarm is on", async () => {
+test("permissions are checked while an alarm is active", async () => {
   const alarm = { alarm: 1, memberID: 1 };
   await root.answer("Maintenance/Alarm", "AlarmRequest", { action: 1, ...alarm });
   const key = Buffer.from("secret");

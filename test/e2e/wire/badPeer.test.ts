@@ -1,5 +1,4 @@
-// Whoever reaches a peer port and is no good member: refused, or heard without harm. Each row against
-// three processes that go on to serve.
+// Invalid peers are rejected or ignored, and a cluster of three processes keeps serving.
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { pack } from "msgpackr";
@@ -133,7 +132,7 @@ suite("three processes and a bad peer", () => {
     for (const [what, frame] of Object.entries(rows)) await forge([frame], what);
   }
 
-  test("bad peer: msgpack that claims gigabytes, nests, extends or goes on is dropped", async () => {
+  test("bad peer: oversized, nested, extended or trailing msgpack is dropped", async () => {
     await forgeEach({
       "4 GiB in 6 bytes": frameOf(Buffer.of(), 0xffff_ffff),
       "2^32 numbers": frameOf(Buffer.of(0xdd, 0xff, 0xff, 0xff, 0xff)),
@@ -145,7 +144,7 @@ suite("three processes and a bad peer", () => {
     await allServe("after msgpack");
   });
 
-  test("bad peer: a forged sender with frames of no kind is heard without harm", async () => {
+  test("bad peer: unknown frames from a forged sender are ignored", async () => {
     await forgeEach({
       nothing: Buffer.of(),
       "an unknown lane": Buffer.of(1, 99, 0, 0, 0, 0),
@@ -157,7 +156,7 @@ suite("three processes and a bad peer", () => {
     await allServe("after frames");
   });
 
-  test("bad peer: a term of 2^53 is no term", async () => {
+  test("bad peer: a term of 2^53 is rejected", async () => {
     await forgeEach({
       "a heartbeat": frameOf(packed(message.heartbeat, 2 ** 53, 0, 0)),
       "an append": frameOf(packed(message.append, 2 ** 53, 0, 0, 0, 0, 0)),

@@ -1,4 +1,4 @@
-// The typed client with a user and a password: it logs in, and again by itself, wherever it calls from.
+// The typed client logs in, and logs in again automatically, on every transport.
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

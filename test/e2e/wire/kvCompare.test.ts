@@ -1,4 +1,4 @@
-// The judge of the differential test is judged: it sees every field, and forgives only ties.
+// The differential test's comparison covers every field and tolerates only sort ties.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {

@@ -1,4 +1,4 @@
-// A value of 50 MiB, as some programs store them, through every door and every member that allows it.
+// A 50 MiB value through every protocol and every member that allows it.
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { after, before, test } from "node:test";

@@ -115,7 +115,7 @@ test("locks and elections are answered as by a real etcd", { skip }, async () =>
   assert.deepEqual(got, wanted);
 });
 
-test("trap: a lock is not given to one whose lease has expired (#11456)", async () => {
+test("trap: a lock is not granted to a waiter whose lease has expired (#11456)", async () => {
   await using subject = await Server.start({ members: 1 });
   const client = new WireClient(subject.endpoints[0] ?? "");
   for (const ID of [1, 2]) await ask(client, grant, { ID, TTL: 500 });

@@ -39,7 +39,7 @@ function upgrade(url: string, headers: Record<string, string>): Promise<number> 
   });
 }
 
-test("a voter with another log is known although nobody remembers the first in memory", async () => {
+test("a voter with a replaced log is detected from the stored log ID", async () => {
   await using cluster = await MemberProcesses.unstarted(3);
   const seeds = cluster.names.map((name, i) => ({ name, peerUrls: [cluster.peerUrl(i)] }));
   const { clusterId, members } = seedMembers(seeds, token);

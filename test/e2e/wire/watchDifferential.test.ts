@@ -1,4 +1,4 @@
-// Quorlet and a real etcd get the same writes, compactions and watches; every watcher must be told the same.
+// Quorlet and etcd must deliver the same watch events for the same writes and compactions.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";

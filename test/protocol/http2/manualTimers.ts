@@ -1,4 +1,4 @@
-// Time for tests: stands still until told to move.
+// Timers that tests advance manually.
 import type { Timers } from "../../../src/protocol/http2/timers.ts";
 
 interface Alarm {

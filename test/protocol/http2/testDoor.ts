@@ -1,4 +1,4 @@
-// A door on a free port with methods that show what a peer can do to it.
+// An HTTP/2 server on a free port, with methods for protocol tests.
 import type { TestContext } from "node:test";
 import { EtcdError, StatusCode } from "../../../src/base/errors.ts";
 import type {

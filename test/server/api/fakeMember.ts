@@ -1,4 +1,4 @@
-// A member that does what a test tells it, and calls that keep what they are answered.
+// A scripted member, and calls that record their responses.
 
 import { LogIndex, MemberId, Revision, Term } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";

@@ -1,4 +1,4 @@
-// The KV methods over a fake member: who is asked, with which bytes, and what the caller is told.
+// The KV handlers on a fake member: routing, proposed bytes and responses.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noLease, Revision, Term } from "../../../src/base/brand.ts";

@@ -150,7 +150,7 @@ test("an error is the last message, and a call with one answer ends behind it", 
   assert.equal(Buffer.from(answer.kvs[99]?.value ?? "", "base64").length, 100_000);
 });
 
-test("pages of other sites, strange hosts and other paths get no socket", async (t) => {
+test("upgrades with an unknown origin, host or path are rejected", async (t) => {
   const access = { cors: ["https://a.example"], hostWhitelist: ["127.0.0.1"] };
   const { url, streams } = await openDoor(t, { access });
   const rows = [

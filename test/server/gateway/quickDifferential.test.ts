@@ -202,7 +202,7 @@ const odd: Readonly<Record<string, string>> = {
   "a body that never comes": post("", "Host: a\r\nContent-Length: 2000\r\n"),
 };
 
-test("what could be smuggled is understood as Node understands it", async (t) => {
+test("request smuggling attempts are parsed as Node parses them", async (t) => {
   const doors = await openDoors(t);
   const rows = Object.entries(odd);
   for (let i = 0; i < rows.length; i += atOnce) {

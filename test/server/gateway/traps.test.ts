@@ -1,4 +1,4 @@
-// Known traps of JSON and HTTP doors, a named test each: the right error, soon, and the door serves on.
+// Known pitfalls of JSON and HTTP servers: each gets a prompt error, and the server keeps running.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { findMethod } from "../../../src/protocol/proto/descriptors.ts";
@@ -149,7 +149,7 @@ test("a million keys are read in one pass or refused by their size", async (t) =
   assert.ok(process.cpuUsage(before).user < 30e6);
 });
 
-test("nesting and strings without end cost what they are long", async (t) => {
+test("deep nesting and unterminated strings have linear cost", async (t) => {
   const { post } = await openDoor(t);
   for (const body of [
     `{"deep":${"[".repeat(1_000_000)}`,
@@ -182,7 +182,7 @@ test("CVE-2018-1099: a Host that is not on the list is refused by either reader"
   assert.match(await ask("/v3/kv/range", "good.example:2379"), /^HTTP\/1.1 200 .*HTTP\/1.1 200 /s);
 });
 
-test("CVE-2018-1098: a page of a foreign origin gets no leave to read an answer", async (t) => {
+test("CVE-2018-1098: a page from another origin may not read responses", async (t) => {
   const { port } = await openDoor(t, { cors: ["http://good.example"], hostWhitelist: ["*"] });
   const ask = async (method: string, origin: string): Promise<string> => {
     const raw = new Raw(port);

@@ -1,4 +1,4 @@
-// The file of the access log: nobody waits for it, and what is missing is counted.
+// Writing the access log never blocks, and dropped lines are counted.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import {

@@ -1,4 +1,4 @@
-// Changes of membership are told once each, and lines for people are readable.
+// Each membership change is logged once, and console lines are readable.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";

@@ -1,4 +1,4 @@
-// What the page's calls tell, and what they keep from a user.
+// The dashboard's methods, and how permissions filter their responses.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";

@@ -1,4 +1,4 @@
-// A long message of a stream passes each door in parts, and later messages stay behind it.
+// Each protocol sends a large stream message in parts and preserves the message order.
 import assert from "node:assert/strict";
 import { on, once } from "node:events";
 import { type TestContext, test } from "node:test";

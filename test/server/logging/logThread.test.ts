@@ -1,4 +1,4 @@
-// A log whose target takes nothing holds nobody up, and says later what it lost.
+// A blocked log output does not block the server, and dropped lines are reported later.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-// Whom certificates let in: the same callers knock at a clients' and at a peers' door with the same files.
+// Client and peer listeners accept and reject the same certificates.
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { copyFileSync, readFileSync, rmSync, utimesSync } from "node:fs";

@@ -146,7 +146,7 @@ test("without TLS nothing is understood on a TLS address", { skip }, async (t) =
   assert.doesNotMatch(got, /HTTP/);
 });
 
-test("clients without a good certificate are kept out, on every address", { skip }, async (t) => {
+test("clients without a valid certificate are rejected on every address", { skip }, async (t) => {
   using folder = new CertificateFolder();
   using stranger = new CertificateFolder();
   const server = folder.issue("server");

@@ -1,4 +1,4 @@
-// Peer TLS: links between members that show certificates, and whoever has none, a bad one or another's.
+// Peer TLS with valid, missing, invalid and mismatched certificates.
 import assert from "node:assert/strict";
 import { copyFileSync, utimesSync } from "node:fs";
 import { request } from "node:https";
@@ -103,7 +103,7 @@ test("members with certificates of one issuer talk", { skip }, async (t) => {
   await assert.rejects(askForMembers(url, undefined), "but not without a certificate");
 });
 
-test("bad peer: without, or with a wrong certificate it is kept out", { skip }, async (t) => {
+test("bad peer: a missing or untrusted client certificate is rejected", { skip }, async (t) => {
   using folder = new CertificateFolder();
   using foreign = new CertificateFolder();
   const trustedCaFile = folder.ca.cert;
@@ -173,7 +173,7 @@ test("the name or host that callers must have lets them in", { skip }, async (t)
   }
 });
 
-test("bad peer: one that is called and shows a wrong certificate gets no frame", {
+test("bad peer: a server with an untrusted certificate receives no frame", {
   skip,
 }, async (t) => {
   using folder = new CertificateFolder();

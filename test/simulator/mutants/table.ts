@@ -1,4 +1,4 @@
-// All mutants as a table, several hunted at a time, told in the order of the list.
+// Runs mutants in parallel and prints the results as a table, in list order.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../../support/paths.ts";

@@ -1,4 +1,4 @@
-// Bugs of what watchers are told.
+// Defects in the delivery of watch events.
 import type { Mutant } from "./mutant.ts";
 
 const compaction = "compaction racing with watch, tombstones, hash";

@@ -1,4 +1,4 @@
-// Ranges that are read in steps: what they tell is what one read at their revision tells.
+// A range that is read in steps equals a single read at the same revision.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errCompacted, errFutureRevision } from "../../../src/base/errors.ts";

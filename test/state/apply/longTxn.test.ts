@@ -1,4 +1,4 @@
-// Txns of reads that are done in steps: guards and ranges see one revision, and tell what one look would.
+// A read-only txn that runs in steps sees one revision and equals a single read.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { emptyBytes } from "../../../src/base/bytes.ts";

@@ -1,4 +1,4 @@
-// What is told of slow commands (test/member/slow.test.ts has the usual ones).
+// Log fields of slow commands. The common cases are in test/member/slow.test.ts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Revision } from "../../../src/base/brand.ts";

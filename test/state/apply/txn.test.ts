@@ -1,4 +1,4 @@
-// Txn, rule by rule (docs/semantics.md, Txn).
+// Txn, rule by rule (src/docs/reference/semantics.md, Txn).
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";

@@ -1,4 +1,4 @@
-// HashKV (docs/semantics.md, Hash): equal on members with equal history and floor, whatever was flushed.
+// HashKV (src/docs/reference/semantics.md, Hash): equal on members with equal history and floor, whatever was flushed.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errCompacted, errFutureRevision } from "../../../src/base/errors.ts";
@@ -44,7 +44,7 @@ test("members agree, flushed or not, cached or not, restarted or not, in steps o
   }
 });
 
-test("with the same floor it does not matter how far the sweep has come", () => {
+test("the hash does not depend on the progress of a compaction", () => {
   for (const floor of [10, 23, 30, 44]) {
     const unswept = fill(new StoreHarness());
     unswept.store.compact(floor);

@@ -1,4 +1,4 @@
-// Range, rule by rule (docs/semantics.md, Range).
+// Range, rule by rule (src/docs/reference/semantics.md, Range).
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errCompacted, errFutureRevision } from "../../../src/base/errors.ts";

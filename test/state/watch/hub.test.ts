@@ -123,7 +123,7 @@ test("filters and previous pairs", () => {
   assert.equal(sink.record(4).messages.length, 0, "an empty message is not sent");
 });
 
-test("what is compacted is cancelled with the floor, what is not is complete (#17780, #18089)", () => {
+test("a watch is either complete or cancelled with the compacted revision (#17780, #18089)", () => {
   const harness = new WatchHarness();
   for (let i = 0; i < 20; i++) harness.put("a", String(i));
   harness.compact(10);

@@ -1,4 +1,4 @@
-// One suite for every store home: LMDB on real files by each package that binds it, and memory.
+// One suite for every store backend: both LMDB bindings, and memory.
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";

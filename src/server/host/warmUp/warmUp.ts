@@ -1,5 +1,5 @@
 // Has V8 compile the paths of puts and gets while a new member waits for its first client, by
-// sending requests to a scratch cluster (docs/decisions/0022-warming-up.md).
+// sending requests to a scratch cluster (src/docs/internals/runtime.md).
 import { setTimeout as delay } from "node:timers/promises";
 import type { MemberHost } from "../memberHost.ts";
 import { ScratchCluster } from "./scratchCluster.ts";

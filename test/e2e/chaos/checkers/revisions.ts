@@ -1,5 +1,5 @@
-// Every answer tells the truth about the state at the revision of its header, every write happens once,
-// and revisions respect real time: the simulator's "answers" and "writes", judged from outside.
+// Checks that responses match the state at their revision, that each write is applied once, and
+// that revisions respect real time.
 //
 // When a round is over, the state as of each of its revisions is read back from the members. Revisions
 // order all writes; a read's header names the state that it saw. An answer must fit the state at its

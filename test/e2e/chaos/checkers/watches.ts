@@ -1,6 +1,5 @@
-// A watcher was told of every change of its keys once, in order of revisions, whatever happened to the
-// members that told it; those of one revision together (the watcher itself refuses a revision that comes
-// in two messages).
+// Checks that a watcher received each change once, in revision order. The watcher itself rejects a
+// revision that is split across messages.
 import { Violation } from "../../../../src/simulator/violation.ts";
 import { describePair, isSamePair, type SeenPair } from "../call.ts";
 import type { Past } from "../probe.ts";
