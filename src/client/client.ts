@@ -87,7 +87,7 @@ import { type RevertOptions, type RevertResult, revertRange } from "./revert.ts"
 import { type ScanOptions, scanRange } from "./scan.ts";
 import { compare, Txn } from "./txn.ts";
 import { ask } from "./unaryCall.ts";
-import { warnUnknownOptions } from "./unknownOptions.ts";
+import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
 import { WatchPool } from "./watchPool.ts";
 
@@ -169,7 +169,7 @@ export class Client implements KeyStore {
    * await client.put("port", "8080");
    */
   async put(key: Bytes, value: Bytes, options: PutOptions & CallOptions = {}): Promise<PutResult> {
-    warnUnknownOptions("client.put", options, putOptions);
+    checkWriteOptions("client.put", options, putOptions);
     const request = encodePutRequest(
       this.#writer,
       this.#scope.put(putRequest({ key, value }, options)),
@@ -186,7 +186,7 @@ export class Client implements KeyStore {
    * const { deleted } = await client.delete({ prefix: "tmp/" });
    */
   async delete(range: KeyRange, options: DeleteOptions & CallOptions = {}): Promise<DeleteResult> {
-    warnUnknownOptions("client.delete", options, deleteOptions);
+    checkWriteOptions("client.delete", options, deleteOptions);
     const request = encodeDeleteRangeRequest(
       this.#writer,
       this.#scope.keys(deleteRequest(range, options)),
@@ -229,7 +229,7 @@ export class Client implements KeyStore {
     value: Bytes,
     options: { readonly revision: number } & PutOptions & CallOptions,
   ): Promise<PutResult | undefined> {
-    warnUnknownOptions("client.update", options, updateOptions);
+    checkWriteOptions("client.update", options, updateOptions);
     const unchanged = compare(key).modRevision(
       "=",
       requiredInteger("options.revision", options?.revision),
@@ -293,8 +293,8 @@ export class Client implements KeyStore {
    * @example
    * await client.revert({ prefix: "config/" }, { revision: 42 });
    */
-  revert(range: KeyRange, options: RevertOptions): Promise<RevertResult> {
-    warnUnknownOptions("client.revert", options, revertOptions);
+  async revert(range: KeyRange, options: RevertOptions): Promise<RevertResult> {
+    checkWriteOptions("client.revert", options, revertOptions);
     return revertRange(this, range, options);
   }
 
@@ -321,7 +321,7 @@ export class Client implements KeyStore {
     revision: number,
     options: { readonly physical?: boolean } & CallOptions = {},
   ): Promise<Header> {
-    warnUnknownOptions("client.compact", options, compactOptions);
+    checkWriteOptions("client.compact", options, compactOptions);
     const request: CompactionRequest = {
       revision: requiredInteger("revision", revision),
       physical: options.physical ?? false,
@@ -381,7 +381,7 @@ export class Client implements KeyStore {
    * await client.revokeLease(id);
    */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
-    warnUnknownOptions("client.revokeLease", options, callOptions);
+    checkWriteOptions("client.revokeLease", options, callOptions);
     return this.#leases.revokeId(leaseIdOf(id), options);
   }
 

@@ -31,7 +31,7 @@ import {
   toBytes,
 } from "./requests.ts";
 import type { TxnResult } from "./results.ts";
-import { warnUnknownOptions } from "./unknownOptions.ts";
+import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 
 const results = {
   "=": CompareResult.equal,
@@ -87,11 +87,11 @@ export const op = {
     return { kind: "range", request: rangeRequest(range, options) };
   },
   put: (key: Bytes, value: Bytes, options: PutOptions = {}): RequestOp => {
-    warnUnknownOptions("op.put", options, putOpOptions);
+    checkWriteOptions("op.put", options, putOpOptions);
     return { kind: "put", request: putRequest({ key, value }, options) };
   },
   delete: (range: KeyRange, options: DeleteOptions = {}): RequestOp => {
-    warnUnknownOptions("op.delete", options, deleteOpOptions);
+    checkWriteOptions("op.delete", options, deleteOpOptions);
     return { kind: "deleteRange", request: deleteRequest(range, options) };
   },
   txn: (inner: Txn): RequestOp => {
@@ -150,7 +150,7 @@ export class Txn {
 
   /** Sends the transaction. `succeeded` in the result says which branch was executed. */
   commit(options: CallOptions = {}): Promise<TxnResult> {
-    warnUnknownOptions("txn.commit", options, callOptions);
+    checkWriteOptions("txn.commit", options, callOptions);
     return this.#commit(this.request, options);
   }
 }

@@ -1,4 +1,4 @@
-// Warns about unknown options. They are not errors, because existing programs may pass them.
+// Reports unknown options. Most cause only a warning, because existing programs may pass them.
 import { editsBetween } from "../base/editDistance.ts";
 import { describe } from "./numbers.ts";
 
@@ -70,6 +70,34 @@ export function warnUnknownOptions(
     }
   }
 }
+
+/** Options that prevent a write from changing data. */
+const safetyOptions = ["dryRun", "ignoreValue", "ignoreLease"];
+
+/**
+ * Checks the options of a method that overwrites or deletes data.
+ * @throws {TypeError} if a safety option is enabled but misspelled, or a dry run is not supported.
+ */
+export function checkWriteOptions(method: string, options: unknown, table: OptionTable): void {
+  if (typeof options !== "object" || options === null) return;
+  let hasUnknown = false;
+  for (const name of Object.keys(options)) {
+    if (Object.hasOwn(table, name)) continue;
+    hasUnknown = true;
+    if (!Reflect.get(options, name)) continue;
+    const intended = safetyOptions.find((valid) => isNearMiss(normalized(name), normalized(valid)));
+    const problem = `${method}: unknown option ${describe(name)}`;
+    if (intended !== undefined && intended in table)
+      throw new TypeError(`${problem}; did you mean "${intended}"?`);
+    if (intended === "dryRun") throw new TypeError(`${problem}; this method has no dry run`);
+  }
+  if (hasUnknown) warnUnknownOptions(method, options, table);
+}
+
+const isNearMiss = (given: string, valid: string): boolean =>
+  editsBetween(given, valid, 3) < 3 ||
+  given.includes(valid) ||
+  (given.length > 2 && valid.startsWith(given));
 
 function hint(name: string, table: OptionTable, path: string): string {
   const names = Object.keys(table);

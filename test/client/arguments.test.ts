@@ -82,6 +82,23 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
     () => testCluster(t, { users: { ann: { password: "p", write: [missing] } } }),
   ])
     await assert.rejects(async () => call(), /^TypeError: .*received/, String(call));
+  for (const name of ["dryrun", "dry_run", "dry-run", "dyrRun", "isDryRun", "dry"])
+    await assert.rejects(
+      root.revert("k", { revision: 1, [name]: true }),
+      /^TypeError: .*did you mean "dryRun"/,
+    );
+  await assert.rejects(root.put("k", "", untyped({ ignore_value: true })), /"ignoreValue"/);
+  const dryRun = untyped({ dryRun: true });
+  for (const call of [
+    () => root.delete("k", dryRun),
+    () => root.compact(1, dryRun),
+    () => root.revokeLease(1n, dryRun),
+    () => root.txn().commit(dryRun),
+    () => op.delete("k", dryRun),
+  ])
+    await assert.rejects(async () => call(), /^TypeError: .*has no dry run/);
+  t.mock.method(process, "emitWarning", () => {});
+  assert.deepEqual(op.put("k", "v", untyped({ dryRun: false, value: "v" })), op.put("k", "v"));
   assert.throws(() => root.watch("k", { filters: [untyped("nodelete")] }), /noDelete/);
   assert.deepEqual(rangeOf(untyped({ prefix: "a", from: undefined })), rangeOf({ prefix: "a" }));
 });
