@@ -1,5 +1,5 @@
 // JSON Web Tokens (RFC 7519) with etcd's claims, signed with a key that all members share.
-import { constants, createPrivateKey, createPublicKey, verify } from "node:crypto";
+import { constants, createPrivateKey, createPublicKey, sign, verify } from "node:crypto";
 import { errAuthUnsigned } from "../../base/errors.ts";
 import type { JwtMethod } from "../../base/jwtMethods.ts";
 import type { Caller } from "../../state/auth/access.ts";
@@ -44,8 +44,14 @@ export class JwtTokens implements Tokens {
     const { method: algorithm } = options;
     const { signing, verifying } = keysOf(options);
     this.#options = options;
-    this.#sign = signing && loadJwt().createSigner({ key: signing, algorithm, noTimestamp: true });
-    this.#verify = verifierOf(algorithm, verifying);
+    if (hasNonstandardCurve(algorithm, verifying)) {
+      this.#sign = signing && anyCurveSigner(algorithm, signing);
+      this.#verify = lenientVerifier(algorithm, verifying);
+    } else {
+      this.#sign =
+        signing && loadJwt().createSigner({ key: signing, algorithm, noTimestamp: true });
+      this.#verify = verifierOf(algorithm, verifying);
+    }
     // Detect mismatched keys now, not at the first login.
     if (this.#sign !== undefined && this.#verify(this.#sign({})) === undefined) {
       throw new Error("pub-key does not match priv-key");
@@ -111,14 +117,14 @@ function keysOf({ method, privateKey, publicKey }: JwtOptions): {
 
 /** The verifier ignores `nbf` and `exp`, since these are checked at each use of a cached token. */
 function verifierOf(method: JwtMethod, key: Buffer): (token: string) => Claims | undefined {
-  const { createDecoder, createVerifier, TokenError } = loadJwt();
+  const { createVerifier, TokenError } = loadJwt();
   const verifyStrictly = createVerifier({
     key,
     algorithms: [method],
     ignoreExpiration: true,
     ignoreNotBefore: true,
   });
-  const decode = createDecoder({ complete: true });
+  const verifyLeniently = lenientVerifier(method, key);
   return (token) => {
     try {
       return verifyStrictly(token);
@@ -127,19 +133,51 @@ function verifierOf(method: JwtMethod, key: Buffer): (token: string) => Claims |
         error instanceof TokenError && error.code === TokenError.codes.invalidSignature;
       if (!isMismatch || !method.startsWith("PS")) return undefined;
       // Older members sign with a longer salt than RFC 7518 allows. Like etcd, accept any length.
+      return verifyLeniently(token);
+    }
+  };
+}
+
+const standardCurves: Partial<Record<JwtMethod, string>> = {
+  ES256: "prime256v1",
+  ES384: "secp384r1",
+  ES512: "secp521r1",
+};
+
+/** RFC 7518 and fast-jwt tie each ES method to one curve, but release 0.2.0 works with any. */
+const hasNonstandardCurve = (method: JwtMethod, key: Buffer): boolean =>
+  method in standardCurves &&
+  createPublicKey(key).asymmetricKeyDetails?.namedCurve !== standardCurves[method];
+
+const digestOf = (method: JwtMethod): string => `sha${method.slice(2)}`;
+const ecdsa = { dsaEncoding: "ieee-p1363" } as const;
+const pss = {
+  padding: constants.RSA_PKCS1_PSS_PADDING,
+  saltLength: constants.RSA_PSS_SALTLEN_AUTO,
+};
+
+function anyCurveSigner(method: JwtMethod, key: Buffer): (claims: Claims) => string {
+  return (claims) => {
+    const input = [{ alg: method, typ: "JWT" }, claims]
+      .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+      .join(".");
+    const signature = sign(digestOf(method), Buffer.from(input), { key, ...ecdsa });
+    return `${input}.${signature.toString("base64url")}`;
+  };
+}
+
+/** Verifies PS signatures with any salt length, and ES signatures on any curve. */
+function lenientVerifier(method: JwtMethod, key: Buffer): (token: string) => Claims | undefined {
+  const decode = loadJwt().createDecoder({ complete: true });
+  const options = { key, ...(method.startsWith("PS") ? pss : ecdsa) };
+  return (token) => {
+    try {
       const { header, input, signature, payload } = decode(token);
-      const pss = {
-        key,
-        padding: constants.RSA_PKCS1_PSS_PADDING,
-        saltLength: constants.RSA_PSS_SALTLEN_AUTO,
-      };
-      const isSigned = verify(
-        `sha${method.slice(2)}`,
-        Buffer.from(input),
-        pss,
-        Buffer.from(signature, "base64url"),
-      );
-      return isSigned && header.crit === undefined ? payload : undefined;
+      if (header.alg !== method || header.crit !== undefined) return undefined;
+      const bytes = Buffer.from(signature, "base64url");
+      return verify(digestOf(method), Buffer.from(input), options, bytes) ? payload : undefined;
+    } catch {
+      return undefined;
     }
   };
 }

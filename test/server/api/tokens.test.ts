@@ -98,6 +98,27 @@ test("PS256 signs with the salt length of RFC 7518, and accepts that of release 
   assert.deepEqual(tokens.callerOf(external(claims, "PS256", { padding, saltLength })), root);
 });
 
+test("ES methods sign and verify on any curve, as in release 0.2.0", () => {
+  for (const namedCurve of ["P-256", "P-384", "P-521", "secp256k1"]) {
+    const key = generateKeyPairSync("ec", { namedCurve }).privateKey;
+    const options = { key, dsaEncoding: "ieee-p1363" } as const;
+    for (const bits of [256, 384, 512] as const) {
+      const tokens = new JwtTokens({ method: `ES${bits}`, privateKey: pem(key), ttlSec: 60 });
+      const token = issue(tokens);
+      const [header, payload, signature = ""] = token.split(".");
+      const input = `${header}.${payload}`;
+      assert.ok(
+        verify(`sha${bits}`, Buffer.from(input), options, Buffer.from(signature, "base64url")),
+      );
+      assert.deepEqual(tokens.callerOf(token), root);
+      const otherAlgorithm = external(claims, "none", options);
+      const altered = `${header}.${otherAlgorithm.split(".")[1]}.${signature}`;
+      for (const bad of [otherAlgorithm, altered, `${input}.`, `${input}.AA`, ".."])
+        assert.equal(tokens.callerOf(bad), undefined, `${namedCurve} ${bad}`);
+    }
+  }
+});
+
 test("a simple token stays valid for a full TTL after each use", () => {
   const member = new FakeMember();
   const request = { name: "root", password: "", passwordHash: "", hasNoPassword: false };
