@@ -21,6 +21,7 @@ import { encodeLeaseGrantRequest, encodeLeaseIdRequest } from "../../protocol/pr
 import type { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
+import { memberItself } from "../../state/auth/access.ts";
 import { checkDeleteRange, checkSize } from "./validate.ts";
 
 /** TTL of the lease that is granted if a call has none, as in etcd. Nobody renews it. */
@@ -51,6 +52,15 @@ export class QueueCommands {
     this.#member = member;
     this.#writer = writer;
     this.#requestBytesMax = requestBytesMax;
+  }
+
+  /**
+   * The same commands without permission checks, to remove what a failed call has written. Its
+   * caller may have lost access while waiting, and an abandoned key would block the queue.
+   */
+  forCleanup(): QueueCommands {
+    const limits = { ...defaultRequestLimits, requestBytesMax: this.#requestBytesMax };
+    return new QueueCommands(this.#member.as(memberItself), this.#writer, limits);
   }
 
   grant(completion: CommandCompletion<"leaseGrant">): void {

@@ -437,12 +437,12 @@ class Waiter {
     const { commands } = this.#queue;
     const lease = this.#lease;
     if (this.#spec.lease === noLease) {
-      if (lease !== noLease) this.#queue.insist((done) => commands.revoke(lease, done));
+      if (lease !== noLease) this.#queue.insist((done) => commands.forCleanup().revoke(lease, done));
     } else if (this.#place !== undefined) this.#stepOut(this.#place);
   }
 
   #stepOut(place: QueuePlace): void {
-    this.#queue.insist((done) => this.#queue.commands.stepOut(place, done));
+    this.#queue.insist((done) => this.#queue.commands.forCleanup().stepOut(place, done));
   }
 }
 

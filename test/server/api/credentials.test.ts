@@ -6,7 +6,7 @@ import { methodDescriptors } from "../../../src/protocol/proto/descriptors.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { serveMember } from "../../support/servedMember.ts";
 import { makeUsers, textOf, User } from "../../support/user.ts";
-import { type WireAnswer, WireClient } from "../../support/wireClient.ts";
+import { type WireAnswer, WireClient, type WireStream } from "../../support/wireClient.ts";
 
 const key = Buffer.from("a");
 /** Enough to make a valid request of any type. */
@@ -18,6 +18,23 @@ const watchReason = (response: WireAnswer): string =>
     : textOf(response);
 const auth = (user: User, method: string, request: object): Promise<string> =>
   user.ask(`Auth/${method}`, `Auth${method}Request`, request);
+
+/** Queues a user behind a holder. Returns the pending call and a watch of the queue. */
+async function waitForLock(
+  client: WireClient,
+  name: string,
+  user: string,
+  lease: number,
+): Promise<{ events: WireStream; result: Promise<WireAnswer> }> {
+  const root = await new User(client).logIn("root");
+  assert.equal(await root.put(`${name}/holder`), "ok");
+  const events = root.watch(`${name}/`, `${name}0`);
+  await events.next();
+  const request = encodeMessage("LockRequest", { name: Buffer.from(name), lease });
+  const result = client.call("/v3lockpb.Lock/Lock", request, { token: await root.token(user) });
+  await events.next();
+  return { events, result };
+}
 
 for (const [kind, options, rejected] of [
   ["simple", "", /invalid auth token/],
@@ -55,6 +72,37 @@ for (const [kind, options, rejected] of [
       }
     });
 
+    await t.test("a lock waiter that loses its access leaves the queue", async () => {
+      assert.equal(await auth(root, "UserGrantRole", { user: "bob", role: "root" }), "ok");
+      const setPassword = () => auth(root, "UserChangePassword", { name: "bob", password: "bob" });
+      await setPassword();
+      await root.answer("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 7, TTL: 600 });
+      for (const lease of [7, 0]) {
+        const { events, result } = await waitForLock(client, `l${lease}`, "bob", lease);
+        await setPassword();
+        assert.match(textOf(await result), rejected);
+        await events.next();
+        events.cancel();
+        const range = { key: Buffer.from(`l${lease}/`), range_end: Buffer.from(`l${lease}0`) };
+        const { count } = await (await anonymous.logIn("root")).answer(
+          "KV/Range",
+          "RangeRequest",
+          range,
+        );
+        assert.equal(Number(count), 1);
+      }
+    });
+
+    await t.test("a lock waiter gets a response after an unrelated change of roles", async () => {
+      const { events, result } = await waitForLock(client, "m", "root", 0);
+      events.cancel();
+      assert.equal(await auth(root, "RoleAdd", { name: "other" }), "ok");
+      await (await anonymous.logIn("root")).answer("KV/DeleteRange", "DeleteRangeRequest", {
+        key: Buffer.from("m/holder"),
+      });
+      assert.match(textOf(await result), kind === "jwt" ? rejected : /^ok$/);
+    });
+
     assert.equal(await auth(root, "UserChangePassword", { name: "root", password: "root" }), "ok");
     assert.equal(await (await anonymous.logIn("root")).put("a"), "ok");
 
@@ -78,6 +126,15 @@ for (const [kind, options, rejected] of [
         const text = path.endsWith("/Watch") ? watchReason(response) : textOf(response);
         assert.match(text, rejected, `${path}: ${text}`);
       }
+    });
+
+    await t.test("after a restart, only the new token is valid", async (t) => {
+      const newToken = await anonymous.token("root");
+      await member.restart();
+      const restarted = new WireClient(member.endpoint);
+      t.after(() => restarted.close());
+      assert.match(await auth(new User(restarted, token), "UserList", {}), rejected);
+      assert.equal(await auth(new User(restarted, newToken), "UserList", {}), "ok");
     });
   });
 }
