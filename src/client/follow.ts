@@ -4,7 +4,7 @@
 import { isCompacted } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { CallOptions } from "./connection/channel.ts";
-import { untilAnswered } from "./connection/retry.ts";
+import { retryTransient } from "./connection/retry.ts";
 import { describe } from "./numbers.ts";
 import { type KeyRange, type RangeOptions, rangeOf } from "./requests.ts";
 import type { KeyValue, RangeResult } from "./results.ts";
@@ -48,7 +48,7 @@ export async function* pagesOf(
   let from = key;
   for (;;) {
     const asked = { ...options, limit: size, ...(revision !== undefined && { revision }) };
-    const page = await untilAnswered(
+    const page = await retryTransient(
       () => store.getAll({ key: from, rangeEnd }, asked),
       options.signal,
     );

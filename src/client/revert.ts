@@ -7,7 +7,7 @@ import { CallError } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { TimeToLive } from "./concurrency/lease.ts";
 import type { CallOptions } from "./connection/channel.ts";
-import { untilAnswered } from "./connection/retry.ts";
+import { retryTransient } from "./connection/retry.ts";
 import { boundOf, requiredInteger } from "./numbers.ts";
 import type { KeyRange } from "./requests.ts";
 import { KeyValue, type TxnOpResult, type TxnResult } from "./results.ts";
@@ -246,7 +246,7 @@ async function write(part: readonly Step[], writing: Writing): Promise<void> {
         unchanged.push(step);
         continue;
       }
-      const pair = await untilAnswered(() => store.get(step.key, read), read.signal);
+      const pair = await retryTransient(() => store.get(step.key, read), read.signal);
       // An attempt whose response was lost may have written it.
       report(isDone(step, pair) ? changeOf(step) : { kind: "kept", key: step.key, pair });
     }
@@ -272,7 +272,7 @@ async function commit(
     )
     .else(...steps.map(({ key }) => op.get(key, { keysOnly: true })));
   try {
-    return await untilAnswered(() => txn.commit(read), read.signal);
+    return await retryTransient(() => txn.commit(read), read.signal);
   } catch (error) {
     if (error instanceof EtcdError && error.message === errLeaseNotFound.message) return undefined;
     throw error;
@@ -316,7 +316,7 @@ class LeaseFinder {
     const { lease } = pair;
     const known = this.#found.get(lease);
     if (known !== undefined) return known;
-    const { ttl } = await untilAnswered(
+    const { ttl } = await retryTransient(
       () => this.#store.timeToLive(lease, this.#read),
       this.#read.signal,
     );

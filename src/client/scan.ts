@@ -7,7 +7,7 @@ import { Reader } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { Channel } from "./connection/channel.ts";
-import { Backoff, isTransient, pause, untilAnswered } from "./connection/retry.ts";
+import { Backoff, isTransient, pause, retryTransient } from "./connection/retry.ts";
 import { pagesOf } from "./follow.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { messagesOf } from "./messages.ts";
@@ -35,7 +35,7 @@ export async function* scanRange(
 ): AsyncGenerator<KeyValue, void> {
   const { signal } = options;
   const { rangeEnd, key } = rangeOf(range);
-  const first = await untilAnswered(
+  const first = await retryTransient(
     () => parts.store.getAll({ key, rangeEnd }, { ...options, limit: firstPageSize }),
     signal,
   );

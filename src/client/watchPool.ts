@@ -16,7 +16,7 @@ import { Writer } from "../protocol/proto/writer.ts";
 import { clientClosed } from "./callError.ts";
 import { isLoggedOut } from "./connection/authChannel.ts";
 import type { Channel, ClientStream } from "./connection/channel.ts";
-import { Backoff, errStreamEnded, isTransient, untilAnswered } from "./connection/retry.ts";
+import { Backoff, errStreamEnded, isTransient, retryTransient } from "./connection/retry.ts";
 import type { KeyScope } from "./keyScope.ts";
 import type { KeyRange } from "./requests.ts";
 import { rangeRequest } from "./requests.ts";
@@ -77,7 +77,7 @@ export class WatchPool implements WatchHost {
     const info = { path: "/etcdserverpb.KV/Range", name: "watch", keys: key };
     const request = rangeRequest(key, { revision, countOnly: true });
     try {
-      await untilAnswered(
+      await retryTransient(
         () => ask(this.#channel, info, encodeRangeRequest(this.#writer, request)),
         undefined,
       );

@@ -9,7 +9,7 @@ import { Client } from "../client/client.ts";
 import { asUser } from "../client/connection/authChannel.ts";
 import type { BatchChannel } from "../client/connection/batchChannel.ts";
 import type { Channel, ClientOptions } from "../client/connection/channel.ts";
-import { untilAnswered } from "../client/connection/retry.ts";
+import { retryTransient } from "../client/connection/retry.ts";
 import { describe } from "../client/numbers.ts";
 import { clientOptions } from "../client/options.ts";
 import { warnUnknownOptions } from "../client/unknownOptions.ts";
@@ -460,7 +460,7 @@ export class Cluster implements AsyncDisposable {
     const reading = new AbortController();
     const { signal } = reading;
     let isAnswered = false;
-    const read = untilAnswered(() => client.memberList({ signal }), signal).finally(() => {
+    const read = retryTransient(() => client.memberList({ signal }), signal).finally(() => {
       isAnswered = true;
       this.#waiters.wake();
     });

@@ -5,7 +5,7 @@ import { StartError } from "../base/startError.ts";
 import { isCompacted } from "../client/callError.ts";
 import type { Client } from "../client/client.ts";
 import { connect } from "../client/connect.ts";
-import { untilAnswered } from "../client/connection/retry.ts";
+import { retryTransient } from "../client/connection/retry.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
 import type { Pair } from "../client/results.ts";
 import { type MemberSeed, memberId } from "./identity.ts";
@@ -66,12 +66,12 @@ async function register(
   const members = { prefix: `${folder}/members/` };
   const ownKey = `${folder}/members/${memberId(self.peerUrls, token).toString(16)}`;
   const size = await sizeOf(registry, `${folder}/_config/size`, signal);
-  const read = () => untilAnswered(() => registry.getAll(members, { signal }), signal);
+  const read = () => retryTransient(() => registry.getAll(members, { signal }), signal);
 
   const before = await read();
   if (isFullWithout(ownKey, { pairs: before.pairs, size })) throw refusal("cluster is full");
   const own = `${self.name}=${self.peerUrls.join(`,${self.name}=`)}`;
-  await untilAnswered(() => registry.put(ownKey, own, { signal }), signal);
+  await retryTransient(() => registry.put(ownKey, own, { signal }), signal);
 
   for (;;) {
     const { pairs, header } = await read();
@@ -110,7 +110,7 @@ function tlsOf({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptio
 }
 
 async function sizeOf(registry: Client, key: string, signal: AbortSignal): Promise<number> {
-  const pair = await untilAnswered(() => registry.get(key, { signal }), signal);
+  const pair = await retryTransient(() => registry.get(key, { signal }), signal);
   if (pair === undefined) throw refusal("size key not found");
   const text = pair.text();
   const size = /^\d{1,9}$/.test(text) ? Number(text) : 0;

@@ -12,14 +12,14 @@ import type { Core } from "./core.ts";
  * 2. It has a committed entry of a later term than the floor's. That term's leader held everything
  *    committed before (leader completeness), and up to that entry the two logs are equal.
  */
-export function isRefilled({ refill, log }: Core): boolean {
+export function isRepaired({ refill, log }: Core): boolean {
   if (refill === undefined) return false;
   return log.commit >= refill.index || (log.term(log.commit) ?? 0) > refill.term;
 }
 
 /** @returns true once, when the log has to be told. */
-export function endRefill(core: Core): boolean {
-  if (!isRefilled(core)) return false;
+export function endRepair(core: Core): boolean {
+  if (!isRepaired(core)) return false;
   core.refill = undefined;
   return true;
 }

@@ -16,7 +16,7 @@ import {
   resign,
   tickLeader,
 } from "./leader.ts";
-import { endRefill, isRefilled } from "./logRepair.ts";
+import { endRepair, isRepaired } from "./logRepair.ts";
 import type { MembershipChange } from "./membership.ts";
 import type { Message } from "./message.ts";
 import type { ProgressState } from "./progress.ts";
@@ -258,7 +258,7 @@ export class RaftNode {
     const { log, leadership, rounds } = core;
     if (!core.outbox.empty || log.hasTail || log.pendingSnapshot !== undefined) return true;
     if (this.#applicableLast() > log.handedOut || this.#hardStateDue()) return true;
-    if (isRefilled(core)) return true;
+    if (isRepaired(core)) return true;
     if (leadership === undefined) return false;
     if (leadership.appendsDue || leadership.heartbeatDue) return true;
     return rounds.hasGathered && log.commit >= leadership.barrierIndex;
@@ -271,7 +271,7 @@ export class RaftNode {
     const core = this.#core;
     if (core.leadership) this.#lead(core.leadership);
     const { entries, snapshot } = core.log.handOver();
-    const refilled = endRefill(core);
+    const refilled = endRepair(core);
     const mustVote = core.term !== this.#saved.term || core.vote !== this.#saved.vote;
     const mustSync = mustVote || refilled || entries.length > 0 || snapshot !== undefined;
     const hardState = this.#takeHardState(mustSync);

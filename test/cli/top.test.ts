@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { samplesOf, Trend } from "../../src/cli/top/samples.ts";
 import { screenLines } from "../../src/cli/top/screen.ts";
 import { Cluster } from "../../src/quorlet.ts";
-import { untilAnswered } from "../support/turns.ts";
+import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 test("top shows a learner, and a member without a quorum", async () => {
@@ -12,7 +12,7 @@ test("top shows a learner, and a member without a quorum", async () => {
   await cluster.addMember({ learner: true });
   const args = ["top", "--count=1", "--command-timeout=1s", `--endpoints=${cluster.endpoints[0]}`];
   const shows = (text: RegExp): Promise<void> =>
-    untilAnswered(
+    retryTransient(
       async () => assert.match((await ownCtl({ tool: "quorlet", args })).stdout, text),
       `${text}`,
     );

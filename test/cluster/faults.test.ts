@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { Cluster } from "../../src/quorlet.ts";
 import { KvClient } from "../support/kvClient.ts";
-import { untilAnswered } from "../support/turns.ts";
+import { retryTransient } from "../support/turns.ts";
 
 /** Short elections, so that a member that hears nobody notices soon. */
 const timing = { tickMs: 20, electionTicks: 10, heartbeatTicks: 1 };
@@ -38,7 +38,7 @@ const handleOf = (cluster: Cluster, wanted: string) =>
   cluster.members.find(({ name }) => name === wanted) ?? assert.fail(`${wanted} is a member`);
 
 /** A member refuses while it knows no leader. */
-const soon = <T>(ask: () => Promise<T> | T): Promise<T> => untilAnswered(ask, "it is answered");
+const soon = <T>(ask: () => Promise<T> | T): Promise<T> => retryTransient(ask, "it is answered");
 
 test("a leader that stands still is replaced, answers nobody, and obeys when it goes on", () =>
   play(async ({ cluster, leader, followers, at }) => {

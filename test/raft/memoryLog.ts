@@ -105,7 +105,7 @@ export class MemoryLog implements LogReader {
     return { hardState, membership: snapshot.membership, refill };
   }
 
-  get durableRefill(): RepairFloor | undefined {
+  get durableRepair(): RepairFloor | undefined {
     return this.#durable.refill;
   }
 

@@ -119,7 +119,7 @@ export class TestMember {
     if (message.kind === "voteReply" && message.granted && !message.pre) {
       const { term, vote } = this.log.durableHardState;
       assert(term > message.term || vote === message.to, "voted before it was durable");
-      assert(this.log.durableRefill === undefined, "voted before it was refilled");
+      assert(this.log.durableRepair === undefined, "voted before it was refilled");
     }
     this.#hooks.send(message);
   }

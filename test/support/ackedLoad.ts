@@ -1,7 +1,7 @@
 // Concurrent writers that record acknowledged writes, and a check that none was lost.
 import assert from "node:assert/strict";
 import { KvClient, type StoredPair } from "./kvClient.ts";
-import { untilAnswered } from "./turns.ts";
+import { retryTransient } from "./turns.ts";
 
 const writers = 24;
 /** Few, so that most writes are overwrites. */
@@ -85,7 +85,7 @@ export class AckedLoad {
   async #verifyRevisions(clients: readonly KvClient[]): Promise<number> {
     // Who was started last may be refilled yet, or know no leader.
     const ask = (client: KvClient): Promise<number> =>
-      untilAnswered(() => client.revision(), `a revision of ${client.endpoint}`);
+      retryTransient(() => client.revision(), `a revision of ${client.endpoint}`);
     const revisions = await Promise.all(clients.map(ask));
     const [revision = 0] = revisions;
     for (const other of revisions) assert.equal(other, revision, "one revision on all members");

@@ -12,7 +12,7 @@ const askAgainMs = 5;
  *
  * @throws what the last question met, when `withinMs` is over: a bound for broken code only.
  */
-export async function untilAnswered<T>(
+export async function retryTransient<T>(
   ask: () => Promise<T> | T,
   what: string,
   withinMs = 60_000,

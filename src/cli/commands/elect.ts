@@ -1,6 +1,6 @@
 // The command elect: takes part in an election and leads until it is stopped, or prints the leader.
 
-import { errStreamEnded, untilAnswered } from "../../client/connection/retry.ts";
+import { errStreamEnded, retryTransient } from "../../client/connection/retry.ts";
 import { messagesOf } from "../../client/messages.ts";
 import { parsed } from "../../client/results.ts";
 import { decodeRangeResponse } from "../../protocol/proto/decodeResponses.ts";
@@ -67,7 +67,7 @@ async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "p
     }
     throw errStreamEnded;
   };
-  await untilAnswered(listen, signal).catch((error: unknown) => {
+  await retryTransient(listen, signal).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });
 }

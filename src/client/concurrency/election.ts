@@ -4,7 +4,7 @@ import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { queuePrefix } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { CallOptions } from "../connection/channel.ts";
-import { untilAnswered } from "../connection/retry.ts";
+import { retryTransient } from "../connection/retry.ts";
 import { callOptions, lockOptions, onlyCallOptions, signalOptions } from "../options.ts";
 import { type Bytes, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
@@ -62,7 +62,7 @@ export class Election {
     const { signal } = given;
     const options = signal && { signal };
     for (;;) {
-      const { pair, revision } = await untilAnswered(() => this.#look(options), signal);
+      const { pair, revision } = await retryTransient(() => this.#look(options), signal);
       try {
         if (pair !== undefined) yield* this.#valuesOf(pair, { from: revision + 1, ...options });
         else await this.#firstCandidate({ from: revision + 1, ...options });
@@ -144,7 +144,7 @@ export class Leadership implements AsyncDisposable {
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
     warnUnknownOptions("leadership.proclaim", options, callOptions);
-    const { succeeded } = await untilAnswered(
+    const { succeeded } = await retryTransient(
       () =>
         this.#client
           .txn()

@@ -15,7 +15,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { clientClosed } from "../callError.ts";
 import type { CallOptions, Channel, ClientStream } from "../connection/channel.ts";
-import { Backoff, errStreamEnded, isTransient, untilAnswered } from "../connection/retry.ts";
+import { Backoff, errStreamEnded, isTransient, retryTransient } from "../connection/retry.ts";
 import { timerMsMax, ttlSecOf } from "../numbers.ts";
 import { quietTimer, timer } from "../platform.ts";
 import { leaseIdOf } from "../requests.ts";
@@ -63,7 +63,7 @@ export class LeaseKeeper implements LeaseHost {
     };
     // Do not repeat a request with a chosen id: if the first response was lost, the second request
     // would fail because the lease exists.
-    const lease = await (id === undefined ? untilAnswered(grant, signal) : grant());
+    const lease = await (id === undefined ? retryTransient(grant, signal) : grant());
     if (this.#channel.closed) throw clientClosed(true);
     this.#leases.set(lease.id, lease);
     this.#arm();
@@ -103,7 +103,7 @@ export class LeaseKeeper implements LeaseHost {
         const stream = this.#channel.stream(keepAlivePath, reader, options);
         stream.send(encodeLeaseIdRequest(this.#writer, { id }));
       });
-    return untilAnswered(renew, signal);
+    return retryTransient(renew, signal);
   }
 
   async list(options: CallOptions): Promise<readonly bigint[]> {
@@ -129,7 +129,7 @@ export class LeaseKeeper implements LeaseHost {
     const revoke = (): Promise<Uint8Array> =>
       ask(this.#channel, info, encodeLeaseIdRequest(this.#writer, { id }), options);
     try {
-      await untilAnswered(revoke, options.signal);
+      await retryTransient(revoke, options.signal);
     } catch (error) {
       const isGone = error instanceof EtcdError && error.code === StatusCode.notFound;
       if (!isGone) throw error;

@@ -2,7 +2,7 @@
 
 import { placeKey } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
-import { pause, untilAnswered } from "../connection/retry.ts";
+import { pause, retryTransient } from "../connection/retry.ts";
 import { describe } from "../numbers.ts";
 import { type Bytes, toBytes } from "../requests.ts";
 import type { KeyStore } from "./keyStore.ts";
@@ -135,7 +135,7 @@ async function leave(
 ): Promise<void> {
   if (lease.lost.aborted) return;
   if (owns) await lease.revoke();
-  else await untilAnswered(() => client.delete(key), undefined);
+  else await retryTransient(() => client.delete(key), undefined);
 }
 
 /**

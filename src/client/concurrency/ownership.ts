@@ -2,7 +2,7 @@
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed } from "../callError.ts";
-import { Backoff, pause, untilAnswered } from "../connection/retry.ts";
+import { Backoff, pause, retryTransient } from "../connection/retry.ts";
 import { quoteKey } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { compare, op } from "../txn.ts";
@@ -61,7 +61,7 @@ export class Ownership implements LeaseDependent {
     if (this.#isDetached || !(this.#ownsLease || this.lease.lost.aborted)) {
       // The condition protects a later acquisition with the same lease, which has the same key.
       const txn = this.#client.txn().if(this.held).then(op.delete(this.key));
-      await untilAnswered(() => txn.commit(), undefined);
+      await retryTransient(() => txn.commit(), undefined);
     }
     if (this.#ownsLease && !this.lease.lost.aborted) await this.lease.revoke();
   }

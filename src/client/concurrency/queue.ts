@@ -3,7 +3,7 @@
 // v3lock and v3election use the same queue.
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import { placeKey, queuePrefix } from "../../base/queueKeys.ts";
-import { untilAnswered } from "../connection/retry.ts";
+import { retryTransient } from "../connection/retry.ts";
 import type { Bytes } from "../requests.ts";
 import { toBytes } from "../requests.ts";
 import type { KeyValue, RangeResult } from "../results.ts";
@@ -31,7 +31,7 @@ export async function enterQueue(
   signal: AbortSignal,
 ): Promise<QueueEntry> {
   const key = placeKey(toBytes(name), lease.id);
-  const response = await untilAnswered(
+  const response = await retryTransient(
     () =>
       client
         .txn()
@@ -69,7 +69,7 @@ export async function awaitFirst(
     await untilDeleted(client, last.key, { from: before.header.revision + 1, signal });
   }
   // The lease may have expired during the wait, which deletes the key.
-  const own = await untilAnswered(
+  const own = await retryTransient(
     () => client.getAll(entry.key, { keysOnly: true, signal }),
     signal,
   );
@@ -103,7 +103,7 @@ function predecessorOf(
     signal,
   } as const;
   const prefix = queuePrefix(toBytes(name));
-  return untilAnswered(() => client.getAll({ prefix }, options), signal);
+  return retryTransient(() => client.getAll({ prefix }, options), signal);
 }
 
 async function untilDeleted(

@@ -14,7 +14,7 @@ import {
   type Failure,
   type LeaderChange,
   type ResponseVisitor,
-  readAnswers,
+  readResponses,
 } from "../../protocol/batch/callBatch.ts";
 import type { BatchPort } from "./batchPort.ts";
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
@@ -355,7 +355,7 @@ export class MemberConnection implements ResponseVisitor {
   #onBatch(batch: Uint8Array | undefined): void {
     if (this.#closed) return;
     this.#quietChecks = 0;
-    if (batch === undefined || !readAnswers(batch, this)) this.close();
+    if (batch === undefined || !readResponses(batch, this)) this.close();
   }
 
   #onClose(): void {

@@ -48,7 +48,7 @@ export class Backoff {
  * Repeats a call until it succeeds, fails permanently, or `signal` is aborted. The call must be
  * safe to repeat.
  */
-export async function untilAnswered<T>(
+export async function retryTransient<T>(
   run: () => Promise<T>,
   signal: AbortSignal | undefined,
 ): Promise<T> {

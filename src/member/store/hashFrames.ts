@@ -10,13 +10,13 @@
 import { asBuffer } from "../../base/bytes.ts";
 import { FrameKind } from "../peer/frame.ts";
 
-export interface HashQuestion {
+export interface HashRequest {
   readonly kind: "ask";
   readonly request: number;
   readonly revision: number;
 }
 
-export interface HashAnswer {
+export interface HashReply {
   readonly kind: "answer";
   readonly request: number;
   readonly found: ComparedHash | undefined;
@@ -33,7 +33,7 @@ const formatVersion = 1;
 const Direction = { ask: 1, answer: 2 } as const;
 const frameBytes = 28;
 
-export function encodeHashFrame(frame: HashQuestion | HashAnswer): Uint8Array {
+export function encodeHashFrame(frame: HashRequest | HashReply): Uint8Array {
   const bytes = Buffer.allocUnsafeSlow(frameBytes).fill(0);
   const found = frame.kind === "answer" ? frame.found : undefined;
   bytes[0] = formatVersion;
@@ -48,7 +48,7 @@ export function encodeHashFrame(frame: HashQuestion | HashAnswer): Uint8Array {
 }
 
 /** @returns undefined for an invalid frame. */
-export function decodeHashFrame(bytes: Uint8Array): HashQuestion | HashAnswer | undefined {
+export function decodeHashFrame(bytes: Uint8Array): HashRequest | HashReply | undefined {
   const frame = asBuffer(bytes);
   if (frame.length !== frameBytes || frame[0] !== formatVersion) return undefined;
   const request = frame.readUInt32LE(4);

@@ -342,7 +342,7 @@ function readRareCall(reader: BatchReader, shape: number, visitor: CallVisitor):
  * @returns false if the bytes are not a batch of answers; the records before the fault were
  * visited.
  */
-export function readAnswers(batch: Uint8Array, visitor: ResponseVisitor): boolean {
+export function readResponses(batch: Uint8Array, visitor: ResponseVisitor): boolean {
   const reader = new BatchReader(batch);
   for (let shape = reader.record(); shape !== 0; shape = reader.record()) {
     readAnswer(reader, shape, visitor);

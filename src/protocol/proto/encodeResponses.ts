@@ -1,18 +1,18 @@
 // Encoders of the KV answers, for the server. Each returns a view into the writer, valid until the
 // writer is used again. Fields are written from the last to the first: see writer.ts.
 import type {
-  AnswerHeader,
-  DeleteRangeAnswer,
-  OpAnswer,
-  PutAnswer,
-  RangeAnswer,
+  DeleteRangeReply,
+  OpReply,
+  PutReply,
+  RangeReply,
   RangeStreamEnd,
-  TxnAnswer,
+  ReplyHeader,
+  TxnReply,
 } from "./responses.ts";
 import { Writer } from "./writer.ts";
 
 /**
- * Encodes fields 1 and 2 of ResponseHeader, for `AnswerHeader.ids`. Both are unsigned 64-bit
+ * Encodes fields 1 and 2 of ResponseHeader, for `ReplyHeader.ids`. Both are unsigned 64-bit
  * numbers.
  */
 export function encodeHeaderIds(clusterId: bigint, memberId: bigint): Uint8Array {
@@ -23,7 +23,7 @@ export function encodeHeaderIds(clusterId: bigint, memberId: bigint): Uint8Array
 }
 
 /** Writes field 1 of every answer, even if it is empty. */
-export function writeHeader(writer: Writer, header: AnswerHeader): void {
+export function writeHeader(writer: Writer, header: ReplyHeader): void {
   const mark = writer.mark();
   writer.integer(0x20, header.raftTerm);
   writer.integer(0x18, header.revision);
@@ -33,8 +33,8 @@ export function writeHeader(writer: Writer, header: AnswerHeader): void {
 
 export function encodeRangeResponse(
   writer: Writer,
-  header: AnswerHeader,
-  answer: RangeAnswer,
+  header: ReplyHeader,
+  answer: RangeReply,
 ): Uint8Array {
   writeRangeBody(writer, answer);
   writeHeader(writer, header);
@@ -62,8 +62,8 @@ export function encodeRangeStreamResponse(
 
 export function encodePutResponse(
   writer: Writer,
-  header: AnswerHeader,
-  answer: PutAnswer,
+  header: ReplyHeader,
+  answer: PutReply,
 ): Uint8Array {
   writePutBody(writer, answer);
   writeHeader(writer, header);
@@ -72,8 +72,8 @@ export function encodePutResponse(
 
 export function encodeDeleteRangeResponse(
   writer: Writer,
-  header: AnswerHeader,
-  answer: DeleteRangeAnswer,
+  header: ReplyHeader,
+  answer: DeleteRangeReply,
 ): Uint8Array {
   writeDeleteRangeBody(writer, answer);
   writeHeader(writer, header);
@@ -82,8 +82,8 @@ export function encodeDeleteRangeResponse(
 
 export function encodeTxnResponse(
   writer: Writer,
-  header: AnswerHeader,
-  answer: TxnAnswer,
+  header: ReplyHeader,
+  answer: TxnReply,
 ): Uint8Array {
   writeTxnBody(writer, answer);
   writeHeader(writer, header);
@@ -91,30 +91,27 @@ export function encodeTxnResponse(
 }
 
 /** Also encodes all other answers that consist of a header. */
-export function encodeCompactionResponse(writer: Writer, header: AnswerHeader): Uint8Array {
+export function encodeCompactionResponse(writer: Writer, header: ReplyHeader): Uint8Array {
   writeHeader(writer, header);
   return writer.finish();
 }
 
-function writeRangeBody(
-  writer: Writer,
-  answer: Pick<RangeAnswer, "rows" | "more" | "count">,
-): void {
+function writeRangeBody(writer: Writer, answer: Pick<RangeReply, "rows" | "more" | "count">): void {
   writer.integer(0x20, answer.count);
   writer.bool(0x18, answer.more);
   writeRows(writer, 0x12, answer.rows);
 }
 
-function writePutBody(writer: Writer, answer: PutAnswer): void {
+function writePutBody(writer: Writer, answer: PutReply): void {
   if (answer.prevRow !== undefined) writer.bytesPresent(0x12, answer.prevRow);
 }
 
-function writeDeleteRangeBody(writer: Writer, answer: DeleteRangeAnswer): void {
+function writeDeleteRangeBody(writer: Writer, answer: DeleteRangeReply): void {
   writeRows(writer, 0x1a, answer.prevRows);
   writer.integer(0x10, answer.deleted);
 }
 
-function writeTxnBody(writer: Writer, answer: TxnAnswer): void {
+function writeTxnBody(writer: Writer, answer: TxnReply): void {
   for (let i = answer.results.length - 1; i >= 0; i--) {
     const result = answer.results[i];
     if (result === undefined) continue;
@@ -132,7 +129,7 @@ function writeRows(writer: Writer, tag: number, rows: readonly Uint8Array[]): vo
   }
 }
 
-export function writeOp(writer: Writer, answer: OpAnswer): void {
+export function writeOp(writer: Writer, answer: OpReply): void {
   const mark = writer.mark();
   switch (answer.kind) {
     case "range":

@@ -22,13 +22,13 @@ export interface LeaseTimeToLiveRequest {
 }
 
 /** LeaseGrantResponse and LeaseKeepAliveResponse, which have the same field numbers. */
-export interface LeaseTtlAnswer {
+export interface LeaseTtlReply {
   readonly id: LeaseId;
   /** 0 in the answer to a keep-alive for an unknown lease. */
   readonly ttlSec: number;
 }
 
-export interface LeaseTimeToLiveAnswer {
+export interface LeaseTimeToLiveReply {
   readonly id: LeaseId;
   /** Remaining time in whole seconds; -1 for an unknown lease. */
   readonly ttlSec: number;
@@ -36,11 +36,11 @@ export interface LeaseTimeToLiveAnswer {
   readonly keys: readonly Uint8Array[];
 }
 
-export interface LeaseTtlResponse extends LeaseTtlAnswer {
+export interface LeaseTtlResponse extends LeaseTtlReply {
   readonly header: ResponseHeader;
 }
 
-export interface LeaseTimeToLiveResponse extends LeaseTimeToLiveAnswer {
+export interface LeaseTimeToLiveResponse extends LeaseTimeToLiveReply {
   readonly header: ResponseHeader;
 }
 

@@ -8,14 +8,14 @@ import type {
   LeaseGrantRequest,
   LeaseIdRequest,
   LeaseLeasesResponse,
-  LeaseTimeToLiveAnswer,
+  LeaseTimeToLiveReply,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
-  LeaseTtlAnswer,
+  LeaseTtlReply,
   LeaseTtlResponse,
 } from "./lease.ts";
 import { type Malformed, Reader } from "./reader.ts";
-import type { AnswerHeader, ResponseHeader } from "./responses.ts";
+import type { ReplyHeader, ResponseHeader } from "./responses.ts";
 import type { Writer } from "./writer.ts";
 
 const noHeader: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
@@ -76,8 +76,8 @@ export function encodeLeaseTimeToLiveRequest(
 /** LeaseGrantResponse or LeaseKeepAliveResponse. */
 export function encodeLeaseTtlResponse(
   writer: Writer,
-  header: AnswerHeader,
-  answer: LeaseTtlAnswer,
+  header: ReplyHeader,
+  answer: LeaseTtlReply,
 ): Uint8Array {
   writer.integer(0x18, answer.ttlSec);
   writer.id(0x10, answer.id);
@@ -102,8 +102,8 @@ export function decodeLeaseTtlResponse(bytes: Uint8Array): LeaseTtlResponse | Ma
 
 export function encodeLeaseTimeToLiveResponse(
   writer: Writer,
-  header: AnswerHeader,
-  answer: LeaseTimeToLiveAnswer,
+  header: ReplyHeader,
+  answer: LeaseTimeToLiveReply,
 ): Uint8Array {
   writeKeys(writer, answer.keys);
   writer.integer(0x20, answer.grantedTtlSec);
@@ -148,7 +148,7 @@ export function decodeLeaseTimeToLiveResponse(
 
 export function encodeLeaseLeasesResponse(
   writer: Writer,
-  header: AnswerHeader,
+  header: ReplyHeader,
   leases: readonly LeaseId[],
 ): Uint8Array {
   writeLeases(writer, leases);

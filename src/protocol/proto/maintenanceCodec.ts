@@ -32,7 +32,7 @@ export const isKnownAlarm = ({ action, alarm }: AlarmRequest): boolean =>
   Object.values<number>(AlarmKind).includes(alarm);
 
 const alarmMember = message({ memberId: id, kind: enumeration });
-export type AlarmAnswer = ValueOf<typeof alarmMember>;
+export type AlarmReply = ValueOf<typeof alarmMember>;
 export const { decode: decodeAlarmResponse, encode: encodeAlarmResponse } = singleResponse(
   repeated(alarmMember),
 );
@@ -51,7 +51,7 @@ export const { decode: decodeHashKvRequest, encode: encodeHashKvRequest } = mess
 });
 /** `compactRevision` is -1 if the store was never compacted. */
 const hashKv = response({ hash: integer, compactRevision: integer, hashRevision: integer });
-export type HashKvAnswer = Parameters<typeof hashKv.encode>[2];
+export type HashKvReply = Parameters<typeof hashKv.encode>[2];
 export const { decode: decodeHashKvResponse, encode: encodeHashKvResponse } = hashKv;
 
 export const { decode: decodeStatusResponse, encode: encodeStatusResponse } = response({

@@ -9,12 +9,12 @@ import { allocateBytes, copyBytes, totalBytes } from "../../base/bytes.ts";
 import { errResponseTooLarge } from "../../base/errors.ts";
 import { writeHeader, writeNestedHeader, writeOp } from "./encodeResponses.ts";
 import type {
-  AnswerHeader,
-  DeleteRangeAnswer,
-  OpAnswer,
-  RangePartsAnswer,
-  TxnAnswer,
-  TxnPartsAnswer,
+  DeleteRangeReply,
+  OpReply,
+  RangePartsReply,
+  ReplyHeader,
+  TxnPartsReply,
+  TxnReply,
 } from "./responses.ts";
 import { sendBytesMax, varintBytes, type Writer } from "./writer.ts";
 
@@ -62,8 +62,8 @@ export const encodeDeletedRows = (rows: readonly Uint8Array[]): Uint8Array =>
  */
 export function encodeRangeParts(
   writer: Writer,
-  header: AnswerHeader,
-  answer: RangePartsAnswer,
+  header: ReplyHeader,
+  answer: RangePartsReply,
 ): readonly Uint8Array[] {
   writeHeader(writer, header);
   const head = copyBytes(writer.finish());
@@ -73,8 +73,8 @@ export function encodeRangeParts(
 /** Like `encodeRangeParts`, for a txn of ranges. */
 export function encodeTxnParts(
   writer: Writer,
-  header: AnswerHeader,
-  { succeeded, results }: TxnPartsAnswer,
+  header: ReplyHeader,
+  { succeeded, results }: TxnPartsReply,
 ): readonly Uint8Array[] {
   writer.bool(0x10, succeeded);
   writeHeader(writer, header);
@@ -83,13 +83,13 @@ export function encodeTxnParts(
 }
 
 /** The encoded rows of those operations that were read in steps. */
-export type RowParts = ReadonlyMap<OpAnswer, readonly Uint8Array[]>;
+export type RowParts = ReadonlyMap<OpReply, readonly Uint8Array[]>;
 
 /** Like `encodeRangeParts`, for a deletion or any txn. */
 export function encodeWriteParts(
   writer: Writer,
-  header: AnswerHeader,
-  answer: DeleteRangeAnswer | TxnAnswer,
+  header: ReplyHeader,
+  answer: DeleteRangeReply | TxnReply,
   rows: RowParts,
 ): readonly Uint8Array[] {
   const rest = beginWrite(writer, answer, rows);
@@ -100,7 +100,7 @@ export function encodeWriteParts(
 /** Writes the field after the header. @returns the parts that follow it. */
 function beginWrite(
   writer: Writer,
-  answer: DeleteRangeAnswer | TxnAnswer,
+  answer: DeleteRangeReply | TxnReply,
   rows: RowParts,
 ): readonly Uint8Array[] {
   if (answer.kind === "deleteRange") {
@@ -112,7 +112,7 @@ function beginWrite(
   return rest;
 }
 
-function opWithin(writer: Writer, answer: OpAnswer, rows: RowParts): readonly Uint8Array[] {
+function opWithin(writer: Writer, answer: OpReply, rows: RowParts): readonly Uint8Array[] {
   switch (answer.kind) {
     case "put": {
       const previous = rows.get(answer);
@@ -137,12 +137,12 @@ function opWithin(writer: Writer, answer: OpAnswer, rows: RowParts): readonly Ui
   }
 }
 
-function rangeWithin(writer: Writer, answer: RangePartsAnswer): readonly Uint8Array[] {
+function rangeWithin(writer: Writer, answer: RangePartsReply): readonly Uint8Array[] {
   const rest = [...answer.parts, tailOf(writer, answer)];
   return within(writer, { tag: 0x0a, revision: answer.revision }, rest);
 }
 
-function tailOf(writer: Writer, { more, count }: RangePartsAnswer): Uint8Array {
+function tailOf(writer: Writer, { more, count }: RangePartsReply): Uint8Array {
   writer.integer(0x20, count);
   writer.bool(0x18, more);
   return copyBytes(writer.finish());

@@ -2,7 +2,7 @@
 import type { KeyValue } from "./kv.ts";
 
 /** Header of an answer, as encoders expect it. */
-export interface AnswerHeader {
+export interface ReplyHeader {
   /** Encoded fields 1 and 2 (cluster id, member id), which never change: see `encodeHeaderIds`. */
   readonly ids: Uint8Array;
   /** 0 is left out on the wire. */
@@ -11,7 +11,7 @@ export interface AnswerHeader {
 }
 
 /** Rows are encoded mvccpb.KeyValue messages, which are copied unchanged. */
-export interface RangeAnswer {
+export interface RangeReply {
   readonly kind: "range";
   readonly revision: number;
   readonly rows: readonly Uint8Array[];
@@ -20,13 +20,13 @@ export interface RangeAnswer {
 }
 
 export interface RangeStreamEnd {
-  readonly header: AnswerHeader;
+  readonly header: ReplyHeader;
   readonly more: boolean;
   readonly count: number;
 }
 
 /** Each part contains consecutive rows, encoded as in the answer. */
-export interface RangePartsAnswer {
+export interface RangePartsReply {
   readonly revision: number;
   readonly parts: readonly Uint8Array[];
   readonly more: boolean;
@@ -34,32 +34,32 @@ export interface RangePartsAnswer {
 }
 
 /** The same for a txn of ranges. */
-export interface TxnPartsAnswer {
+export interface TxnPartsReply {
   readonly succeeded: boolean;
-  readonly results: readonly RangePartsAnswer[];
+  readonly results: readonly RangePartsReply[];
 }
 
-export interface PutAnswer {
+export interface PutReply {
   readonly kind: "put";
   readonly revision: number;
   readonly prevRow: Uint8Array | undefined;
 }
 
-export interface DeleteRangeAnswer {
+export interface DeleteRangeReply {
   readonly kind: "deleteRange";
   readonly revision: number;
   readonly deleted: number;
   readonly prevRows: readonly Uint8Array[];
 }
 
-export interface TxnAnswer {
+export interface TxnReply {
   readonly kind: "txn";
   readonly revision: number;
   readonly succeeded: boolean;
-  readonly results: readonly OpAnswer[];
+  readonly results: readonly OpReply[];
 }
 
-export type OpAnswer = RangeAnswer | PutAnswer | DeleteRangeAnswer | TxnAnswer;
+export type OpReply = RangeReply | PutReply | DeleteRangeReply | TxnReply;
 
 /** Header of an answer, as clients receive it. */
 export interface ResponseHeader {

@@ -4,7 +4,7 @@ import { type LeaseId, noLease } from "../../base/brand.ts";
 import { copyBytes, emptyBytes, utf8Text } from "../../base/bytes.ts";
 import { writeHeader } from "./encodeResponses.ts";
 import { Malformed, Reader, WireType } from "./reader.ts";
-import type { AnswerHeader } from "./responses.ts";
+import type { ReplyHeader } from "./responses.ts";
 import type { Writer } from "./writer.ts";
 
 export interface Field<T> {
@@ -150,7 +150,7 @@ const header = message({ clusterId: id, memberId: id, revision: integer, term: i
 export interface ResponseType<T, Decoded = T & { header: ValueOf<typeof header> }> {
   readonly decode: Decoder<Decoded>;
   /** @returns a view into the writer; without `head`, the response has no header. */
-  readonly encode: (writer: Writer, head: AnswerHeader | undefined, value: T) => Uint8Array;
+  readonly encode: (writer: Writer, head: ReplyHeader | undefined, value: T) => Uint8Array;
 }
 
 /** A response: field 1 is the header, and the descriptor starts at field 2. */

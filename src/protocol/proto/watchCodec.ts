@@ -7,7 +7,7 @@ import { writeHeader } from "./encodeResponses.ts";
 import { readKeyValue } from "./keyValue.ts";
 import type { KeyValue } from "./kv.ts";
 import { type Malformed, Reader } from "./reader.ts";
-import type { AnswerHeader, ResponseHeader } from "./responses.ts";
+import type { ReplyHeader, ResponseHeader } from "./responses.ts";
 import {
   EventType,
   type WatchCreateRequest,
@@ -66,7 +66,7 @@ function writeLength(target: Buffer, offset: number, tag: number, length: number
 }
 
 /** Writes everything that precedes the events, which are already in the writer. */
-export function writeWatchHead(writer: Writer, header: AnswerHeader, head: WatchHead): void {
+export function writeWatchHead(writer: Writer, header: ReplyHeader, head: WatchHead): void {
   writer.bool(0x38, head.fragment);
   writer.string(0x32, head.cancelReason);
   writer.integer(0x28, head.compactRevision);
@@ -79,7 +79,7 @@ export function writeWatchHead(writer: Writer, header: AnswerHeader, head: Watch
 /** @returns a view into the writer. */
 export function encodeWatchResponse(
   writer: Writer,
-  header: AnswerHeader,
+  header: ReplyHeader,
   head: WatchHead,
 ): Uint8Array {
   writeWatchHead(writer, header, head);

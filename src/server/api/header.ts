@@ -2,7 +2,7 @@
 
 import type { MemberService } from "../../member/service.ts";
 import { encodeHeaderIds } from "../../protocol/proto/encodeResponses.ts";
-import type { AnswerHeader } from "../../protocol/proto/responses.ts";
+import type { ReplyHeader } from "../../protocol/proto/responses.ts";
 
 export class Headers {
   readonly #member: MemberService;
@@ -14,17 +14,17 @@ export class Headers {
   }
 
   /** A header with the member's current term. */
-  at(revision: number): AnswerHeader {
+  at(revision: number): ReplyHeader {
     return { ids: this.#ids, revision, raftTerm: this.#member.term };
   }
 
   /** A header with the current revision of the store. */
-  current(): AnswerHeader {
+  current(): ReplyHeader {
     return this.at(this.#member.state.revision);
   }
 
   /** A header for the Cluster service, whose revision is always 0. */
-  withoutRevision(): AnswerHeader {
+  withoutRevision(): ReplyHeader {
     return this.at(0);
   }
 }

@@ -16,7 +16,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import { rangeText, txnText } from "../../protocol/proto/requestText.ts";
 import type { OpOutcome, RangeOutcome, TxnOutcome } from "../../state/apply/outcome.ts";
 import type { UnaryCall } from "./call.ts";
-import { type Answer, type LongRead, Read, type Reading } from "./read.ts";
+import { type LongRead, Read, type Reading, type ReadReply } from "./read.ts";
 
 export class RangeRead extends Read {
   readonly #request: RangeRequest;
@@ -26,11 +26,11 @@ export class RangeRead extends Read {
     this.#request = request;
   }
 
-  protected override begin(): Answer | LongRead {
+  protected override begin(): ReadReply | LongRead {
     const { headers, writer, member } = this.reading;
     const begun = member.state.beginRange(this.#request, this.call.answerBytesMax);
     if ("kind" in begun) return this.#encode(begun);
-    const step = (): Answer | undefined => {
+    const step = (): ReadReply | undefined => {
       const result = member.state.step(begun);
       if (result === undefined) return undefined;
       const parts = encodeRangeParts(writer, headers.at(result.revision), result);
@@ -49,7 +49,7 @@ export class RangeRead extends Read {
     return { prefix: "read-only range ", request: rangeText(this.#request) };
   }
 
-  #encode(outcome: RangeOutcome): Answer {
+  #encode(outcome: RangeOutcome): ReadReply {
     const { headers, writer } = this.reading;
     const { rows, revision } = outcome;
     const header = headers.at(revision);
@@ -71,14 +71,14 @@ export class TxnRead extends Read {
     this.#message = message;
   }
 
-  protected override begin(): Answer | LongRead {
+  protected override begin(): ReadReply | LongRead {
     const { member, headers, writer } = this.reading;
     const begun = member.state.beginTxn(this.#decoded(), this.call.answerBytesMax);
     if ("kind" in begun) {
       const bytes = encodeTxnResponse(writer, headers.at(begun.revision), begun);
       return { bytes, counts: () => countsText(txnCounts(begun)) };
     }
-    const step = (): Answer | undefined => {
+    const step = (): ReadReply | undefined => {
       const result = member.state.step(begun);
       if (result === undefined) return undefined;
       const parts = encodeTxnParts(writer, headers.at(result.revision), result);

@@ -5,7 +5,7 @@ import type { LeaseId } from "../../base/brand.ts";
 import { copyBytes, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
 import type { SortSteps } from "../../base/sortSteps.ts";
 import type { LeaseEnd } from "../../member/leases/leaseRequests.ts";
-import type { LeaseTimeToLiveAnswer } from "../../protocol/proto/lease.ts";
+import type { LeaseTimeToLiveReply } from "../../protocol/proto/lease.ts";
 import {
   encodeLeaseKeys,
   encodeLeaseLeasesResponse,
@@ -14,7 +14,7 @@ import {
 } from "../../protocol/proto/leaseCodec.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type { UnaryCall } from "./call.ts";
-import { type Answer, type LongRead, Read, type Reading } from "./read.ts";
+import { type LongRead, Read, type Reading, type ReadReply } from "./read.ts";
 
 /** About a millisecond of work. */
 const listedPerStep = 1_024;
@@ -45,7 +45,7 @@ abstract class ListRead<T> extends Read {
     const parts: Uint8Array[] = [];
     let list: SortSteps<T> | undefined;
     let count = 0;
-    const step = (): Answer | undefined => {
+    const step = (): ReadReply | undefined => {
       if (list === undefined) {
         list = this.#open();
         parts.push(copyBytes(this.head()));
@@ -75,7 +75,7 @@ export class LeaseListRead extends ListRead<LeaseEnd> {
 }
 
 export class LeaseKeysRead extends ListRead<string> {
-  readonly #answer: LeaseTimeToLiveAnswer;
+  readonly #answer: LeaseTimeToLiveReply;
 
   constructor(
     reading: Reading,
@@ -83,7 +83,7 @@ export class LeaseKeysRead extends ListRead<string> {
     {
       answer,
       keys,
-    }: { readonly answer: LeaseTimeToLiveAnswer; readonly keys: () => SortSteps<string> },
+    }: { readonly answer: LeaseTimeToLiveReply; readonly keys: () => SortSteps<string> },
   ) {
     super(reading, call, keys);
     this.#answer = answer;

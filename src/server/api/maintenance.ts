@@ -15,8 +15,8 @@ import {
 import { etcdVersion, storageVersion } from "../../base/etcdVersion.ts";
 import type { KeySpaceHash, MemberService, MemberStatus } from "../../member/service.ts";
 import {
-  type AlarmAnswer,
   AlarmKind,
+  type AlarmReply,
   DowngradeAction,
   type DowngradeRequest,
   decodeAlarmRequest,
@@ -28,7 +28,7 @@ import {
   encodeDowngradeResponse,
   encodeHashKvResponse,
   encodeStatusResponse,
-  type HashKvAnswer,
+  type HashKvReply,
   isKnownAlarm,
 } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
@@ -152,7 +152,7 @@ export class MaintenanceService {
     });
   };
 
-  #hash(call: UnaryCall, revision: number, answerOf: (result: KeySpaceHash) => HashKvAnswer): void {
+  #hash(call: UnaryCall, revision: number, answerOf: (result: KeySpaceHash) => HashKvReply): void {
     this.#member.hashKv(revision, {
       onHash: (result: KeySpaceHash) => {
         const header = this.#headers.at(result.revision);
@@ -178,7 +178,7 @@ function refusalOf({ action, version }: DowngradeRequest): EtcdError | undefined
 const versionText = /^(\d+)\.(\d+)(?:\.\d+(?:[-+].*)?)?$/;
 
 /** Formats an alarm as protobuf's text format does, including the trailing space. */
-function alarmText({ memberId, kind }: AlarmAnswer): string {
+function alarmText({ memberId, kind }: AlarmReply): string {
   const member = memberId === 0n ? "" : `memberID:${memberId} `;
   return `${member}alarm:${kind === AlarmKind.corrupt ? "CORRUPT" : "NOSPACE"} `;
 }

@@ -35,7 +35,7 @@ export abstract class Read implements ReadCompletion {
   }
 
   /** @throws {EtcdError} */
-  protected abstract begin(): Answer | LongRead;
+  protected abstract begin(): ReadReply | LongRead;
   /**
    * Description of the request, without values; undefined if slow reads of this kind are not
    * logged.
@@ -88,7 +88,7 @@ export abstract class Read implements ReadCompletion {
   }
 
   /** @returns undefined if not everything is read yet. */
-  #answer(): Answer | undefined {
+  #answer(): ReadReply | undefined {
     if (this.#long === undefined) {
       const begun = this.begin();
       if (!("step" in begun)) return begun;
@@ -118,14 +118,14 @@ export function readNow(read: Read, { member }: Reading): void {
 }
 
 /** `counts` describes the answer for the log. */
-export type Answer = { readonly counts: () => string } & (
+export type ReadReply = { readonly counts: () => string } & (
   | { readonly bytes: Uint8Array; readonly parts?: undefined }
   | { readonly parts: readonly Uint8Array[] }
 );
 
 export interface LongRead {
   /** @throws {EtcdError} */
-  step(): Answer | undefined;
+  step(): ReadReply | undefined;
   /** Releases the memory of the read. Also called if it is cancelled. */
   end(): void;
 }

@@ -7,7 +7,7 @@ import type { Membership } from "../../raft/types.ts";
 import { LogFault } from "./log.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import { codeOf, firstSegmentBytes, type LogFileOptions } from "./logFile.ts";
-import { refillOf, setAside } from "./repairLog.ts";
+import { repairOf, setAside } from "./repairLog.ts";
 import { type OpenSegment, type Recovered, replay } from "./replay.ts";
 import {
   checkSegmentHead,
@@ -113,7 +113,7 @@ function recover(options: RaftLogOptions, opened: readonly OpenSegment[]): Opene
   const { membership, mayCreate, disk } = options;
   const emptyBase = { index: LogIndex(0), term: Term(0), membership };
   const replayed = replay(opened, emptyBase, options.onRead);
-  const recovered = refillOf(options, replayed);
+  const recovered = repairOf(options, replayed);
   const segments = opened.slice(0, recovered.tail + 1);
   const rest = opened.slice(recovered.tail + 1);
   const active = segments.at(-1);

@@ -24,7 +24,7 @@ import {
   padToSector,
   RecordBuilder,
   RecordType,
-  refillRecordBytes,
+  repairRecordBytes,
 } from "./record.ts";
 import { finishSettingAside } from "./repairLog.ts";
 import type { OpenSegment, Recovered } from "./replay.ts";
@@ -141,13 +141,13 @@ export class DiskRaftLog implements RaftLog {
 
   restart(base: SnapshotMeta, floor: RepairFloor): void {
     const { hardState, refill } = this.#state;
-    this.#begin(baseRecordBytes(base) + hardStateRecordBytes + refillRecordBytes);
+    this.#begin(baseRecordBytes(base) + hardStateRecordBytes + repairRecordBytes);
     this.#reset(base);
     this.#state.hardState = { ...hardState, commit: base.index };
     this.#state.refill = refill === undefined ? floor : higherFloor(refill, floor);
     this.#batch.addBase(RecordType.snapshot, base);
     this.#batch.addHardState(this.#state.hardState);
-    this.#batch.addRefill(this.#state.refill);
+    this.#batch.addRepair(this.#state.refill);
     this.#file.write(this.#batch, this.#state.summary());
     this.#heldHardState = false;
     if (this.#file.syncNow()) this.#dropSpent();
@@ -196,7 +196,7 @@ export class DiskRaftLog implements RaftLog {
     this.#begin(recordsBytes({ snapshot, hardState, entries, refilled }));
     if (snapshot) this.#batch.addBase(RecordType.snapshot, snapshot);
     if (hardState) this.#batch.addHardState(hardState);
-    if (refilled) this.#batch.addRefill(undefined);
+    if (refilled) this.#batch.addRepair(undefined);
     const offsets = entries.map((entry) => this.#batch.addEntry(entry));
     const { sequence } = this.#file.active;
     if (refilled) this.#state.refill = undefined;
@@ -248,14 +248,14 @@ export class DiskRaftLog implements RaftLog {
   }
 
   #checkpointBytes(): number {
-    return baseRecordBytes(this.#state.base) + hardStateRecordBytes + refillRecordBytes;
+    return baseRecordBytes(this.#state.base) + hardStateRecordBytes + repairRecordBytes;
   }
 
   #checkpoint(): void {
     this.#batch.start(this.#checkpointBytes(), this.#file.active.seed);
     this.#batch.addBase(RecordType.base, this.#state.base);
     this.#batch.addHardState(this.#state.hardState);
-    this.#batch.addRefill(this.#state.refill);
+    this.#batch.addRepair(this.#state.refill);
     this.#file.write(this.#batch, this.#state.summary());
     this.#heldHardState = false;
   }
@@ -288,7 +288,7 @@ function recordsBytes(write: LogWrite): number {
   let bytes = 0;
   if (write.snapshot) bytes += baseRecordBytes(write.snapshot);
   if (write.hardState) bytes += hardStateRecordBytes;
-  if (write.refilled) bytes += refillRecordBytes;
+  if (write.refilled) bytes += repairRecordBytes;
   for (const entry of write.entries) bytes += entryRecordBytes(entry);
   return bytes;
 }

@@ -29,7 +29,7 @@ export const recordHeadBytes = 32;
 export const recordBatchBytesMax = 1 << 30;
 
 const batchMagic = 0x32424c51;
-const refillBit = 0x8000_0000;
+const repairBit = 0x8000_0000;
 
 /** On disk: never reuse a number. */
 export const RecordType = {
@@ -79,7 +79,7 @@ export const padToSector = (count: number): number => Math.ceil(count / sectorBy
 export const entryRecordBytes = (entry: Entry): number =>
   recordHeadBytes + padTo8(entry.data.length);
 export const hardStateRecordBytes = recordHeadBytes + 8;
-export const refillRecordBytes = recordHeadBytes;
+export const repairRecordBytes = recordHeadBytes;
 export const baseRecordBytes = (meta: SnapshotMeta): number =>
   recordHeadBytes + membershipBytes(meta.membership);
 
@@ -99,10 +99,10 @@ export function readBatchHead(
     return undefined;
   }
   const count = view.getUint32(at + 12, true);
-  const isRefilling = count >= refillBit;
+  const isRefilling = count >= repairBit;
   return {
     bytes: view.getUint32(at + 8, true),
-    recordCount: isRefilling ? count - refillBit : count,
+    recordCount: isRefilling ? count - repairBit : count,
     number: readInteger(view, at + 16),
     synced: readInteger(view, at + 24),
     summary: {
@@ -244,7 +244,7 @@ export class RecordBuilder {
   }
 
   /** @param floor undefined ends the refill. */
-  addRefill(floor: RepairFloor | undefined): void {
+  addRepair(floor: RepairFloor | undefined): void {
     this.#view.setUint8(this.#length + 13, 0);
     this.#endRecord(RecordType.refill, floor?.index ?? 0, floor?.term ?? 0, 0);
   }
@@ -255,7 +255,7 @@ export class RecordBuilder {
     const { term, vote, last, isRefilling } = head.summary;
     view.setUint32(0, batchMagic, true);
     view.setUint32(8, this.#length, true);
-    view.setUint32(12, this.#recordCount + (isRefilling ? refillBit : 0), true);
+    view.setUint32(12, this.#recordCount + (isRefilling ? repairBit : 0), true);
     writeInteger(view, 16, head.number);
     writeInteger(view, 24, head.synced);
     writeInteger(view, 32, term);

@@ -48,7 +48,7 @@ interface RepairOptions extends LogFileOptions {
  * @throws {LogFault} if the log is damaged and may not be refilled, or if nothing shows what it had
  * acknowledged.
  */
-export function refillOf(options: RepairOptions, recovered: Recovered): RecoveredForRepair {
+export function repairOf(options: RepairOptions, recovered: Recovered): RecoveredForRepair {
   const { disk, log, mayRefill } = options;
   const { damage, state, nextNumber } = recovered;
   const found = readNote(disk);

@@ -10,7 +10,7 @@ import { ownCtl } from "../../cli/testEnvironment.ts";
 import { MemberProcesses } from "../../support/memberProcesses.ts";
 import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
-import { untilAnswered } from "../../support/turns.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 type Page = ReadonlyMap<string, Family>;
 
@@ -61,12 +61,12 @@ test("alerts read numbers, rest in a sound cluster, and fire when a member dies"
       return { child, endpoint: ready[1] ?? "" };
     }),
   );
-  const { endpoint, before, sound } = await untilAnswered(
+  const { endpoint, before, sound } = await retryTransient(
     () => Promise.any(members.map((member) => leaderAtWork(member.endpoint))),
     "a leader serves without an election",
   );
   await members.find((member) => member.endpoint !== endpoint)?.child.kill9();
-  const alone = await untilAnswered(async () => {
+  const alone = await retryTransient(async () => {
     const page = await scrape(endpoint);
     assert.equal(numberOf(page, "etcd_server_has_leader"), 0);
     return page;
@@ -124,7 +124,7 @@ async function leaderAtWork(endpoint: string) {
   assert.equal((await ownCtl({ args: ["put", "a", "1", "--endpoints", endpoint] })).code, 0);
   const hasMoved = (page: Page, name: string): boolean =>
     numberOf(page, name) !== numberOf(before, name);
-  const sound = await untilAnswered(async () => {
+  const sound = await retryTransient(async () => {
     const page = await scrape(endpoint);
     assert.ok(hasMoved(page, "etcd_disk_backend_commit_duration_seconds_count"));
     return page;

@@ -13,7 +13,7 @@ import { readBolt, statusOf } from "../../support/boltReader.ts";
 import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
 import { base64, fill, Gateway, toldOf } from "../../support/manifoldState.ts";
-import { untilAnswered } from "../../support/turns.ts";
+import { retryTransient } from "../../support/turns.ts";
 import { makeUsers, User } from "../../support/user.ts";
 import { WireClient } from "../../support/wireClient.ts";
 
@@ -80,7 +80,7 @@ test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
   const learner = await cluster.addMember({ learner: true });
   const atLearner = new Gateway(learner.endpoint);
   t.after(() => atLearner.close());
-  await untilAnswered(async () => {
+  await retryTransient(async () => {
     const read = { ...query, serializable: true };
     const { header } = await atLearner.ask("/v3/kv/range", read);
     assert.equal(Number(header.revision), filled.revision + 1);
@@ -90,7 +90,7 @@ test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
   assert.match(`${buckets.get("meta")?.[0]?.value}`, /^\{"voters":\[\d+\],"learners":\[\d+\],/);
 
   for (let i = 0; i < 6; i++) await ours.beginSnapshot();
-  await untilAnswered(async () => {
+  await retryTransient(async () => {
     assert.equal(await ours.openReadTransactions(), 0);
   }, "callers that left hold no state");
 });

@@ -7,7 +7,7 @@ import { KeepAliveClient } from "../../support/leaseClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { scaled } from "../../support/scale.ts";
 import { type RunningCluster, Server } from "../../support/server.ts";
-import { untilAnswered } from "../../support/turns.ts";
+import { retryTransient } from "../../support/turns.ts";
 import { WatchClient } from "../../support/watchClient.ts";
 import { WireClient } from "../../support/wireClient.ts";
 
@@ -231,7 +231,7 @@ test("random requests get the answers of a real etcd", { skip }, async (t) => {
 async function untilGone(endpoint: string): Promise<void> {
   const client = new WireClient(endpoint);
   try {
-    await untilAnswered(async () => {
+    await retryTransient(async () => {
       const text = await ask(client, list);
       assert.ok(!shortIds.some((id) => text.includes(`"${id}\\"`)), text);
     }, "short leases end");

@@ -10,7 +10,7 @@ import { Cluster } from "../../../src/cluster/cluster.ts";
 import { onEachEngine } from "../../storage/storeFixture.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
-import { untilAnswered } from "../../support/turns.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const quotaBytes = 64 << 20;
 const value = new Uint8Array(64 << 10).fill(7);
@@ -62,7 +62,7 @@ onEachEngine("a full store goes on when there is room again", async (storeEngine
     ["noSpace"],
   );
   await makeRoom(client);
-  await untilAnswered(
+  await retryTransient(
     async () => assert.deepEqual(await client.maintenance.alarms(), []),
     "the alarm is cleared",
   );

@@ -8,7 +8,7 @@ import type { StoreEngine } from "../../../src/storage/engineNames.ts";
 import { engines, onEachEngine } from "../../storage/storeFixture.ts";
 import { AckedLoad } from "../../support/ackedLoad.ts";
 import { KvClient } from "../../support/kvClient.ts";
-import { untilAnswered } from "../../support/turns.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const options: ClusterOptions = {
   members: 3,
@@ -51,7 +51,7 @@ async function writeEntries(member: MemberHandle, count: number): Promise<void> 
 /** Asks the member itself, without the others, until it holds what they held. */
 async function untilCaughtUp(member: MemberHandle, revision: number): Promise<void> {
   const client = new KvClient(member.endpoint);
-  await untilAnswered(() => client.hash(revision), `${member.name} catches up`);
+  await retryTransient(() => client.hash(revision), `${member.name} catches up`);
   client.close();
 }
 

@@ -11,7 +11,7 @@ import { onEachEngine } from "../../storage/storeFixture.ts";
 import { AckedLoad } from "../../support/ackedLoad.ts";
 import { KvClient } from "../../support/kvClient.ts";
 import { logBase } from "../../support/logBase.ts";
-import { untilAnswered } from "../../support/turns.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const options: ClusterOptions = {
   timing: { tickMs: 20, electionTicks: 25, heartbeatTicks: 1 },
@@ -52,7 +52,7 @@ async function untilCut(
 /** A member that is refilled serves nobody until it has all that it may have promised. */
 async function untilServes(member: MemberHandle): Promise<void> {
   const client = new KvClient(member.endpoint);
-  await untilAnswered(() => client.revision(), `${member.name} serves`);
+  await retryTransient(() => client.revision(), `${member.name} serves`);
   client.close();
 }
 

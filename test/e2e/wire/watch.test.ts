@@ -5,7 +5,7 @@ import { after, before, suite, test } from "node:test";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { type RunningCluster, Server } from "../../support/server.ts";
-import { untilAnswered } from "../../support/turns.ts";
+import { retryTransient } from "../../support/turns.ts";
 import { WatchClient, type WireWatchAnswer } from "../../support/watchClient.ts";
 import { WireClient } from "../../support/wireClient.ts";
 
@@ -341,7 +341,7 @@ test("a client that does not read holds up nobody and costs no memory; it gets e
   await fast.until("all events", () => revisions(fast).length === puts);
   // Heap and buffers, of which code and caches take about 50 MiB; garbage counts at first. Resident
   // memory would also count the store's mapped file, and what the allocator keeps for later.
-  await untilAnswered(async () => {
+  await retryTransient(async () => {
     const usedMib = (await metric(endpoint, "go_memstats_alloc_bytes")) / 2 ** 20;
     assert.ok(usedMib < 100, `${usedMib} MiB are in use`);
   }, "160 MB that are not read cost no memory");

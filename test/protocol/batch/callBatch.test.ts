@@ -8,8 +8,8 @@ import {
   BatchWriter,
   type CallVisitor,
   type ResponseVisitor,
-  readAnswers,
   readCalls,
+  readResponses,
 } from "../../../src/protocol/batch/callBatch.ts";
 
 const copied = (value: unknown): unknown =>
@@ -103,7 +103,7 @@ test("any msgpack library reads a batch", () => {
 test("a batch of any msgpack library is read", () => {
   for (const [rows, read] of [
     [calls, readCalls],
-    [answers, readAnswers],
+    [answers, readResponses],
   ] as const) {
     const [ours, theirs] = [recorder(), recorder()];
     const writer = new BatchWriter();
@@ -124,7 +124,7 @@ test("a large message is carried whole and costs the next batch nothing", () => 
   const large = new Uint8Array(3 << 20).fill(7);
   writer.answer(1, large);
   const { seen, visitor } = recorder();
-  assert.ok(readAnswers(writer.finish(), visitor));
+  assert.ok(readResponses(writer.finish(), visitor));
   assert.deepEqual(seen, [["answer", 1, Buffer.from(large).toString("hex")]]);
   writer.end(1);
   assert.equal(writer.finish().buffer.byteLength, 3);
@@ -153,14 +153,14 @@ test("what is no batch is refused, without reading past its end or taking what i
   ];
   for (const { hex, why } of rows) {
     const bytes = Buffer.from(hex.replaceAll(" ", ""), "hex");
-    assert.equal(readAnswers(bytes, recorder().visitor), false, why);
+    assert.equal(readResponses(bytes, recorder().visitor), false, why);
     assert.equal(readCalls(bytes, recorder().visitor), false, why);
   }
 });
 
 test("random bytes do no harm", () => {
   const check = (bytes: Uint8Array): void => {
-    for (const read of [readCalls, readAnswers]) {
+    for (const read of [readCalls, readResponses]) {
       const { seen, visitor } = recorder();
       read(bytes, visitor);
       assert.ok(seen.length <= bytes.length);

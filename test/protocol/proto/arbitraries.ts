@@ -12,11 +12,11 @@ import type {
   TxnRequest,
 } from "../../../src/protocol/proto/kv.ts";
 import type {
-  DeleteRangeAnswer,
-  OpAnswer,
-  PutAnswer,
-  RangeAnswer,
-  TxnAnswer,
+  DeleteRangeReply,
+  OpReply,
+  PutReply,
+  RangeReply,
+  TxnReply,
 } from "../../../src/protocol/proto/responses.ts";
 import { encodeKeyValue } from "../../support/rows.ts";
 
@@ -108,7 +108,7 @@ export const { txn: txnRequests } = fc.letrec<{ txn: TxnRequest; op: RequestOp }
 
 const rows = fc.array(pairs.map(encodeKeyValue), { maxLength: 4 });
 
-export const rangeAnswers: fc.Arbitrary<RangeAnswer> = fc.record({
+export const rangeAnswers: fc.Arbitrary<RangeReply> = fc.record({
   kind: fc.constant("range"),
   revision: counter,
   rows,
@@ -116,20 +116,20 @@ export const rangeAnswers: fc.Arbitrary<RangeAnswer> = fc.record({
   count: counter,
 });
 
-export const putAnswers: fc.Arbitrary<PutAnswer> = fc.record({
+export const putAnswers: fc.Arbitrary<PutReply> = fc.record({
   kind: fc.constant("put"),
   revision: counter,
   prevRow: fc.option(pairs.map(encodeKeyValue), { nil: undefined }),
 });
 
-export const deleteRangeAnswers: fc.Arbitrary<DeleteRangeAnswer> = fc.record({
+export const deleteRangeAnswers: fc.Arbitrary<DeleteRangeReply> = fc.record({
   kind: fc.constant("deleteRange"),
   revision: counter,
   deleted: counter,
   prevRows: rows,
 });
 
-export const { txn: txnAnswers } = fc.letrec<{ txn: TxnAnswer; op: OpAnswer }>((tie) => ({
+export const { txn: txnAnswers } = fc.letrec<{ txn: TxnReply; op: OpReply }>((tie) => ({
   txn: fc.record({
     kind: fc.constant("txn"),
     revision: counter,

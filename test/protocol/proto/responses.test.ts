@@ -21,11 +21,11 @@ import {
 import { decodeKeyValue } from "../../../src/protocol/proto/keyValue.ts";
 import { Malformed } from "../../../src/protocol/proto/reader.ts";
 import type {
-  AnswerHeader,
-  OpAnswer,
+  OpReply,
+  ReplyHeader,
   ResponseHeader,
   ResponseOp,
-  TxnAnswer,
+  TxnReply,
 } from "../../../src/protocol/proto/responses.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { encodeMessage, messageType } from "../../support/messages.ts";
@@ -43,9 +43,9 @@ import { comparable, withUnknownFields } from "./comparable.ts";
 interface Codec<A> {
   readonly name: string;
   readonly answers: fc.Arbitrary<A>;
-  readonly encode: (writer: Writer, header: AnswerHeader, answer: A) => Uint8Array;
+  readonly encode: (writer: Writer, header: ReplyHeader, answer: A) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => unknown;
-  readonly op: (answer: A) => OpAnswer;
+  readonly op: (answer: A) => OpReply;
 }
 
 agrees({
@@ -129,8 +129,8 @@ test("a txn answer has the bytes of etcd 3.5.30", () => {
     revision: 4,
     raftTerm: 2,
   };
-  const emptyTxn: TxnAnswer = { kind: "txn", revision: 4, succeeded: true, results: [] };
-  const answer: TxnAnswer = {
+  const emptyTxn: TxnReply = { kind: "txn", revision: 4, succeeded: true, results: [] };
+  const answer: TxnReply = {
     kind: "txn",
     revision: 4,
     succeeded: true,
@@ -175,7 +175,7 @@ function row({ key, created, modified, version, value }: RowText): Uint8Array {
   });
 }
 
-const rangeOf = (revision: number, only: Uint8Array): OpAnswer => ({
+const rangeOf = (revision: number, only: Uint8Array): OpReply => ({
   kind: "range",
   revision,
   rows: [only],
@@ -189,7 +189,7 @@ interface HeaderIds {
   readonly raftTerm: number;
 }
 
-const answerHeader = (ids: HeaderIds, revision: number): AnswerHeader => ({
+const answerHeader = (ids: HeaderIds, revision: number): ReplyHeader => ({
   ids: encodeHeaderIds(ids.clusterId, ids.memberId),
   revision,
   raftTerm: ids.raftTerm,
@@ -213,7 +213,7 @@ function pairOf(bytes: Uint8Array) {
 const rowFields = (bytes: Uint8Array): object => pairFields(pairOf(bytes));
 
 /** Fields of the message beside its header. */
-function bodyFields(answer: OpAnswer): object {
+function bodyFields(answer: OpReply): object {
   switch (answer.kind) {
     case "range": {
       const { rows, more, count } = answer;
@@ -240,14 +240,14 @@ const opNames = {
 } as const;
 
 /** Answers within a txn have a header with the revision alone, a nested txn an empty one. */
-function opFields(answer: OpAnswer): object {
+function opFields(answer: OpReply): object {
   const revision = answer.kind === "txn" ? 0 : answer.revision;
   const header = revision === 0 ? {} : { revision };
   return { [opNames[answer.kind]]: { header, ...bodyFields(answer) } };
 }
 
 /** What a client should see of an answer. */
-function decoded(answer: OpAnswer, header: ResponseHeader): object {
+function decoded(answer: OpReply, header: ResponseHeader): object {
   switch (answer.kind) {
     case "range":
       return { header, kvs: answer.rows.map(pairOf), more: answer.more, count: answer.count };
@@ -260,7 +260,7 @@ function decoded(answer: OpAnswer, header: ResponseHeader): object {
   }
 }
 
-function decodedOp(answer: OpAnswer): { kind: ResponseOp["kind"]; response: object } {
+function decodedOp(answer: OpReply): { kind: ResponseOp["kind"]; response: object } {
   const revision = answer.kind === "txn" ? 0 : answer.revision;
   const header = { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };
   return { kind: answer.kind, response: decoded(answer, header) };

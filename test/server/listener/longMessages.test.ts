@@ -4,7 +4,7 @@ import { on, once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { WebSocket } from "ws";
 import { errStopped } from "../../../src/base/errors.ts";
-import { BatchWriter, readAnswers, StreamFlag } from "../../../src/protocol/batch/callBatch.ts";
+import { BatchWriter, readResponses, StreamFlag } from "../../../src/protocol/batch/callBatch.ts";
 import { findMessage } from "../../../src/protocol/proto/descriptors.ts";
 import { type StreamCall, type StreamMethod, writeParts } from "../../../src/server/api/call.ts";
 import { defaultGatewayLimits } from "../../../src/server/gateway/exchange.ts";
@@ -112,7 +112,7 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
   door.attach({
     backlogBytes: 0,
     listen: (onBatch) => setImmediate(() => onBatch(writer.finish())),
-    post: (batch) => assert.ok(readAnswers(batch, visitor)),
+    post: (batch) => assert.ok(readResponses(batch, visitor)),
     onClose() {},
     onRoom() {},
     close() {},

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import {
   BatchWriter,
   type ResponseVisitor,
-  readAnswers,
+  readResponses,
 } from "../../../src/protocol/batch/callBatch.ts";
 import { BatchServer } from "../../../src/server/listener/batchServer.ts";
 import { defaultSessionLimits } from "../../../src/server/listener/session.ts";
@@ -41,7 +41,7 @@ function opened(answerBytesMax = defaultSessionLimits.answerBytesMax) {
     onRoom: (hasRoom: () => void) => {
       port.hasRoom = hasRoom;
     },
-    post: (batch: Uint8Array) => void assert.ok(readAnswers(batch, visitor)),
+    post: (batch: Uint8Array) => void assert.ok(readResponses(batch, visitor)),
     close: () => {},
   } satisfies SessionPort & { hasRoom: () => void };
   const door = new BatchServer({
