@@ -51,7 +51,8 @@ const introduction = `Benchmark Quorlet or any server with the etcd v3 API. For 
 export async function runBenchCommand(args: readonly string[]): Promise<void> {
   // Applies to threads started later, as in `quorlet dev`.
   tuneThreads();
-  using _ = handleInterrupts();
+  // `check` handles signals itself, and must not exit before it has deleted its keys.
+  using _ = args[0] === "check" ? undefined : handleInterrupts();
   try {
     await benchCommand(redactedCommand(args)).parseAsync(args, { from: "user" });
   } catch (error) {

@@ -90,4 +90,18 @@ test("the benchmark removes its keys and leases", async (t) => {
     process.kill(child.pid, "SIGINT");
     assert.equal(await child.ended({ timeoutMs }), "ended with 130", child.output);
   });
+
+  await t.test("after Ctrl-C during check perf", async () => {
+    const child = new Child({
+      command: process.execPath,
+      args: [serverEntry, "bench", "check", "perf", "--prefix=perf/", `--user=root:${password}`],
+      env: { ETCDCTL_ENDPOINTS: endpoint, ETCDCTL_CACERT: certFile },
+    });
+    using connection = await GrpcConnection.open(endpoint, access);
+    const count = async () => (await range(connection, keysUnder("perf/"))).count;
+    while (child.running && (await count()) === 0) await delay(20);
+    process.kill(child.pid, "SIGINT");
+    assert.equal(await child.ended({ timeoutMs }), "ended with 5", child.output);
+    assert.equal(await count(), 0);
+  });
 });
