@@ -124,11 +124,14 @@ test("arguments, variables and executed programs keep their bytes", {
     ctl put "$U" "$O"
     ETCDCTL_WATCH_KEY=$U ctl watch --rev=1 -- false
     ctl lock "$U" -- sh -c 'dirname "$ETCD_LOCK_KEY"; echo "$0" "$O"' "$U'\$x"
-    npm_lifecycle_event=npx ctl put "$U" x; echo $?`;
+    npm_lifecycle_event=npx ctl put "$U" x; echo $?
+    export npm_lifecycle_event=start REPLACED=$(printf 'M\357\277\275')
+    ctl put "$REPLACED" x; echo $?
+    ctl put "$U" x`;
   const { stdout } = await promisify(execFile)(
     "sh",
     ["-c", script, process.execPath, serverEntry],
     { env: { PATH: process.env.PATH, ...environment }, encoding: "latin1" },
   );
-  assert.equal(stdout, "OK\nPUT\nMü\nMö\nMü\nMü'$x Mö\n128\n");
+  assert.equal(stdout, "OK\nPUT\nMü\nMö\nMü\nMü'$x Mö\n128\n128\nOK\n");
 });
