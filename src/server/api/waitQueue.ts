@@ -437,7 +437,8 @@ class Waiter {
     const { commands } = this.#queue;
     const lease = this.#lease;
     if (this.#spec.lease === noLease) {
-      if (lease !== noLease) this.#queue.insist((done) => commands.forCleanup().revoke(lease, done));
+      if (lease !== noLease)
+        this.#queue.insist((done) => commands.forCleanup().revoke(lease, done));
     } else if (this.#place !== undefined) this.#stepOut(this.#place);
   }
 
