@@ -1,5 +1,5 @@
-// Encodes and decodes any message of the API by its definition. It is used for JSON output and for
-// commands that are not time-critical. Frequent messages have their own codecs in `proto`.
+// Untyped access to any message of the API, for JSON output and infrequent commands. It converts the
+// .proto definitions to descriptors for the codec in protocol/proto/schema.ts.
 import { unreachable } from "../base/assert.ts";
 import { emptyBytes, utf8Bytes } from "../base/bytes.ts";
 import { errMalformed } from "../base/errors.ts";
@@ -9,17 +9,21 @@ import {
   findMessage,
   type MessageDescriptor,
 } from "../protocol/proto/descriptors.ts";
-import { Reader, WireType } from "../protocol/proto/reader.ts";
+import { Malformed } from "../protocol/proto/reader.ts";
+import * as schema from "../protocol/proto/schema.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 
 /** 64-bit integers are bigints, enums and shorter integers are numbers. */
 export type Value = bigint | number | boolean | string | Uint8Array | Message;
 
+/** By field name: a list of `Value`s when decoded, and an `Input` when encoded. */
+type Values = Record<string, unknown>;
+
 export class Message {
   readonly type: MessageDescriptor;
-  readonly #values: ReadonlyMap<string, readonly Value[]>;
+  readonly #values: Values;
 
-  constructor(type: MessageDescriptor, values: ReadonlyMap<string, readonly Value[]>) {
+  constructor(type: MessageDescriptor, values: Values) {
     this.type = type;
     this.#values = values;
   }
@@ -29,15 +33,15 @@ export class Message {
    * @throws {EtcdError} if the bytes are invalid.
    */
   static decode(name: string, bytes: Uint8Array): Message {
-    const reader = new Reader(bytes);
-    const message = readMessage(reader, findMessage(name));
-    if (reader.fault !== undefined) throw errMalformed(reader.fault.why);
-    return message;
+    const type = findMessage(name);
+    const values = codecOf(type).decode(bytes);
+    if (values instanceof Malformed) throw errMalformed(values.why);
+    return new Message(type, values);
   }
 
   /** All values of a field, by its name in the definition; empty if it is not set. */
   all(name: string): readonly Value[] {
-    return this.#values.get(name) ?? [];
+    return (this.#values[name] as readonly Value[] | undefined) ?? [];
   }
 
   id(name: string): bigint {
@@ -80,56 +84,6 @@ export class Message {
   }
 }
 
-function readMessage(reader: Reader, type: MessageDescriptor): Message {
-  const values = new Map<string, Value[]>();
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    const field = type.byNumber.get(tag >>> 3);
-    if (field === undefined) {
-      reader.skip(tag, 0);
-      continue;
-    }
-    const known = values.get(field.name) ?? [];
-    values.set(field.name, known);
-    const isPacked = (tag & 7) === WireType.bytes && !isDelimited(field.kind);
-    if (!isPacked) known.push(readValue(reader, field));
-    else {
-      const outer = reader.enter();
-      while (!reader.atEnd) known.push(readValue(reader, field));
-      reader.leave(outer);
-    }
-  }
-  return new Message(type, values);
-}
-
-const isDelimited = (kind: FieldKind): boolean =>
-  kind === FieldKind.bytes || kind === FieldKind.string || kind === FieldKind.message;
-
-function readValue(reader: Reader, { kind, message }: FieldDescriptor): Value {
-  switch (kind) {
-    case FieldKind.int64:
-      return BigInt.asIntN(64, reader.uint64Exact());
-    case FieldKind.uint64:
-      return reader.uint64Exact();
-    case FieldKind.int32:
-    case FieldKind.enumeration:
-      return reader.int32();
-    case FieldKind.uint32:
-      return reader.uint32();
-    case FieldKind.bool:
-      return reader.bool();
-    case FieldKind.string:
-      return reader.string();
-    case FieldKind.bytes:
-      return reader.bytes();
-    case FieldKind.message: {
-      const outer = reader.enter();
-      const inner = readMessage(reader, message ?? unreachable("a message without a type"));
-      reader.leave(outer);
-      return inner;
-    }
-  }
-}
-
 export type Input = bigint | number | boolean | string | Uint8Array | Fields | readonly Input[];
 
 /** Fields of a message to encode, by their names in the definition. */
@@ -139,37 +93,69 @@ export interface Fields {
 
 /** @param name full name, such as "etcdserverpb.MemberAddRequest". */
 export function encode(name: string, fields: Fields): Uint8Array {
-  const writer = new Writer();
-  writeMessage(writer, findMessage(name), fields);
-  return writer.finish();
+  const type = findMessage(name);
+  return codecOf(type).encode(new Writer(), checked(type, fields));
 }
 
-/** Writes the fields from the last to the first; see writer.ts. */
-function writeMessage(writer: Writer, type: MessageDescriptor, fields: Fields): void {
-  for (const name of Object.keys(fields)) {
-    if (!type.byName.has(name)) unreachable(`${type.name} has no field ${name}`);
-  }
-  for (const field of type.fields.toReversed()) {
-    const value = fields[field.name];
-    if (value === undefined) continue;
-    const values: readonly Input[] = Array.isArray(value) ? value : [value];
-    for (const one of values.toReversed()) writeValue(writer, field, one);
-  }
+function checked(type: MessageDescriptor, fields: Fields): Fields {
+  const unknown = Object.keys(fields).find((name) => !type.byName.has(name));
+  return unknown === undefined ? fields : unreachable(`${type.name} has no field ${unknown}`);
 }
 
-function writeValue(writer: Writer, field: FieldDescriptor, value: Input): void {
-  const { number, repeated, message } = field;
-  const delimited = (number << 3) | WireType.bytes;
-  if (typeof value === "bigint") writer.id(number << 3, value);
-  else if (typeof value === "number") writer.integer(number << 3, value);
-  else if (typeof value === "boolean") writer.bool(number << 3, value);
-  else if (typeof value === "string" || value instanceof Uint8Array) {
-    const bytes = typeof value === "string" ? utf8Bytes(value) : value;
-    if (repeated) writer.bytesPresent(delimited, bytes);
-    else writer.bytes(delimited, bytes);
-  } else {
-    const mark = writer.mark();
-    writeMessage(writer, message ?? unreachable(`${field.name} is not a message`), value as Fields);
-    writer.message(delimited, mark);
+const codecs = new Map<MessageDescriptor, schema.MessageType<Values>>();
+
+function codecOf(type: MessageDescriptor): schema.MessageType<Values> {
+  const known = codecs.get(type);
+  if (known !== undefined) return known;
+  const codec = schema.message<Values>(
+    Object.fromEntries(type.fields.map((field) => [field.name, listOf(field)])),
+    new Map(type.fields.map(({ number, name }) => [number, name])),
+  );
+  codecs.set(type, codec);
+  return codec;
+}
+
+/** Every field is decoded as a list, which distinguishes an absent field from a zero. */
+function listOf(field: FieldDescriptor): schema.Field<unknown> {
+  const list = schema.repeated(itemOf(field));
+  return {
+    wireType: list.wireType,
+    zero: undefined,
+    read: (reader, previous?: readonly Value[]) => list.read(reader, previous ?? []),
+    write: (writer, tag, value) => list.write(writer, tag, [value ?? []].flat()),
+  };
+}
+
+function itemOf({ kind, repeated, message: type }: FieldDescriptor): schema.Field<unknown> {
+  if (type !== undefined) {
+    // The codec is looked up at use, because transactions are recursive.
+    return {
+      ...schema.bytes,
+      read: (reader) => new Message(type, codecOf(type).read(reader, {})),
+      write: (writer, tag, fields: Fields) =>
+        codecOf(type).write(writer, tag, checked(type, fields)),
+    };
+  }
+  switch (kind) {
+    case FieldKind.int64:
+      return schema.mapped(schema.id, (value) => BigInt.asIntN(64, value), BigInt);
+    case FieldKind.uint64:
+      return schema.mapped(schema.id, BigInt, BigInt);
+    case FieldKind.uint32:
+      return schema.integer;
+    case FieldKind.bool:
+      return schema.bool;
+    case FieldKind.string:
+    case FieldKind.bytes:
+      return {
+        ...(kind === FieldKind.string ? schema.string : schema.bytes),
+        write(writer, tag, value: string | Uint8Array) {
+          const bytes = typeof value === "string" ? utf8Bytes(value) : value;
+          if (repeated) writer.bytesPresent(tag, bytes);
+          else writer.bytes(tag, bytes);
+        },
+      };
+    default:
+      return schema.enumeration;
   }
 }

@@ -95,16 +95,22 @@ export function mapped<Wire, T>(
   };
 }
 
-export function message<T>(descriptor: Descriptor<T>): MessageType<T> {
-  const names = Object.keys(descriptor) as (keyof T)[];
+const numbered = <T>(descriptor: Descriptor<T>, first: number): ReadonlyMap<number, keyof T> =>
+  new Map(Object.keys(descriptor).map((name, at) => [first + at, name as keyof T]));
+
+/** @param names the field names by field number, if the numbers have gaps. */
+export function message<T>(
+  descriptor: Descriptor<T>,
+  names = numbered(descriptor, 1),
+): MessageType<T> {
   const empty = (): T =>
-    Object.fromEntries(names.map((name) => [name, descriptor[name].zero])) as T;
+    Object.fromEntries([...names.values()].map((name) => [name, descriptor[name].zero])) as T;
   const readFields = (reader: Reader, value: T): T => {
     for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-      const name = names[(tag >>> 3) - 1];
+      const name = names.get(tag >>> 3);
       if (name !== undefined && descriptor[name].wireType === (tag & 7)) {
         value[name] = descriptor[name].read(reader, value[name]);
-      } else reader.skip(tag, names.length);
+      } else reader.skip(tag, name === undefined ? 0 : tag >>> 3);
     }
     return value;
   };
@@ -121,7 +127,7 @@ export function message<T>(descriptor: Descriptor<T>): MessageType<T> {
     },
     write(writer, tag, value) {
       const mark = writer.mark();
-      writeFields(writer, descriptor, value, 1);
+      writeFields(writer, descriptor, value, names);
       writer.message(tag, mark);
     },
     decode(input) {
@@ -130,18 +136,21 @@ export function message<T>(descriptor: Descriptor<T>): MessageType<T> {
       return reader.fault ?? value;
     },
     encode(writer, value) {
-      writeFields(writer, descriptor, value, 1);
+      writeFields(writer, descriptor, value, names);
       return writer.finish();
     },
   };
 }
 
 /** The writer fills its buffer backwards, so the last field comes first. */
-function writeFields<T>(writer: Writer, descriptor: Descriptor<T>, value: T, first: number): void {
-  const names = Object.keys(descriptor) as (keyof T)[];
-  let number = first + names.length;
-  for (const name of names.reverse()) {
-    descriptor[name].write(writer, (--number << 3) | descriptor[name].wireType, value[name]);
+function writeFields<T>(
+  writer: Writer,
+  descriptor: Descriptor<T>,
+  value: T,
+  names: ReadonlyMap<number, keyof T>,
+): void {
+  for (const [number, name] of [...names].reverse()) {
+    descriptor[name].write(writer, (number << 3) | descriptor[name].wireType, value[name]);
   }
 }
 
@@ -155,10 +164,11 @@ export interface ResponseType<T, Decoded = T & { header: ValueOf<typeof header> 
 
 /** A response: field 1 is the header, and the descriptor starts at field 2. */
 export function response<T>(descriptor: Descriptor<T>): ResponseType<T> {
+  const names = numbered(descriptor, 2);
   return {
     decode: message<object>({ header, ...descriptor }).decode as ResponseType<T>["decode"],
     encode(writer, head, value) {
-      writeFields(writer, descriptor, value, 2);
+      writeFields(writer, descriptor, value, names);
       if (head !== undefined) writeHeader(writer, head);
       return writer.finish();
     },
