@@ -186,6 +186,29 @@ test("in the background, saving, rotating and compacting never block", async (t)
   reopened.close();
 });
 
+test("in the background, a save takes one pool operation under load and two after a pause", async (t) => {
+  const disk = new FsLogDisk(freshPath());
+  const log = openRaftLog(options(disk, { segmentBytesMax: 4 << 20 }));
+  disk.runInBackground(silentLog);
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  await save(log, 1, 2, 10);
+  const [writes, syncs] = [t.mock.method(fs, "write").mock, t.mock.method(fs, "fdatasync").mock];
+  for (const [pauseMs, bytes, pooledWrites] of [
+    [4, 10, 0],
+    [20, 10, 1],
+    [20, 100_000, 0],
+    [50, 100_000, 1],
+  ] as const) {
+    nowMs += pauseMs;
+    writes.resetCalls();
+    syncs.resetCalls();
+    await save(log, log.lastIndex() + 1, log.lastIndex() + 2, bytes);
+    assert.deepEqual([writes.callCount(), syncs.callCount()], [pooledWrites, 1]);
+  }
+  log.close();
+});
+
 test("in the background, an earlier sync does not acknowledge a save whose own sync fails", async (t) => {
   const { disk, log } = backgroundLog(freshPath());
   let syncs = 0;

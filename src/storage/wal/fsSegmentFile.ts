@@ -12,6 +12,12 @@ export type Check = () => void;
  * blocks the next sync rather than the write.
  */
 const responsiveMs = 5;
+/**
+ * Large batches are further apart, so the time grows with the size of the write. In the pool, such a
+ * write would be copied, and its sync could not start before the end of a long turn.
+ */
+const bytesPerExtraMs = 1_024;
+const responsiveMsMax = 50;
 
 /** Adjacent writes that wait in the queue, or are in progress. */
 interface QueuedWrite extends Step {
@@ -52,7 +58,8 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   write(from: Uint8Array, count: number, offset: number): void {
-    const mayBlock = !this.#queue.isBackground || (this.#queue.isClear && this.#isResponsive);
+    const mayBlock =
+      !this.#queue.isBackground || (this.#queue.isClear && this.#isResponsive(count));
     if (!mayBlock) this.#enqueue(Buffer.from(from.subarray(0, count)), offset);
     else {
       this.#check();
@@ -89,8 +96,9 @@ export class FsSegmentFile implements SegmentFile {
     });
   };
 
-  get #isResponsive(): boolean {
-    return performance.now() - this.#syncedMs < responsiveMs;
+  #isResponsive(bytes: number): boolean {
+    const limitMs = Math.min(responsiveMs + bytes / bytesPerExtraMs, responsiveMsMax);
+    return performance.now() - this.#syncedMs < limitMs;
   }
 
   #readFile(into: Uint8Array, offset: number): number {
@@ -120,7 +128,7 @@ export class FsSegmentFile implements SegmentFile {
       };
       const lost = failureOf(this.#check);
       if (lost !== undefined) done(lost);
-      else if (!this.#isResponsive) writeAside(this.fd, bytes, offset, done);
+      else if (!this.#isResponsive(bytes.length)) writeAside(this.fd, bytes, offset, done);
       else done(failureOf(() => writeAll(this.fd, bytes, bytes.length, offset)));
     };
     const write = { offset, end: offset + part.length, parts, run };
