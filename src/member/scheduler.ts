@@ -39,6 +39,11 @@ export class Scheduler {
   readonly hasTime = (): boolean =>
     ++this.#rows < this.#stepRowsMax && this.#ports.clock.nowMs() < this.#deadlineMs;
 
+  /** Whether any task is running or waiting. */
+  get hasTasks(): boolean {
+    return this.#running.size > 0;
+  }
+
   job(create: () => Task): Job {
     let running: Running | undefined;
     return {

@@ -13,6 +13,7 @@ function writer(wakeIn?: () => void) {
     durableIndex: 0,
     bytes: 0,
     isAhead: false,
+    isAwaited: false,
     done: (_error?: Error): void => {},
   };
   const engine = {
@@ -42,6 +43,7 @@ function writer(wakeIn?: () => void) {
     },
     onDone() {},
     wakeIn,
+    isAwaited: () => state.isAwaited,
   });
   /** Milliseconds until a batch leaves, tried each of them; those before are to have been too early. */
   const leavesAfter = (rows: number): number => {
@@ -68,6 +70,25 @@ test("a batch waits until the log holds its entries, but not for later ones", ()
   store.turn();
   state.done();
   assert.equal(store.written, 1);
+});
+
+test("steady small changes share one batch per second, unless they stop or a task waits", () => {
+  const { state, writer: store, leavesAfter } = writer();
+  const batchesIn = (ms: number): number => {
+    const { taken } = store;
+    for (let passedMs = 0; passedMs < ms; passedMs += 10) {
+      state.nowMs += 10;
+      state.appliedIndex = ++state.durableIndex;
+      store.turn();
+      if (!store.isIdle) state.done();
+    }
+    return store.taken - taken;
+  };
+  assert.equal(batchesIn(3_500), 3);
+  assert.equal(leavesAfter(1), 100);
+  state.done();
+  state.isAwaited = true;
+  assert.equal(batchesIn(3_000), 15);
 });
 
 test("few rows wait 200 ms, two thousand 40, four thousand not at all", () => {

@@ -111,6 +111,7 @@ export class StoreMaintenance {
       onDone: (error, batch) => (error === undefined ? this.#onWritten(batch) : fail(error)),
       flushSec: this.#parts.tally.storeFlushSec,
       wakeIn: requestTurnIn,
+      isAwaited: () => this.#parts.scheduler.hasTasks,
     });
   }
 

@@ -11,6 +11,13 @@ export const flushBytes = 2 << 20;
 const halfDelayMs = 40;
 /** ... or after this delay. */
 const flushDelayMs = 200;
+/**
+ * A steady series of small changes is collected for longer, since the log has made them durable. The
+ * series ends when no entry is applied for `seriesGapMs`.
+ */
+const seriesDelayMs = 1_000;
+const seriesGapMs = 100;
+const seriesBytesMax = flushBytes / 4;
 
 /**
  * Between the parts of a long deletion the writer rests as long as the last part took, up to this
@@ -50,6 +57,10 @@ export class StoreWriter {
   readonly #onDone: (error: Error | undefined, batch: EngineBatch) => void;
   readonly #flushSec: Histogram | undefined;
   readonly #wakeIn: ((ms: number) => void) | undefined;
+  readonly #isAwaited: () => boolean;
+  /** The applied index, and when it last changed. */
+  #appliedIndex = 0;
+  #appliedMs = Number.NEGATIVE_INFINITY;
   #restsUntilMs = 0;
   /** Unwritten bytes when the last batch was taken. */
   #lastBytes = 0;
@@ -74,7 +85,10 @@ export class StoreWriter {
     flushSec?: Histogram;
     /** Requests a turn after a delay. Without it, the writer never rests. */
     wakeIn?: ((ms: number) => void) | undefined;
+    /** Whether a background task may be waiting for the next batch. */
+    isAwaited?: () => boolean;
   }) {
+    this.#isAwaited = parts.isAwaited ?? (() => false);
     this.#wakeIn = parts.wakeIn;
     this.#flushSec = parts.flushSec;
     this.#clock = parts.clock;
@@ -118,11 +132,8 @@ export class StoreWriter {
     if (this.#isBusy) return;
     const nowMs = this.#clock.nowMs();
     const waitsMs = nowMs - this.#lastFlushMs;
-    const rows = this.#source.unflushedRows;
-    const isFull = rows >= flushRows || this.#source.unflushedBytes >= flushBytes;
-    const delayMs = isFull ? 0 : rows >= flushRows / 2 ? halfDelayMs : flushDelayMs;
     // The rest of a change follows soon: until then the engine holds no state that could be used.
-    if (waitsMs < delayMs && !this.#source.isAhead) return;
+    if (waitsMs < this.#delayMs(nowMs) && !this.#source.isAhead) return;
     if (this.#mayRest(nowMs) && this.#wakeIn !== undefined) {
       // The member has only one timer, so a longer delay would also hold back its rounds.
       this.#wakeIn(1);
@@ -134,6 +145,18 @@ export class StoreWriter {
     this.#lastBytes = this.#source.unflushedBytes;
     this.#held = { batch, index: this.#log.appliedIndex };
     this.#submitHeld();
+  }
+
+  /** Time from the last batch to the next. */
+  #delayMs(nowMs: number): number {
+    const { unflushedRows: rows, unflushedBytes: bytes } = this.#source;
+    if (rows >= flushRows || bytes >= flushBytes) return 0;
+    if (rows >= flushRows / 2) return halfDelayMs;
+    const { appliedIndex } = this.#log;
+    if (appliedIndex !== this.#appliedIndex) this.#appliedMs = nowMs;
+    this.#appliedIndex = appliedIndex;
+    const isSeries = nowMs - this.#appliedMs < seriesGapMs && bytes < seriesBytesMax;
+    return isSeries && !this.#isAwaited() ? seriesDelayMs : flushDelayMs;
   }
 
   #submitHeld(): void {
