@@ -1,6 +1,7 @@
 // Dispatches the frames of peers by their kind.
 import type { MemberId } from "../base/brand.ts";
 import type { RateLimitedLog } from "../base/rateLimitedLog.ts";
+import type { Message } from "../raft/message.ts";
 import type { RaftNode } from "../raft/node.ts";
 import type { Entry } from "../raft/types.ts";
 import type { MemberCounters } from "./counters.ts";
@@ -34,7 +35,8 @@ export class Inbox {
     this.#parts = parts;
   }
 
-  onFrame(from: MemberId, bytes: Uint8Array): void {
+  /** @returns whether the frame requires a turn. */
+  onFrame(from: MemberId, bytes: Uint8Array): boolean {
     const { snapshots, cluster, leases, monitor, checks, tally } = this.#parts;
     switch (frameKind(bytes)) {
       case FrameKind.bulk:
@@ -54,11 +56,12 @@ export class Inbox {
         if (!monitor.onFrame(from, bytes)) tally.onBadFrame(from);
         break;
       default:
-        this.#onMessages(from, bytes);
+        return this.#onMessages(from, bytes);
     }
+    return true;
   }
 
-  #onMessages(from: MemberId, bytes: Uint8Array): void {
+  #onMessages(from: MemberId, bytes: Uint8Array): boolean {
     const { self, raft, rounds, room, tally, oddities } = this.#parts;
     const frame = decodeFrame({ from, to: self, bytes });
     if (frame.kind === "bad") {
@@ -67,7 +70,7 @@ export class Inbox {
         from,
         why: frame.why,
       });
-      return;
+      return false;
     }
     for (const message of frame.messages) {
       if (message.kind === "forward") {
@@ -79,7 +82,10 @@ export class Inbox {
       else if (message.kind !== "append" || room.accepts(message.entries.map(dataOf)))
         raft.step(message);
     }
+    // Most replies leave no work: the quorum was already complete, or is still incomplete.
+    return !frame.messages.every(isReply) || raft.hasReady();
   }
 }
 
+const isReply = ({ kind }: Message): boolean => kind === "appendReply" || kind === "heartbeatReply";
 const dataOf = ({ data }: Entry): Uint8Array => data;

@@ -318,7 +318,7 @@ export class Member implements MemberService {
         this.#maintenance.compactor?.tick();
         break;
       case "frame":
-        this.#inbox.onFrame(event.from, event.bytes);
+        if (!this.#inbox.onFrame(event.from, event.bytes)) return;
         break;
       case "peerDisconnected":
         this.#raft.reportUnreachable(event.peer);

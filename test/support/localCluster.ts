@@ -211,6 +211,22 @@ export class LocalCluster {
     throw new Error("the cluster does not come to rest");
   }
 
+  /** Like `settle`, but as on an idle machine: one frame at a time, and only requested turns. */
+  settleCounting(): { turns: number; frames: number } {
+    const counts = { turns: 0, frames: 0 };
+    for (;;) {
+      for (const id of this.#turnsDue) {
+        this.#turnsDue.delete(id);
+        this.member(id).turn();
+        counts.turns++;
+      }
+      const frame = this.#frames.shift();
+      if (frame === undefined) return counts;
+      this.member(frame.to).handle({ kind: "frame", ...frame });
+      counts.frames++;
+    }
+  }
+
   /** Time passes for all members, `count` ticks. */
   tick(count: number): void {
     for (let i = 0; i < count; i++) {

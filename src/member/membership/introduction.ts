@@ -67,7 +67,10 @@ export class Introduction implements ProposalCompletion {
     const { self, roster, raft, told, propose } = this.#parts;
     if (told === undefined || this.#isPublishing || !this.#mayPublish) return;
     const known = roster.get(self);
-    if (known === undefined || raft.leader === noMember || isSame(known, told)) return;
+    if (known === undefined || raft.leader === noMember) return;
+    // Compare once per tick, not in every turn.
+    this.#mayPublish = false;
+    if (isSame(known, told)) return;
     this.#isPublishing = true;
     const body = encodeAttributes({ ...told, id: self, peerUrls: [] });
     propose(CommandKind.memberPublish, body, this);

@@ -16,6 +16,7 @@ export class Outbox {
   readonly #longWriters: Writers = new Map();
   readonly #lastBeats = new Map<MemberId, Message>();
   readonly #wantSnapshot: (peer: MemberId) => void;
+  #isEmpty = true;
 
   /**
    * @param wantSnapshot requests the transfer of a snapshot to the peer, which uses a separate
@@ -32,6 +33,8 @@ export class Outbox {
   }
 
   add(messages: readonly Message[]): void {
+    if (messages.length === 0) return;
+    this.#isEmpty = false;
     this.observer?.onMessages(messages);
     for (const message of messages) {
       if (message.kind === "snapshot") {
@@ -58,6 +61,8 @@ export class Outbox {
 
   /** Sends the collected messages. */
   flush(): void {
+    if (this.#isEmpty) return;
+    this.#isEmpty = true;
     for (const writers of [this.#writers, this.#longWriters]) {
       for (const [peer, writer] of writers) {
         if (writer.count > 0) this.#send(writers, peer, writer.finish());
