@@ -22,6 +22,7 @@ import {
   senderIn,
 } from "./handshake.ts";
 import { RejectionLog } from "./rejectionLog.ts";
+import { sendFrame } from "./sendFrame.ts";
 import { type PeerLimits, SocketPeer } from "./socketPeer.ts";
 import { steadyClock } from "./steadyClock.ts";
 
@@ -40,7 +41,7 @@ export interface SocketLinkLimits extends PeerLimits {
   /** Pause before redialling: doubles from min to max; up to half of it is subtracted at random. */
   readonly redialMsMin: number;
   readonly redialMsMax: number;
-  /** Each connection is pinged at this interval. */
+  /** An idle connection is pinged at this interval. */
   readonly heartbeatMs: number;
 }
 
@@ -193,25 +194,25 @@ export class SocketLink implements PeerLink {
   }
 
   send(to: MemberId, frame: Uint8Array): void {
-    const socket = this.#peers.get(to)?.main.connection?.socket;
-    if (socket === undefined || socket.bufferedAmount > this.#limits.backlogBytesMax) {
+    const connection = this.#peers.get(to)?.main.connection;
+    if (!connection || connection.socket.bufferedAmount > this.#limits.backlogBytesMax) {
       this.#droppedFrames++;
-    } else socket.send(frame, sendOptions);
+    } else sendFrame(connection, frame);
   }
 
   sendLong(to: MemberId, frame: Uint8Array): void {
     const peer = this.#peers.get(to);
-    const socket = peer?.bulk.connection?.socket ?? peer?.main.connection?.socket;
-    if (socket === undefined || socket.bufferedAmount > this.#limits.longBacklogBytesMax) {
+    const connection = peer?.bulk.connection ?? peer?.main.connection;
+    if (!connection || connection.socket.bufferedAmount > this.#limits.longBacklogBytesMax) {
       this.#droppedFrames++;
-    } else socket.send(frame, sendOptions);
+    } else sendFrame(connection, frame);
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
-    const socket = this.#peers.get(to)?.bulk.connection?.socket;
-    if (socket === undefined) return false;
-    if (socket.bufferedAmount > this.#limits.bulkBacklogBytesMax) return false;
-    socket.send(frame, sendOptions);
+    const connection = this.#peers.get(to)?.bulk.connection;
+    if (connection === undefined) return false;
+    if (connection.socket.bufferedAmount > this.#limits.bulkBacklogBytesMax) return false;
+    sendFrame(connection, frame);
     return true;
   }
 
@@ -235,8 +236,6 @@ export class SocketLink implements PeerLink {
     this.#server.close();
   }
 }
-
-const sendOptions = { binary: true, compress: false } as const;
 
 // A small frame arrives as a view into a chunk of the socket; keeping it would keep the whole chunk
 // in memory.

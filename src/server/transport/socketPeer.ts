@@ -38,7 +38,10 @@ interface Lane {
   /** Identifies the connection; 0 before the first. */
   number: number;
   bytesRead: number;
+  bytesWritten: number;
   silentBeats: number;
+  /** Whether a complete message or a ping has arrived since the last heartbeat. */
+  hasReceived: boolean;
 }
 
 let connectionCount = 0;
@@ -95,7 +98,7 @@ export class SocketPeer {
     else this.bulk.dialler.dialLater();
   }
 
-  /** Pings the peer, and closes connections that have been silent for too long. */
+  /** Pings connections without traffic in both directions, and closes those that stay silent. */
   heartbeat(): void {
     for (const lane of [this.main, this.bulk]) {
       if (lane.connection === undefined) continue;
@@ -103,7 +106,10 @@ export class SocketPeer {
       if (stream.bytesRead !== lane.bytesRead) lane.silentBeats = 0;
       lane.bytesRead = stream.bytesRead;
       if (lane.silentBeats++ >= this.#limits.silentBeatsMax) socket.terminate();
-      else socket.ping();
+      // Part of a long frame is not enough: the peer's pings wait behind it, so it needs ours.
+      else if (!lane.hasReceived || stream.bytesWritten === lane.bytesWritten) socket.ping();
+      lane.bytesWritten = stream.bytesWritten;
+      lane.hasReceived = false;
     }
   }
 
@@ -137,7 +143,9 @@ export class SocketPeer {
       retired: undefined,
       number: 0,
       bytesRead: 0,
+      bytesWritten: 0,
       silentBeats: 0,
+      hasReceived: false,
     };
   }
 
@@ -146,8 +154,12 @@ export class SocketPeer {
     const openedMs = performance.now();
     socket.on("message", (data: Buffer, isBinary: boolean) => {
       if (lane.connection === connection || lane.retired === socket) {
+        lane.hasReceived = true;
         this.#events.onMessage(socket, data, isBinary);
       }
+    });
+    socket.on("ping", () => {
+      lane.hasReceived = true;
     });
     socket.on("error", (error) => this.#events.onError(error));
     socket.on("close", () => {
