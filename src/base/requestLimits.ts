@@ -40,7 +40,7 @@ const isCount = (value: number): boolean => Number.isSafeInteger(value) && value
 /** Size of the envelope around a request, as etcd counts it. */
 const envelopeBytes = 524_288;
 
-/** The longest message that a door accepts. */
+/** The longest message that a listener accepts. */
 export function messageBytesMax({ requestBytesMax }: RequestLimits): number {
   return requestBytesMax + envelopeBytes;
 }

@@ -111,9 +111,9 @@ function progressTicksOf({ watchProgressMs, timing }: MemberConfig): number {
 
 /**
  * Checks that the log continues the history in the store. If it does not, the log restarts at the
- * end of the store, and a leader refills what is missing (src/docs/internals/consensus.md).
+ * end of the store, and a leader repairs what is missing (src/docs/internals/consensus.md).
  *
- * @throws {LogFault} if there is no other voter to refill the log, or if the log lost its end
+ * @throws {LogFault} if there is no other voter to repair the log, or if the log lost its end
  * without noticing: then it may have acknowledged more than it holds.
  */
 function meet(id: MemberId, log: RaftLog, applier: Applier): void {

@@ -37,7 +37,7 @@ export interface Ready {
   /** Present only when it changed. */
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
-  /** The log again holds everything that was lost: this write removes its refill floor. */
+  /** The log again holds everything that was lost: this write removes its repair floor. */
   readonly refilled: boolean;
   /** False when only `commit` moved: then the write needs no sync. */
   readonly mustSync: boolean;

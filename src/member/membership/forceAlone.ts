@@ -15,7 +15,7 @@ import type { MemberPorts } from "../memberParts.ts";
  * will be committed: they may have been acknowledged even if this member has not heard so.
  *
  * @param raft a raft on the log as it is now. It cannot be used afterwards.
- * @throws {LogFault} if the log has lost entries, since no other member could refill it.
+ * @throws {LogFault} if the log has lost entries, since no other member could repair it.
  * @throws {NotForcedError} if this member does not belong to the cluster in the log.
  */
 export function forceAlone(

@@ -8,7 +8,7 @@ import type { InLine } from "./responseQueue.ts";
 
 /** The client of a connection. */
 export interface ConnectionCaller {
-  /** Name in the verified certificate; undefined if the door does not accept it as a user. */
+  /** Name in the verified certificate; undefined if the listener does not accept it as a user. */
   readonly name: string | undefined;
   readonly address: string;
 }

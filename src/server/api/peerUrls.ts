@@ -3,7 +3,7 @@
 const schemes = /^(https?|wss?):$/;
 const sockets = /^unixs?:$/;
 /**
- * The address of a member in the same process, whose thread has no socket (docs/decisions/0003).
+ * The address of a member in the same process, whose thread has no socket.
  */
 const threads = /^inproc:$/;
 

@@ -45,7 +45,7 @@ export async function bindClientListeners(
   return main?.port ?? listen.port;
 }
 
-/** Converts the settings of the door to limits of the HTTP/2 server. */
+/** Converts the settings of the listener to limits of the HTTP/2 server. */
 export function http2LimitsOf({
   streamsMax,
   keepAlive,

@@ -15,7 +15,7 @@ const openOrdersMax = 256;
 
 export interface DashboardRoutesParts extends Omit<SiteParts, "askOwner"> {
   readonly log: Log;
-  /** Opens a door for WebSockets of all origins that serves these methods. */
+  /** Opens a listener for WebSockets of all origins that serves these methods. */
   readonly openSockets: (methods: Site["methods"]) => ClientSocketServer;
   /** Sends to the main thread; undefined unless that runs all members. */
   readonly post: ((message: FromMember) => void) | undefined;

@@ -12,7 +12,7 @@ import { AuthKeyError } from "./authOptions.ts";
  * read, write or sync: the page cache may then show data that never reached the disk.
  *
  * Damage that is found while the member runs is not permanent: the next start checks everything,
- * sets damaged parts aside and has them refilled by other members, or reports that this is
+ * sets damaged parts aside and has them repaired by other members, or reports that this is
  * impossible.
  */
 export function isPermanent(error: unknown, phase: "start" | "run"): boolean {

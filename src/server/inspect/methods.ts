@@ -84,7 +84,7 @@ function callsOf(
       // A stranger takes no place in the queue, and a user may be deleted while its call waits.
       refuse(access.existingUser());
       await queue.turn(request.bytes);
-      // The member may have closed its doors and its store meanwhile.
+      // The member may have closed its listeners and its store meanwhile.
       if (call.cancelled) throw errCanceled;
       refuse(access.existingUser() ?? (member.status().isRefilling ? errNoLeader : undefined));
       return answer({ ...member.insides, access, budget: new Budget(clock) }, request);

@@ -140,7 +140,7 @@ function executeStep(store: Store, step: Step, wish: Wish): OpOutcome | undefine
       return { kind: "txn", revision: noRevision, succeeded: step.plan.succeeded, results };
     }
     case "none":
-      // The doors refuse an empty operation. In the log it carries findings, and does nothing.
+      // The listeners refuse an empty operation. In the log it carries findings, and does nothing.
       return undefined;
   }
 }

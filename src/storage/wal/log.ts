@@ -18,7 +18,7 @@ export interface LogWrite {
   readonly entries: readonly Entry[];
   /** Empties the log, which then starts after this snapshot; `entries` follow it. */
   readonly snapshot?: SnapshotMeta | undefined;
-  /** Removes the refill floor: no acknowledged entry is missing any more. */
+  /** Removes the repair floor: no acknowledged entry is missing any more. */
   readonly refilled?: boolean | undefined;
 }
 
@@ -52,7 +52,7 @@ export interface RaftLog extends LogReader {
    * Replaces the log with an empty one after `base`, because its entries do not match the store.
    * Term and vote stay, the commit index becomes the base's; durable on return.
    *
-   * @param floor of the refill that starts now. It is merged with one that is already under way.
+   * @param floor of the repair that starts now. It is merged with one that is already under way.
    */
   restart(base: SnapshotMeta, floor: RepairFloor): void;
   /**

@@ -41,7 +41,7 @@ export interface OpenedLog {
 /**
  * The caller must then write a batch with the recovered state, and call `finishSettingAside`.
  *
- * @throws {LogFault} if the log cannot be trusted and may not be refilled; nothing was changed
+ * @throws {LogFault} if the log cannot be trusted and may not be repaired; nothing was changed
  * then.
  */
 export function openLog(options: RaftLogOptions): OpenedLog {

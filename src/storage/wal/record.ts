@@ -4,7 +4,7 @@
 //    0 u32 magic                                0 u32 checksum of [4, 32): the identity
 //    4 u32 checksum of [8, 64)                  4 u32 checksum of the payload
 //    8 u32 bytes of the batch, padding aside    8 u32 bytes of the payload
-//   12 u32 count of records; top bit: refill   12 u8  type   13 u8 entry kind   14 u16 0
+//   12 u32 count of records; top bit: repair   12 u8  type   13 u8 entry kind   14 u16 0
 //   16 u64 number of the batch                 16 u64 index  (hard state: commit)
 //   24 u64 number of the last batch known      24 u64 term
 //          to be synced when this was built    32 payload, zeros up to a multiple of 8
@@ -40,7 +40,7 @@ export const RecordType = {
   /** The log starts after this point; later entries stay. First record of each segment. */
   base: 4,
   /**
-   * Index and term of the refill floor while acknowledged entries are missing; 0 when the refill is
+   * Index and term of the repair floor while acknowledged entries are missing; 0 when the repair is
    * over.
    */
   refill: 5,
@@ -51,7 +51,7 @@ export type RecordType = (typeof RecordType)[keyof typeof RecordType];
 export interface LogSummary {
   readonly term: Term;
   readonly vote: MemberId;
-  /** Last entry; during a refill not below its floor. */
+  /** Last entry; during a repair not below its floor. */
   readonly last: RepairFloor;
   readonly isRefilling: boolean;
 }
@@ -243,7 +243,7 @@ export class RecordBuilder {
     this.#endRecord(type, meta.index, meta.term, to - at - recordHeadBytes);
   }
 
-  /** @param floor undefined ends the refill. */
+  /** @param floor undefined ends the repair. */
   addRepair(floor: RepairFloor | undefined): void {
     this.#view.setUint8(this.#length + 13, 0);
     this.#endRecord(RecordType.refill, floor?.index ?? 0, floor?.term ?? 0, 0);

@@ -43,9 +43,9 @@ interface RepairOptions extends LogFileOptions {
 }
 
 /**
- * The recovered log, ready to continue, with its refill floor.
+ * The recovered log, ready to continue, with its repair floor.
  *
- * @throws {LogFault} if the log is damaged and may not be refilled, or if nothing shows what it had
+ * @throws {LogFault} if the log is damaged and may not be repaired, or if nothing shows what it had
  * acknowledged.
  */
 export function repairOf(options: RepairOptions, recovered: Recovered): RecoveredForRepair {
@@ -79,7 +79,7 @@ function noteOf({ damage, state, nextNumber }: Recovered): RepairNote {
   const isOlder = summary.term < hardState.term;
   const { term, vote } = isOlder ? hardState : summary;
   // The two floors were merged into one that no entry may ever reach, but a new term ends the
-  // refill: a leader needs an election above it, and the entries that it then commits suffice.
+  // repair: a leader needs an election above it, and the entries that it then commits suffice.
   if (isRefilling) return { term: Term(term + 1), vote: noMember, floor, number: nextNumber };
   return { term, vote, floor, number: nextNumber };
 }

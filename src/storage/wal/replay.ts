@@ -369,7 +369,7 @@ function belongs(record: RecordHead, last: RecordHead | undefined, head: BatchHe
 
 function endsAsSaid({ index, term }: RecordHead, { summary }: BatchHead): boolean {
   const { last, isRefilling } = summary;
-  // During a refill the floor may be higher than the last entry, but an entry above it is wrong.
+  // During a repair the floor may be higher than the last entry, but an entry above it is wrong.
   return isRefilling ? index <= last.index : index === last.index && term === last.term;
 }
 

@@ -1,4 +1,4 @@
-// The commands: which one a line means, what dev and member are told, and the help.
+// Command selection, the flags of dev and member, and help output.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaultRequestLimits } from "../../../src/base/requestLimits.ts";

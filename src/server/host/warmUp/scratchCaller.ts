@@ -1,5 +1,5 @@
 // A gRPC client without a socket. It sends the frames that stock clients send, so that V8 compiles
-// the same branches of the door, and only counts the answers.
+// the same branches of the listener, and only counts the answers.
 import { Duplex } from "node:stream";
 import {
   connectionPreface,
