@@ -139,7 +139,7 @@ function benchCommand(commandLine: string): Command {
   program.commandsGroup("Specialized measurements:");
   add(
     "suite",
-    "run the headline rows and many more",
+    "run the full benchmark suite",
     [
       only,
       count("--scale <n>", "multiply the length of each run", 1),

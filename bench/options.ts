@@ -195,7 +195,12 @@ export function thresholdFlags(): readonly Option[] {
   return inGroup("Thresholds (exit code 1 if one is not met):", [
     duration("--p99 <time>", "maximum 99th percentile latency, such as 10ms"),
     count("--min-rate <n>", "minimum operations per second", undefined),
-    count("--loss-max <percent>", "maximum CPU per operation above the peer's", undefined, 0),
+    count(
+      "--loss-max <percent>",
+      "maximum increase in CPU per operation over --peer",
+      undefined,
+      0,
+    ),
   ]);
 }
 
@@ -203,7 +208,7 @@ export function outputFlags(): readonly Option[] {
   return inGroup("Output:", [
     new Option("--json", "print JSON lines instead of tables"),
     new Option("--report <file.html>", "write an HTML report"),
-    new Option("--out <dir>", "write the results, tables, chart and report there"),
+    new Option("--out <dir>", "directory for results, tables, chart and report"),
     new Option("--label <text>", "name of the cluster in the results"),
   ]);
 }

@@ -34,7 +34,9 @@ export function addFailover(program: Command, commandLine: string): void {
       new Argument("[faults...]", "faults to inject; all by default").choices([...faults.keys()]),
     )
     .option("--peer <etcd[=path]>", "also measure etcd")
-    .addOption(count("--repetitions <n>", "trials per fault (default: 1 to 10)", undefined))
+    .addOption(
+      count("--repetitions <n>", "trials per fault (default: 1 to 10, by fault)", undefined),
+    )
     .addOption(duration("--window <time>", "longest observation per trial (default: 8s to 22s)"))
     .addHelpText("after", `\nFaults:\n${list.join("\n")}`)
     .action((names: string[], options: Options) => run(names, options, commandLine));

@@ -14,7 +14,7 @@ export interface CallOptions {
    */
   readonly retryForMs?: number;
   /**
-   * Also repeat a write that may have been applied, since applying it twice does no harm. Default:
+   * Also repeat a write that may have been applied, because it is idempotent. Default:
    * false.
    */
   readonly repeatable?: boolean;
