@@ -1,0 +1,109 @@
+// Creates a P-256 key and an X.509 certificate for it.
+import { createHash, generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import type { Extension, Name, SubjectPublicKeyInfo, TBSCertificate } from "@peculiar/asn1-x509";
+import { loadX509 } from "../libraries.ts";
+import type { CertificatePair } from "./certificateFiles.ts";
+
+/** Certificates are backdated, so that hosts whose clocks are behind accept them. */
+const backdateMs = 86_400_000;
+export const yearMs = 365 * 86_400_000;
+const organizationOid = "2.5.4.10";
+const commonNameOid = "2.5.4.3";
+const ecdsaWithSha256Oid = "1.2.840.10045.4.3.2";
+
+interface CertificateRequest {
+  readonly commonName?: string;
+  /** Names and addresses for which the certificate is valid. */
+  readonly hosts?: readonly string[];
+  readonly purposes?: readonly ("serverAuth" | "clientAuth")[];
+  readonly isCa?: boolean;
+  /** Default: the certificate is self-signed. */
+  readonly issuer?: CertificatePair;
+  readonly nowMs?: number;
+  readonly validMs: number;
+}
+
+export function issueCertificate(request: CertificateRequest): CertificatePair {
+  const { AsnConvert, ...x509 } = loadX509();
+  const { issuer, nowMs = Date.now(), validMs } = request;
+  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const signatureAlgorithm = new x509.AlgorithmIdentifier({ algorithm: ecdsaWithSha256Oid });
+  const spki = publicKey.export({ type: "spki", format: "der" });
+  const subjectPublicKeyInfo = AsnConvert.parse(spki, x509.SubjectPublicKeyInfo);
+  const subject = nameOf(request.commonName);
+  const parent =
+    issuer &&
+    AsnConvert.parse(new X509Certificate(issuer.cert).raw, x509.Certificate).tbsCertificate;
+  const tbsCertificate = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    // The first byte keeps the number positive and its encoding minimal.
+    serialNumber: Uint8Array.of(0x40, ...randomBytes(15)).buffer,
+    signature: signatureAlgorithm,
+    issuer: parent?.subject ?? subject,
+    subject,
+    validity: new x509.Validity({
+      notBefore: wholeSecond(nowMs - backdateMs),
+      notAfter: wholeSecond(nowMs + validMs),
+    }),
+    subjectPublicKeyInfo,
+    extensions: new x509.Extensions(extensionsFor(request, subjectPublicKeyInfo, parent)),
+  });
+  const signed = Buffer.from(AsnConvert.serialize(tbsCertificate));
+  const signatureValue = Uint8Array.from(sign("sha256", signed, issuer?.key ?? privateKey)).buffer;
+  const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
+  return {
+    cert: new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))).toString(),
+    key: `${privateKey.export({ type: "pkcs8", format: "pem" })}`,
+  };
+}
+
+/** RFC 5280 forbids fractions, which the library would write for dates from 2050 on. */
+const wholeSecond = (ms: number): Date => new Date(ms - (ms % 1000));
+
+function nameOf(commonName: string | undefined): Name {
+  const x509 = loadX509();
+  const part = (type: string, utf8String: string): Name[number] =>
+    new x509.RelativeDistinguishedName([
+      new x509.AttributeTypeAndValue({ type, value: new x509.AttributeValue({ utf8String }) }),
+    ]);
+  const common = commonName === undefined ? [] : [part(commonNameOid, commonName)];
+  return new x509.Name([part(organizationOid, "quorlet"), ...common]);
+}
+
+function extensionsFor(
+  { hosts = [], purposes = [], isCa = false }: CertificateRequest,
+  key: SubjectPublicKeyInfo,
+  parent: TBSCertificate | undefined,
+): Extension[] {
+  const { AsnConvert, OctetString, ...x509 } = loadX509();
+  const extensions: Extension[] = [];
+  const add = (extnID: string, value: object, critical = false): void => {
+    const extnValue = new OctetString(AsnConvert.serialize(value));
+    extensions.push(new x509.Extension({ extnID, critical, extnValue }));
+  };
+  const { digitalSignature, keyCertSign, cRLSign } = x509.KeyUsageFlags;
+  const usage = digitalSignature | (isCa ? keyCertSign | cRLSign : 0);
+  add(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: isCa }), true);
+  add(x509.id_ce_keyUsage, new x509.KeyUsage(usage), true);
+  // Strict verifiers, such as Python's, require the key identifiers.
+  add(x509.id_ce_subjectKeyIdentifier, new x509.SubjectKeyIdentifier(keyId(key)));
+  if (parent !== undefined) {
+    const keyIdentifier = new x509.KeyIdentifier(keyId(parent.subjectPublicKeyInfo));
+    add(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier({ keyIdentifier }));
+  }
+  const oids = purposes.map((purpose) => x509[`id_kp_${purpose}`]);
+  if (oids.length > 0) add(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage(oids));
+  const names = hosts.map(
+    (host) =>
+      new x509.GeneralName(isIP(host) ? { iPAddress: host.replace(/%.*/, "") } : { dNSName: host }),
+  );
+  if (names.length > 0) add(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names));
+  return extensions;
+}
+
+/** Method 1 of RFC 7093. Stored CA certificates depend on it. */
+function keyId({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer {
+  const hash = createHash("sha256").update(Buffer.from(subjectPublicKey)).digest();
+  return Uint8Array.from(hash.subarray(0, 20)).buffer;
+}
