@@ -10,7 +10,17 @@ export interface ClientLine {
 }
 
 /** First words of commands that run or measure a cluster. */
-const serverWords: ReadonlySet<string> = new Set(["dev", "bench", "serve", "help"]);
+const serverWords: ReadonlySet<string> = new Set([
+  "dev",
+  "bench",
+  "serve",
+  "help",
+  "init",
+  "join",
+  "leave",
+  "token",
+  "credentials",
+]);
 const memberCommands: ReadonlySet<string> = new Set(["add", "list", "promote", "remove", "update"]);
 /**
  * Client flags that may precede a command. `--discovery-srv` is not included, since servers have it as

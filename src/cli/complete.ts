@@ -5,6 +5,7 @@ import type { Flag, FlagTable } from "./flags/flag.ts";
 import { globalFlags } from "./globals.ts";
 import { devFlags, serverFlags } from "./serve/flags.ts";
 import { serverCommands } from "./serve/help.ts";
+import { isSetupName, runsMember, setupCommands } from "./setup/commandTable.ts";
 import { commandsOf } from "./toolCommands.ts";
 
 /**
@@ -55,6 +56,8 @@ function serverFlagsFor(words: readonly string[]): FlagTable | undefined {
   const [first] = words;
   if (first === undefined) return { ...serverFlags, ...globalFlags };
   if (first === "dev") return devFlags;
+  if (isSetupName(first))
+    return { ...(runsMember(first) && serverFlags), ...setupCommands[first].flags };
   return /^(-|serve$)/.test(first) && !clientLine(["", "", ...words]) ? serverFlags : undefined;
 }
 

@@ -39,7 +39,7 @@ export interface ClusterOptions {
    * When to reject membership changes, and whether learners must have caught up before promotion.
    * Defaults are etcd's.
    */
-  readonly changePolicy?: Partial<ChangePolicy>;
+  readonly changePolicy?: Partial<Omit<ChangePolicy, "addsLearnersWhileDegraded">>;
   /**
    * Lets the leader serve linearizable reads without a quorum round trip. This is safe only if the
    * clocks of all members run at nearly the same rate. Default false.
@@ -144,7 +144,7 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
     strict: true,
     learnersMax: true,
     promoteLearners: true,
-  } satisfies OptionsOf<ChangePolicy>,
+  } satisfies OptionsOf<NonNullable<ClusterOptions["changePolicy"]>>,
   quota: { bytes: true, isManual: true } satisfies OptionsOf<QuotaSettings>,
   requests: { txnOpsMax: true, requestBytesMax: true } satisfies OptionsOf<RequestLimits>,
   autoCompaction: { mode: true, periodMs: true, revisions: true },

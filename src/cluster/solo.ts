@@ -41,6 +41,7 @@ export interface SoloOptions {
   /** At least one. */
   readonly listenPeers: readonly MeshAddress[];
   readonly peerTls?: MeshEndpoint["tls"];
+  readonly enrollment?: MeshEndpoint["enrollment"];
   readonly listenClient: Address;
   /** TLS, additional addresses and access rules for clients. Default: open to all, without TLS. */
   readonly door?: ClientListeners;
@@ -121,6 +122,7 @@ export function threadDataOf(
     mesh: {
       listen: listenPeers,
       urls: self.peerUrls,
+      ...(options.enrollment && { enrollment: options.enrollment }),
       ...(peerTls === undefined ? {} : { tls: peerTls }),
       reusePort: options.door?.reusePort === true,
     },

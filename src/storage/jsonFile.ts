@@ -22,15 +22,19 @@ export async function readJson(
   }
 }
 
-/** Writes a temporary file and renames it; durable on return. */
 export async function writeJsonFile(
   file: string,
   json: Readonly<Record<string, unknown>>,
 ): Promise<void> {
+  await writeFileDurably(file, `${JSON.stringify(json, undefined, 2)}\n`);
+}
+
+/** Writes a temporary file that only its owner can read, and renames it; durable on return. */
+export async function writeFileDurably(file: string, text: string): Promise<void> {
   const temporary = `${file}.tmp`;
   const handle = await fs.open(temporary, "w", 0o600);
   try {
-    await handle.writeFile(`${JSON.stringify(json, undefined, 2)}\n`);
+    await handle.writeFile(text);
     await handle.sync();
   } finally {
     await handle.close();

@@ -1,11 +1,15 @@
 // The help of `quorlet` and `quorlet dev`.
 import { flagSection, twoColumns } from "../flags/helpLayout.ts";
+import { setupCommands } from "../setup/commandTable.ts";
 import { devFlags, memberAliasFlags, serverFlagGroups } from "./flags.ts";
 
 /** The commands that are not in the client's command table. */
 export const serverCommands = {
   dev: "Run a local multi-member cluster for development and testing",
   serve: "Run one member of a cluster; the word serve is optional",
+  ...Object.fromEntries(
+    Object.entries(setupCommands).map(([name, { summary }]) => [name, summary]),
+  ),
   bench: "Measure throughput and latency",
 };
 

@@ -4,7 +4,6 @@
 import { lookup, resolveSrv } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { escapeControls } from "../../base/controlCharacters.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { silentLog } from "../../base/ports.ts";
@@ -26,10 +25,18 @@ import { requestLogReopen } from "../../server/logging/reopen.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
-import { asksHelp, asksVersion, type ServerCommand, serverCommand } from "./command.ts";
+import { isSetupName } from "../setup/commandTable.ts";
+import {
+  asksHelp,
+  asksVersion,
+  type ServerCommand,
+  type ServerSetup,
+  serverCommand,
+} from "./command.ts";
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
 import { devHelpText, firstSteps, helpText, ownName } from "./help.ts";
+import { printError, say, table } from "./print.ts";
 import { type ServeConfig, serveConfig } from "./serve.ts";
 import type { ServerUrl } from "./urls.ts";
 
@@ -66,16 +73,20 @@ async function runServe(command: ServerCommand): Promise<void> {
   if (members === undefined) return;
   await takeOver(config, { members, token, manager: server.manager });
   const { clients } = config;
-  await runSolo(server, {
-    ...config,
-    ...(await plan({ ...config, peerUrls, members, token, ...tlsForCalls(config) })),
-    ...logFeeds(config),
-    logFormat: config.log.format,
-    clientUrls: config.advertiseClientUrls,
-    listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
-    listenClient: clients.listen,
-    door: clients.door,
-  });
+  await runSolo(
+    { ...server, setup: command.setup },
+    {
+      ...config,
+      ...(await plan({ ...config, peerUrls, members, token, ...tlsForCalls(config) })),
+      ...logFeeds(config),
+      logFormat: config.log.format,
+      clientUrls: config.advertiseClientUrls,
+      listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
+      listenClient: clients.listen,
+      door: clients.door,
+      ...command.setup?.options,
+    },
+  );
 }
 
 /** Fills an unused data directory with the data of an etcd, if one is named. */
@@ -169,6 +180,7 @@ async function addresses(host: string): Promise<readonly string[]> {
 interface Server {
   readonly manager: ServiceManager | undefined;
   readonly shutdown: GracefulShutdown;
+  readonly setup?: ServerSetup | undefined;
 }
 
 /**
@@ -195,7 +207,7 @@ const leaderWaitMsMax = 5_000;
 /** Interval of reports while the data of an etcd are read. */
 const progressMs = 5_000;
 
-async function runSolo({ manager, shutdown }: Server, options: SoloOptions): Promise<void> {
+async function runSolo({ manager, shutdown, setup }: Server, options: SoloOptions): Promise<void> {
   const member = new SoloMember({
     ...options,
     onWaiting: (awaited) => manager?.starting(awaited),
@@ -205,7 +217,11 @@ async function runSolo({ manager, shutdown }: Server, options: SoloOptions): Pro
       const { kind } = notice;
       if (kind === "failed") void member.close().then(() => process.exit(1));
       // Exit without an error, so that the member is not restarted.
-      if (kind === "removed") void member.close().then(() => process.exit(0));
+      if (kind === "removed")
+        void member
+          .close()
+          .then(setup?.onRemoved)
+          .then(() => process.exit(0));
     },
   });
   shutdown.closes(() => member.close());
@@ -213,7 +229,10 @@ async function runSolo({ manager, shutdown }: Server, options: SoloOptions): Pro
     await member.start();
     printMember(member, options);
     const timer = setTimeout(() => manager?.ready(awaited(options)), leaderWaitMsMax);
-    await member.leaderKnown().finally(() => clearTimeout(timer));
+    await member
+      .leaderKnown()
+      .then(setup?.beforeReady)
+      .finally(() => clearTimeout(timer));
     say(`ready ETCDCTL_ENDPOINTS=${member.clientUrls.join().replaceAll("http://", "")}`);
     manager?.ready(`serving clients at ${member.clientUrls.join()}`);
   } catch (error) {
@@ -280,31 +299,6 @@ function report({ name, kind, why }: MemberNotice): void {
     );
 }
 
-function table(rows: readonly (readonly string[])[]): string {
-  const widths = (rows[0] ?? []).map((_, column) =>
-    Math.max(...rows.map((row) => row[column]?.length ?? 0)),
-  );
-  return rows
-    .map((row) =>
-      row
-        .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-        .join("  ")
-        .trimEnd(),
-    )
-    .join("\n");
-}
-
-/** Member names and error texts may come from other hosts. */
-const printable = (text: string): string => text.split("\n").map(escapeControls).join("\n");
-
-function say(text: string): void {
-  process.stdout.write(`${printable(text)}\n`);
-}
-
-function printError(text: string): void {
-  process.stderr.write(`quorlet: ${printable(text)}\n`);
-}
-
 /** Scripts read the second line. */
 function printVersions(): void {
   const { version }: { readonly version: string } = createRequire(import.meta.url)(
@@ -341,7 +335,11 @@ async function dispatch(args: readonly string[]): Promise<void> {
   const [command, ...rest] = args;
   const server = serverCommand(args, process.env);
   if (server !== undefined) await runServe(server);
-  else if (command === "dev") await runDev(devConfig(rest));
+  else if (isSetupName(command)) {
+    const { runSetup } = await import("../setup/run.ts");
+    const member = await runSetup(command, rest);
+    if (member !== undefined) await runServe(member);
+  } else if (command === "dev") await runDev(devConfig(rest));
   else if (command === "bench") await runBench(rest);
   else if (command === "check") await runBench(args);
   else {

@@ -36,6 +36,8 @@ export interface ChangePolicy {
   readonly learnersMax: number;
   /** Promote learners automatically when they have caught up. etcd has no such option. */
   readonly promoteLearners: boolean;
+  /** Add learners, which do not affect the quorum, even while voters are down. Not in etcd. */
+  readonly addsLearnersWhileDegraded?: boolean;
 }
 
 export const defaultChangePolicy: ChangePolicy = {
@@ -87,7 +89,7 @@ type Adding = Extract<ChangeRequest, { kind: "addVoter" | "addLearner" }>;
 function addRefusal(request: Adding, view: ClusterView): EtcdError | undefined {
   const { members, policy } = view;
   const isLearner = request.kind === "addLearner";
-  if (policy.strict) {
+  if (policy.strict && !(isLearner && policy.addsLearnersWhileDegraded)) {
     if (!isLearner && !mayGrow(votersOf(members))) return errNotEnoughStarted;
     if (!votersOf(members).every(({ id }) => view.isActive(id))) return errUnhealthy;
   }

@@ -36,6 +36,8 @@ export const FrameKind = {
   probe: 6,
   /** Since protocol version 2. The link consumes them (relay.ts), so `frameKind` omits them. */
   relay: 7,
+  /** Join token records. The host consumes them (server/enrollment/tokenExchange.ts). */
+  tokens: 8,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

@@ -27,6 +27,14 @@ export interface MeshAddress extends Address {
   readonly isTls: boolean;
 }
 
+/** For members that `quorlet init` or `quorlet join` runs. */
+export interface EnrollmentSettings {
+  /** Holds the certificate authorities and the token records. */
+  readonly directory: string;
+  /** Whether a learner requests its own promotion. */
+  readonly becomesVoter: boolean;
+}
+
 /** How a member connects with those in other processes. */
 export interface MeshEndpoint {
   /** At least one. */
@@ -34,6 +42,7 @@ export interface MeshEndpoint {
   /** URLs at which the others reach this member: ws, wss, http or https. */
   readonly urls: readonly string[];
   readonly tls?: PeerTlsSettings | AutoTls;
+  readonly enrollment?: EnrollmentSettings;
   /** Allow other processes to listen on the same ports, if Node supports it. */
   readonly reusePort?: boolean;
 }

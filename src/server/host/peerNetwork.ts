@@ -9,6 +9,7 @@ import type { MemberEvent } from "../../member/events.ts";
 import type { LinkInfo } from "../../member/membership/memberDirectory.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { RelayLink } from "../../member/peer/relay.ts";
+import type { EnrollmentService } from "../enrollment/service.ts";
 import { PeerTls } from "../tls/peerTls.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
 import type { Exclusion, PeerIdentity, PeerStatus } from "../transport/handshake.ts";
@@ -46,6 +47,7 @@ export interface MeshOptions {
 export class PeerNetwork {
   /** Receives lost connections, and evidence that a peer has exited. */
   onEvent: ((event: MemberEvent) => void) | undefined;
+  enrollment: EnrollmentService | undefined;
   readonly #log: Log;
   /** Rate-limited, so that a caller with changing ids cannot fill the log. */
   readonly #strangers: RateLimitedLog;
@@ -76,7 +78,7 @@ export class PeerNetwork {
   }
 
   /** @throws {BindError} for an address that is in use or not on this machine. */
-  async listen({ listen, urls, tls, reusePort = false }: MeshEndpoint): Promise<void> {
+  async listen({ listen, urls, tls, enrollment, reusePort = false }: MeshEndpoint): Promise<void> {
     const rejections = new RejectionLog(this.#log);
     const acceptor: PeerAcceptor = {
       onMisconfigured: (rejection) => rejections.note(rejection, false),
@@ -85,6 +87,12 @@ export class PeerNetwork {
         else refuse(stream, { status: 503, why: "the member is starting" });
       },
       members: () => this.#members?.(),
+      ...(enrollment && {
+        enroll: (request, response, isPeer) => {
+          if (this.enrollment === undefined) response.writeHead(503, { connection: "close" }).end();
+          else void this.enrollment.serve(request, response, isPeer);
+        },
+      }),
     };
     this.#tls = tls && new PeerTls(withOwn(tls, listen), this.#log);
     const servesTls = listen.some(({ isTls }) => isTls);
@@ -161,6 +169,7 @@ export class PeerNetwork {
   }
 
   close(): void {
+    this.enrollment?.close();
     this.link.close();
     for (const listener of this.#listeners) void listener.close();
   }

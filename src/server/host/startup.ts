@@ -16,6 +16,7 @@ import type { LogDisk } from "../../storage/wal/logDisk.ts";
 import { openRaftLog } from "../../storage/wal/raftLog.ts";
 import { SharedDisk } from "../../storage/wal/sharedDisk.ts";
 import { type BoundMethods, bindMethods } from "../api/methods.ts";
+import { EnrollmentService } from "../enrollment/service.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { openHttpFrontend } from "../listener/httpFrontend.ts";
@@ -159,6 +160,16 @@ export class Startup {
     this.#host.member = member;
     link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
     this.#host.peers.onEvent = (event) => member.handle(event);
+    const { data, peers, log } = this.#host;
+    if (data.mesh?.enrollment !== undefined) {
+      const electionMs = timing.tickMs * timing.electionTicks;
+      peers.enrollment = new EnrollmentService(data.mesh.enrollment, {
+        member,
+        link,
+        log,
+        electionMs,
+      });
+    }
     return member;
   }
 

@@ -74,10 +74,12 @@ export class TlsAcceptor {
    * the socket is not destroyed, so they cannot be combined with `close`.
    *
    * @param close takes over a socket whose certificate was rejected.
+   * @param isExempt selects connections that the server authenticates by other means.
    */
   guard(
     server: Server,
     close: (socket: TLSSocket, reason: string) => void = (socket) => socket.destroy(),
+    isExempt?: (socket: TLSSocket) => boolean,
   ): void {
     let { generation } = this.#files;
     server.prependListener("connection", (socket: Socket) => {
@@ -92,7 +94,8 @@ export class TlsAcceptor {
     const listeners = server.listeners("secureConnection");
     server.removeAllListeners("secureConnection");
     server.on("secureConnection", (socket: TLSSocket) => {
-      const fault = this.#rules && certificateError(socket, this.#files, this.#rules);
+      const rules = isExempt?.(socket) ? undefined : this.#rules;
+      const fault = rules && certificateError(socket, this.#files, rules);
       if (fault === undefined) {
         for (const listener of listeners) listener.call(server, socket);
         return;

@@ -10,6 +10,8 @@ import {
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { TLSSocket } from "node:tls";
+import { enrollmentMsMax, enrollmentPath, joinProtocol } from "../enrollment/protocol.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
 import type { Refused } from "./rejectionLog.ts";
@@ -25,6 +27,9 @@ const explainMsMax = 1_000;
 const tlsHandshakeRecord = 0x16;
 const notAnUpgrade = "the request is not a WebSocket upgrade";
 
+/** Connections whose certificate was not checked. They may send only enrollment requests. */
+const joiners = new WeakSet<Duplex>();
+
 export interface PeerListenerOptions {
   readonly host: string;
   /** 0 for any free port. */
@@ -39,6 +44,8 @@ export interface PeerAcceptor {
   accept(request: IncomingMessage, stream: Duplex, head: Buffer): void;
   /** JSON about the members, for those that want to join; undefined while nothing is known. */
   members?(): string | undefined;
+  /** Serves enrollment requests. With it, joiners may connect without a certificate. */
+  enroll?(request: IncomingMessage, response: ServerResponse, isPeer: boolean): void;
   /** Receives connections that failed before `accept` because of a configuration error. */
   onMisconfigured?(rejection: Refused): void;
 }
@@ -55,8 +62,16 @@ export async function listenForPeers(
   options: PeerListenerOptions,
 ): Promise<PeerListener> {
   const { tls, host, port: wantedPort, reusePort = false } = options;
-  const server = serverOf(tls, async (request, response) => {
+  const server = serverOf(tls, link.enroll !== undefined, async (request, response) => {
     removePathPrefix(request);
+    if (link.enroll !== undefined && request.url?.startsWith(enrollmentPath)) {
+      return link.enroll(
+        request,
+        response,
+        tls?.gate.asksCallers === true && !joiners.has(request.socket),
+      );
+    }
+    if (joiners.has(request.socket)) return void request.socket.destroy();
     const why = await tls?.addressFault(request.socket);
     if (why === undefined) respond(link, request, response);
     else
@@ -65,6 +80,7 @@ export async function listenForPeers(
   server.maxConnections = peerConnectionsMax;
   server.on("upgrade", async (request, stream, head) => {
     stream.on("error", () => stream.destroy());
+    if (joiners.has(request.socket)) return void stream.destroy();
     removePathPrefix(request);
     const why = await tls?.addressFault(request.socket);
     if (why === undefined) link.accept(request, stream, head);
@@ -131,13 +147,28 @@ function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerR
   else response.writeHead(200, { "content-type": "application/json" }).end(members);
 }
 
-function serverOf(tls: PeerListenerOptions["tls"], onRequest: RequestListener): Server {
+function serverOf(
+  tls: PeerListenerOptions["tls"],
+  acceptsJoiners: boolean,
+  onRequest: RequestListener,
+): Server {
   const timeouts = { headersTimeout: helloMsMax, requestTimeout: helloMsMax };
   if (tls === undefined) return createServer(timeouts, onRequest);
   const options = { ...timeouts, ...tls.gate.serverOptions, handshakeTimeout: helloMsMax };
-  const server = createTlsServer(options, onRequest);
-  tls.gate.guard(server, explainRejection);
+  const server = createTlsServer(
+    { ...options, ...(acceptsJoiners && { ALPNProtocols: ["http/1.1", joinProtocol] }) },
+    onRequest,
+  );
+  tls.gate.guard(server, explainRejection, admitJoiner);
   return server;
+}
+
+function admitJoiner(socket: TLSSocket): boolean {
+  if (socket.alpnProtocol !== joinProtocol) return false;
+  joiners.add(socket);
+  const timer = setTimeout(() => socket.destroy(), enrollmentMsMax);
+  socket.once("close", () => clearTimeout(timer));
+  return true;
 }
 
 function closed(server: Server): Promise<void> {

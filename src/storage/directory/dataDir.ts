@@ -30,6 +30,8 @@ const dataFormats: readonly DataFormat[] = [1, 2];
 /** Identifies a directory as a Quorlet data directory. */
 export const markerName = "quorlet.json";
 export const identityName = "identity.json";
+/** The keys that `quorlet init` and `quorlet join` write before the member first starts. */
+export const pkiName = "quorlet-pki";
 /** Here a restore builds the files of a member. It is removed once they are complete. */
 export const restoringName = ".restoring";
 /**
@@ -37,7 +39,7 @@ export const restoringName = ".restoring";
  * files that charts for etcd leave, and remains of an interrupted claim.
  */
 const isIgnored = (name: string): boolean =>
-  name.startsWith(".") || ["lost+found", "member_id", `${markerName}.tmp`].includes(name);
+  name.startsWith(".") || ["lost+found", "member_id", pkiName, `${markerName}.tmp`].includes(name);
 
 export interface DataMember {
   readonly name: string;

@@ -1,0 +1,105 @@
+// The joiner's side of enrollment: verifies a member, is added as a learner and stores the CAs.
+import { randomBytes, X509Certificate } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { StartError } from "../../base/startError.ts";
+import { type PlannedMember, parseMembers } from "../../cluster/joining.ts";
+import { authorityNames } from "../../server/enrollment/pkiDirectory.ts";
+import {
+  EnrollmentError,
+  fieldsOf,
+  joinProtocol,
+  reasonOf,
+  Status,
+  textField,
+} from "../../server/enrollment/protocol.ts";
+import { fingerprintOf, type JoinToken } from "./joinToken.ts";
+import type { LocalMember } from "./localMember.ts";
+import { isFinal, send, type Target } from "./request.ts";
+
+const retryMs = 500;
+const verifyMsMax = 5_000;
+
+interface JoinOptions {
+  readonly token: JoinToken;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** The name or ID of a lost member, or "". */
+  readonly replace: string;
+  readonly timeoutMs: number;
+  readonly onRetry: (reason: string) => void;
+}
+
+export async function enroll(local: LocalMember, options: JoinOptions): Promise<PlannedMember> {
+  const { urls, fingerprint } = options.token;
+  const deadlineMs = performance.now() + options.timeoutMs;
+  /** Skipped for now, since the member that responds first may be partitioned from the others. */
+  const tried = new Set<string>();
+  let reason = "";
+  do {
+    const candidates = urls.filter((url) => !tried.has(url));
+    try {
+      const target = await Promise.any(candidates.map((url) => verifyMember(url, fingerprint)));
+      tried.add(target.url);
+      return await joinThrough(target, local, options);
+    } catch (error) {
+      if (error instanceof AggregateError && tried.size > 0) {
+        tried.clear();
+        continue;
+      }
+      const previous = reason;
+      reason = reasonOf(error);
+      if (isFinal(error) && error.status === Status.idUsed) await local.update({ joinId: newId() });
+      else if (error instanceof AggregateError ? error.errors.every(isFinal) : isFinal(error)) {
+        throw new StartError(`cannot join: ${reason}`);
+      } else if (reason !== previous) options.onRetry(reason);
+      await sleep(retryMs);
+    }
+  } while (performance.now() < deadlineMs);
+  throw new StartError(`cannot join within --join-timeout: ${reason}`);
+}
+
+/** @returns settings for connections that accept only the members of the token's cluster. */
+export async function verifyMember(url: string, fingerprint: string): Promise<Target> {
+  const target = { url, ALPNProtocols: [joinProtocol] };
+  let ca: string;
+  try {
+    const json = await send({ ...target, rejectUnauthorized: false, timeoutMs: verifyMsMax }, "ca");
+    // Encoded again, so that a second certificate in the response is not trusted with the first.
+    ca = new X509Certificate(textField(json, "cert")).toString();
+  } catch (cause) {
+    throw new Error(`${url}: ${reasonOf(cause)}`, { cause });
+  }
+  if (fingerprintOf(ca) === fingerprint) return { ...target, ca };
+  const message = `the CA of ${url} does not match the token's fingerprint, so the token is for another cluster`;
+  throw new EnrollmentError(Status.denied, message);
+}
+
+async function joinThrough(
+  target: Target,
+  local: LocalMember,
+  { token: { secret }, name, peerUrls, replace }: JoinOptions,
+): Promise<PlannedMember> {
+  let { joinId = newId(), replaces } = await local.record();
+  if (replace === "") replaces = undefined;
+  else if (replaces?.name !== replace) {
+    const found = await send(target, "resolve", { secret, name: replace });
+    replaces = { name: replace, id: textField(found, "id") };
+  }
+  // Both IDs are stored first, so that a repeated request adds and removes the same members.
+  await local.update({ joinId, ...(replaces && { replaces }) });
+  const request = { secret, id: joinId, name, peerUrls, replaces: replaces?.id };
+  const response = await send(target, "join", request);
+  const seed = parseMembers(response);
+  const self = seed?.members.find(({ id }) => id === BigInt(`0x${joinId}`));
+  if (seed === undefined || self === undefined) throw new Error("the member list is incomplete");
+  for (const ca of authorityNames) {
+    const pair = fieldsOf(fieldsOf(response.authorities)[ca]);
+    await local.pki.saveAuthority(ca, {
+      cert: textField(pair, "cert"),
+      key: textField(pair, "key"),
+    });
+  }
+  return { seed, self: { ...self, name, joined: true } };
+}
+
+const newId = (): string => randomBytes(8).toString("hex");

@@ -1,0 +1,53 @@
+// Sends one enrollment request to a member's peer port.
+import type { IncomingMessage } from "node:http";
+import { type RequestOptions, request } from "node:https";
+import type { ConnectionOptions } from "node:tls";
+import {
+  EnrollmentError,
+  enrollmentMsMax,
+  enrollmentPath,
+  type Json,
+  type Operation,
+  readBody,
+  Status,
+} from "../../server/enrollment/protocol.ts";
+
+const responseLengthMax = 1 << 20;
+
+export interface Target
+  extends Pick<ConnectionOptions, "ca" | "cert" | "key" | "ALPNProtocols" | "rejectUnauthorized"> {
+  readonly url: string;
+  readonly timeoutMs?: number;
+}
+
+/** @throws {EnrollmentError} if the member rejects the request; other errors if none responds. */
+export async function send(
+  { url, timeoutMs = enrollmentMsMax, ...tls }: Target,
+  operation: Operation,
+  body: Json = {},
+): Promise<Json> {
+  const signal = AbortSignal.timeout(timeoutMs);
+  const options: RequestOptions = {
+    method: "POST",
+    agent: false,
+    signal,
+    // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
+    rejectUnauthorized: true,
+    // The peer CA certifies only members, and any member will do, under any address.
+    checkServerIdentity: () => undefined,
+    ...tls,
+  };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request(`${url.replace(/\/$/, "")}${enrollmentPath}${operation}`, options, resolve)
+      .on("error", (error) => reject(signal.aborted ? new Error("the request timed out") : error))
+      .end(JSON.stringify(body));
+  });
+  const { statusCode = Status.unavailable } = response;
+  const json = await readBody(response, responseLengthMax);
+  if (statusCode === 200) return json;
+  throw new EnrollmentError(statusCode, `${json.error ?? `HTTP status ${statusCode}`}`);
+}
+
+/** Whether repeating the request cannot help. */
+export const isFinal = (error: unknown): error is EnrollmentError =>
+  error instanceof EnrollmentError && error.status !== Status.unavailable;

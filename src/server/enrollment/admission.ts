@@ -1,0 +1,126 @@
+// The membership changes of joining, replacing and leaving. Each can be repeated safely.
+import { setTimeout as sleep } from "node:timers/promises";
+import type { MemberId } from "../../base/brand.ts";
+import type { Member } from "../../member/member.ts";
+import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
+import type { MemberInfo } from "../../member/membership/memberInfo.ts";
+import { EnrollmentError, Status } from "./protocol.ts";
+import { isMajority, type TokenExchange, votersOf } from "./tokenExchange.ts";
+
+/** A learner is stable when this many consecutive linearizable reads complete promptly. */
+const stableReads = 5;
+const readIntervalMs = 250;
+
+interface Applicant {
+  readonly id: MemberId;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly replaces: MemberId | undefined;
+}
+
+const conflict = (message: string): Error => new EnrollmentError(Status.conflict, message);
+const label = ({ id, name }: MemberInfo): string => name || id.toString(16);
+
+export class Admission {
+  readonly #member: Member;
+  readonly #exchange: TokenExchange;
+
+  constructor(member: Member, exchange: TokenExchange) {
+    this.#member = member;
+    this.#exchange = exchange;
+  }
+
+  /** Resolves when this member has applied everything that was committed before the call. */
+  catchUp(): Promise<void> {
+    return new Promise((onReady, onRefused) => this.#member.readIndex({ onReady, onRefused }));
+  }
+
+  /** @param name a member's name or hexadecimal ID. */
+  resolve(name: string): MemberId {
+    const members = this.#member.members();
+    const [found, other] = members.filter((one) => [one.name, one.id.toString(16)].includes(name));
+    if (other !== undefined) throw conflict(`several members are named "${name}": use a member ID`);
+    if (found !== undefined) return found.id;
+    throw conflict(
+      `no member is named "${name}"; the members are ${members.map(label).join(", ")}`,
+    );
+  }
+
+  /** Adds a learner. Nothing is removed until all checks have passed. */
+  async admit(applicant: Applicant): Promise<void> {
+    const { id, peerUrls } = applicant;
+    const members = this.#member.members();
+    const earlier = members.find((one) => one.id === id);
+    if (this.#member.roster.isRemoved(id) || (earlier !== undefined && !isUnstarted(earlier))) {
+      throw new EnrollmentError(Status.idUsed, "the member ID has been used before");
+    }
+    const obsolete = members.filter((one) => one.id !== id && isSuperseded(one, applicant));
+    for (const one of obsolete) {
+      const responds = await this.#exchange.until((ids) => ids.has(one.id));
+      if (responds || this.#member.status().leader === one.id) {
+        throw conflict(
+          `member ${label(one)} is still running: stop it, or run quorlet leave there`,
+        );
+      }
+    }
+    for (const one of obsolete) await this.#change({ kind: "remove", id: one.id });
+    if (earlier === undefined) await this.#change({ kind: "addLearner", id, peerUrls });
+    else if (earlier.peerUrls.join() !== peerUrls.join()) {
+      await this.#change({ kind: "update", id, peerUrls });
+    }
+  }
+
+  async leave(): Promise<void> {
+    const { id } = this.#member;
+    await this.catchUp();
+    const others = votersOf(this.#member).filter((voter) => voter !== id);
+    if (others.length === 0) throw conflict("the last voting member cannot leave the cluster");
+    if (!(await this.#exchange.until((ids) => isMajority(others, ids)))) {
+      throw conflict(
+        "the remaining members would have no quorum: first restart, replace or remove those that are down",
+      );
+    }
+    await new Promise<void>((resolve) => this.#member.handOver(resolve));
+    await this.#change({ kind: "remove", id });
+  }
+
+  get isVoter(): boolean {
+    const { roster, id, isLearner } = this.#member;
+    return roster.get(id) !== undefined && !isLearner;
+  }
+
+  /** Makes this member a voter. Rejects if it is not stable yet. */
+  async promote(lagMsMax: number): Promise<void> {
+    await this.catchUp();
+    for (let reads = 0; reads < stableReads && !this.isVoter; reads++) {
+      await sleep(readIntervalMs);
+      const startMs = performance.now();
+      await this.catchUp();
+      if (performance.now() - startMs > lagMsMax) throw new Error("it lags behind the leader");
+    }
+    if (this.isVoter) return;
+    // A new voter must know every revocation before it counts towards a majority.
+    await this.#exchange.withMajority();
+    await this.#change({ kind: "promote", id: this.#member.id });
+  }
+
+  #change(request: ChangeRequest): Promise<unknown> {
+    return new Promise((onChanged, onRefused) =>
+      this.#member.changeMembership(request, { onChanged, onRefused }),
+    );
+  }
+}
+
+const isUnstarted = ({ isLearner, name }: MemberInfo): boolean => isLearner && name === "";
+
+/** @throws {EnrollmentError} if the member has the applicant's name or address and must stay. */
+function isSuperseded(member: MemberInfo, { name, peerUrls, replaces }: Applicant): boolean {
+  if (member.id === replaces) return true;
+  const url = member.peerUrls.find((one) => peerUrls.includes(one));
+  if (url === undefined && member.name !== name) return false;
+  // An abandoned join from the same address.
+  if (isUnstarted(member)) return true;
+  throw conflict(
+    `member ${label(member)} already has ${url === undefined ? "this name" : `the address ${url}`}: choose another, or pass --replace ${label(member)} if that member is lost`,
+  );
+}

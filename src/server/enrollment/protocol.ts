@@ -1,0 +1,77 @@
+// The requests of `quorlet join`, `token` and `leave`: JSON over HTTPS on the peer port
+// (docs/internals/enrollment.md).
+import type { Readable } from "node:stream";
+
+/** The ALPN name of connections without a client certificate, which can only join. */
+export const joinProtocol = "quorlet-join";
+/** The name of the operation follows. */
+export const enrollmentPath = "/quorlet/enroll/v1/";
+/** Longest duration of a connection, which carries one request. */
+export const enrollmentMsMax = 20_000;
+
+export type Operation =
+  | "ca"
+  | "resolve"
+  | "join"
+  | "members"
+  | "leave"
+  | "token-create"
+  | "token-list"
+  | "token-revoke";
+
+export type Json = Readonly<Record<string, unknown>>;
+
+export const Status = {
+  invalid: 400,
+  denied: 403,
+  notFound: 404,
+  conflict: 409,
+  /** The joiner must choose another member ID. */
+  idUsed: 410,
+  rateLimited: 429,
+  unavailable: 503,
+} as const;
+
+export class EnrollmentError extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** Values other than objects have no fields. */
+export const fieldsOf = (value: unknown): Json => (typeof value === "object" ? { ...value } : {});
+
+export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
+
+export function parseFields(text: string): Json {
+  try {
+    return fieldsOf(JSON.parse(text));
+  } catch {
+    return {};
+  }
+}
+
+export async function readBody(stream: Readable, lengthMax: number): Promise<Json> {
+  let text = "";
+  for await (const part of stream.setEncoding("utf8")) {
+    text += part;
+    if (text.length > lengthMax) {
+      throw new EnrollmentError(Status.invalid, `the body exceeds ${lengthMax} characters`);
+    }
+  }
+  return parseFields(text);
+}
+
+export function textField(json: Json, name: string, pattern = /./s): string {
+  const value = json[name];
+  if (typeof value === "string" && pattern.test(value)) return value;
+  throw new EnrollmentError(Status.invalid, `the field "${name}" is missing or malformed`);
+}
+
+export const reasonOf = (error: unknown): string =>
+  error instanceof AggregateError
+    ? error.errors.map(reasonOf).join("; ")
+    : `${error instanceof Error ? error.message : error}`;

@@ -1,0 +1,211 @@
+// Authorizes and serves enrollment requests on a member that `init` or `join` created.
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import { MemberId } from "../../base/brand.ts";
+import type { Log } from "../../base/ports.ts";
+import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import { systemClock } from "../../base/system.ts";
+import type { Member } from "../../member/member.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
+import { checkPeerUrls } from "../api/peerUrls.ts";
+import type { EnrollmentSettings } from "../host/control.ts";
+import { Admission } from "./admission.ts";
+import { AttemptLimiter } from "./attemptLimiter.ts";
+import { authorityNames, PkiDirectory } from "./pkiDirectory.ts";
+import {
+  EnrollmentError,
+  enrollmentPath,
+  type Json,
+  listOf,
+  readBody,
+  reasonOf,
+  Status,
+  textField,
+} from "./protocol.ts";
+import { isTokenFrame, TokenExchange } from "./tokenExchange.ts";
+import { parseRecords, TokenStore, tokenId, tokenState } from "./tokenStore.ts";
+
+const requestLengthMax = 8_192;
+/** Including revoked and recently expired ones. */
+const tokensMax = 1_000;
+/** Interval of the exchange that updates members that were unreachable. */
+const exchangeIntervalMs = 30_000;
+const promotionRetryMs = 250;
+
+interface ServiceParts {
+  readonly member: Member;
+  /** The service takes its own frames from the link, and passes on the others. */
+  readonly link: PeerLink;
+  readonly log: Log;
+  readonly electionMs: number;
+}
+
+export class EnrollmentService {
+  readonly #member: Member;
+  readonly #log: Log;
+  readonly #warnings: RateLimitedLog;
+  readonly #pki: PkiDirectory;
+  readonly #caCertificate: string;
+  readonly #tokens: TokenStore;
+  readonly #exchange: TokenExchange;
+  readonly #admission: Admission;
+  readonly #attempts = new AttemptLimiter(systemClock);
+  readonly #timer: NodeJS.Timeout;
+  #isClosed = false;
+
+  constructor(settings: EnrollmentSettings, { member, link, log, electionMs }: ServiceParts) {
+    this.#member = member;
+    this.#log = log;
+    this.#warnings = new RateLimitedLog(log, systemClock);
+    this.#pki = new PkiDirectory(settings.directory);
+    this.#caCertificate = this.#pki.read("peer-ca").cert;
+    this.#tokens = new TokenStore(this.#pki.file("tokens.json"));
+    this.#exchange = new TokenExchange(member, link, this.#tokens);
+    this.#admission = new Admission(member, this.#exchange);
+    const { onFrame } = link;
+    link.onFrame = (from, bytes) => {
+      if (!isTokenFrame(bytes)) return onFrame?.(from, bytes);
+      this.#exchange.onFrame(from, bytes).catch((error) => {
+        this.#warnings.warn("store", "failed to store join tokens", { error: reasonOf(error) });
+      });
+    };
+    this.#timer = setInterval(() => void this.#exchange.until(() => true), exchangeIntervalMs);
+    if (settings.becomesVoter) void this.#becomeVoter(electionMs);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearInterval(this.#timer);
+  }
+
+  /** @param isPeer whether the caller has a verified peer certificate. */
+  async serve(request: IncomingMessage, response: ServerResponse, isPeer: boolean): Promise<void> {
+    const address = request.socket.remoteAddress ?? "unknown";
+    const operation = request.url?.slice(enrollmentPath.length) ?? "";
+    const respond = (status: number, json: Json): void => {
+      response.writeHead(status, { "content-type": "application/json", connection: "close" });
+      response.end(JSON.stringify(json));
+    };
+    try {
+      if (request.method !== "POST" || request.headers.origin !== undefined) {
+        throw new EnrollmentError(Status.invalid, "the request must be a POST without an origin");
+      }
+      const body = await readBody(request, requestLengthMax);
+      respond(
+        200,
+        await (isPeer ? this.#administer(operation, body) : this.#enroll(operation, body, address)),
+      );
+    } catch (cause) {
+      const error = reasonOf(cause);
+      if (!isPeer)
+        this.#warnings.warn(address, "rejected join request", { "remote-addr": address, error });
+      respond(cause instanceof EnrollmentError ? cause.status : Status.unavailable, { error });
+    }
+  }
+
+  async #enroll(operation: string, body: Json, address: string): Promise<Json> {
+    if (operation === "ca") return { cert: this.#caCertificate };
+    if (operation !== "resolve" && operation !== "join") {
+      throw new EnrollmentError(Status.denied, "this operation requires a peer certificate");
+    }
+    const token = await this.#authenticate(textField(body, "secret"), address);
+    const name = textField(body, "name", /^.{1,255}$/);
+    if (operation === "resolve") return { id: this.#admission.resolve(name).toString(16) };
+    const id = idField(body, "id");
+    const replaces = body.replaces === undefined ? undefined : idField(body, "replaces");
+    const peerUrls = checkPeerUrls(listOf(body.peerUrls).map(String));
+    if (!peerUrls?.every((url) => url.startsWith("https://"))) {
+      throw new EnrollmentError(Status.invalid, "peer URLs must have the form https://host:port");
+    }
+    const authorities = Object.fromEntries(authorityNames.map((ca) => [ca, this.#pki.read(ca)]));
+    await this.#admission.admit({ id, name, peerUrls, replaces });
+    this.#log.info("accepted join request", {
+      peer: id,
+      "token-id": token,
+      "remote-addr": address,
+    });
+    return { ...this.#members(), authorities };
+  }
+
+  /** @returns the ID of the token. */
+  async #authenticate(secret: string, address: string): Promise<string> {
+    const known = this.#tokens.find(secret);
+    // Valid tokens are exempt, so that nobody can block the joins of others behind the same NAT.
+    if (known === undefined || tokenState(known) !== "valid") this.#attempts.count(address);
+    await this.#synchronize();
+    const record = this.#tokens.find(secret);
+    const state = record === undefined ? "unknown to this cluster" : tokenState(record);
+    if (record !== undefined && state === "valid") return tokenId(record.hash);
+    const message = `the join token is ${state}: run quorlet token create on a member`;
+    throw new EnrollmentError(Status.denied, message);
+  }
+
+  async #administer(operation: string, body: Json): Promise<Json> {
+    switch (operation) {
+      case "members":
+        return { ...this.#members(), isVoter: this.#admission.isVoter };
+      case "leave":
+        await this.#admission.leave();
+        return {};
+      case "token-create":
+        await this.#createToken(body);
+        return this.#members();
+      case "token-list":
+        await this.#synchronize();
+        return { tokens: this.#tokens.list() };
+      case "token-revoke":
+        await this.#revokeToken(textField(body, "id"));
+        return {};
+      default:
+        throw new EnrollmentError(Status.notFound, "unknown operation");
+    }
+  }
+
+  async #createToken({ hash, expiresMs }: Json): Promise<void> {
+    const records = parseRecords([{ hash, expiresMs, revoked: false }]);
+    if (records === undefined) throw new EnrollmentError(Status.invalid, "malformed token record");
+    await this.#synchronize();
+    if (this.#tokens.list().length >= tokensMax) {
+      const message = `the cluster has ${tokensMax} join tokens, which is the limit: reuse one`;
+      throw new EnrollmentError(Status.conflict, message);
+    }
+    await this.#tokens.merge(records);
+    await this.#synchronize();
+    this.#log.info("created join token", { "token-id": tokenId(`${hash}`) });
+  }
+
+  async #revokeToken(id: string): Promise<void> {
+    await this.#synchronize();
+    const found = this.#tokens.list().filter(({ hash }) => tokenId(hash) === id);
+    if (found.length === 0) throw new EnrollmentError(Status.notFound, `no token has the ID ${id}`);
+    await this.#tokens.merge(found.map((record) => ({ ...record, revoked: true })));
+    await this.#synchronize();
+    this.#log.info("revoked join token", { "token-id": id });
+  }
+
+  /** The read comes first, so that the majority is one of the current voters. */
+  async #synchronize(): Promise<void> {
+    await this.#admission.catchUp();
+    await this.#exchange.withMajority();
+  }
+
+  #members(): Json {
+    const members = this.#member.members().map(({ id, name, peerUrls, clientUrls, isLearner }) => {
+      return { id: id.toString(16), name, peerUrls, clientUrls, isLearner };
+    });
+    return { clusterId: this.#member.clusterId.toString(16), members };
+  }
+
+  async #becomeVoter(electionMs: number): Promise<void> {
+    for (;;) {
+      await sleep(promotionRetryMs);
+      if (this.#isClosed || this.#admission.isVoter) return;
+      await this.#admission.promote(electionMs).catch((error) => {
+        this.#warnings.warn("promote", "this member cannot vote yet", { error: reasonOf(error) });
+      });
+    }
+  }
+}
+
+const idField = (body: Json, name: string): MemberId =>
+  MemberId(BigInt(`0x${textField(body, name, /^(?!0+$)[0-9a-f]{1,16}$/)}`));

@@ -1,0 +1,93 @@
+// Exchanges token records over the peer links, which also reach members behind NAT.
+//
+//   | 1 | kind | JSON: { id, isResponse, tokens } |
+import { randomUUID } from "node:crypto";
+import type { MemberId } from "../../base/brand.ts";
+import { FrameKind } from "../../member/peer/frame.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
+import type { MemberService } from "../../member/service.ts";
+import { EnrollmentError, parseFields, Status } from "./protocol.ts";
+import { parseRecords, type TokenStore } from "./tokenStore.ts";
+
+/** Links can drop frames, so a request is repeated. */
+const sendsMax = 6;
+const resendMs = 500;
+/** Frames that wait for the disk; further ones are dropped. */
+const pendingFramesMax = 256;
+
+export const isTokenFrame = (bytes: Uint8Array): boolean =>
+  bytes[1] === FrameKind.tokens && bytes[0] === 1;
+
+export const isMajority = (voters: readonly MemberId[], ids: ReadonlySet<MemberId>): boolean =>
+  2 * voters.filter((id) => ids.has(id)).length > voters.length;
+
+type Membership = Pick<MemberService, "id" | "members">;
+
+export const votersOf = (member: Membership): readonly MemberId[] =>
+  member.members().flatMap(({ id, isLearner }) => (isLearner ? [] : [id]));
+
+export class TokenExchange {
+  readonly #member: Membership;
+  readonly #link: Pick<PeerLink, "send">;
+  readonly #store: TokenStore;
+  readonly #rounds = new Map<string, (from: MemberId) => void>();
+  #pendingFrames = 0;
+
+  constructor(member: Membership, link: Pick<PeerLink, "send">, store: TokenStore) {
+    this.#member = member;
+    this.#link = link;
+    this.#store = store;
+  }
+
+  /** Afterwards, a majority has stored this member's records, and this member has theirs. */
+  async withMajority(): Promise<void> {
+    if (await this.until((ids) => isMajority(votersOf(this.#member), ids))) return;
+    throw new EnrollmentError(Status.unavailable, "a majority of the members is not reachable");
+  }
+
+  /**
+   * Exchanges records with all members.
+   * @param isEnough receives the members that have responded, including this one.
+   * @returns false after a timeout.
+   */
+  until(isEnough: (ids: ReadonlySet<MemberId>) => boolean): Promise<boolean> {
+    return new Promise((resolve) => {
+      const id = randomUUID();
+      const responded = new Set([this.#member.id]);
+      let sends = 0;
+      const finish = (result: boolean): void => {
+        clearInterval(timer);
+        this.#rounds.delete(id);
+        resolve(result);
+      };
+      const send = (): void => {
+        for (const { id: to } of this.#member.members()) {
+          if (!responded.has(to)) this.#send(to, id, false);
+        }
+      };
+      const timer = setInterval(() => (++sends < sendsMax ? send() : finish(false)), resendMs);
+      this.#rounds.set(id, (from) => {
+        if (isEnough(responded.add(from))) finish(true);
+      });
+      send();
+      if (isEnough(responded)) finish(true);
+    });
+  }
+
+  /** Rejects if the records cannot be stored. */
+  async onFrame(from: MemberId, bytes: Uint8Array): Promise<void> {
+    const { id, isResponse, tokens } = parseFields(new TextDecoder().decode(bytes.subarray(2)));
+    const records = parseRecords(tokens);
+    if (typeof id !== "string" || records === undefined) return;
+    if (this.#pendingFrames >= pendingFramesMax) return;
+    this.#pendingFrames++;
+    await this.#store.merge(records).finally(() => this.#pendingFrames--);
+    if (isResponse === true) this.#rounds.get(id)?.(from);
+    else this.#send(from, id, true);
+  }
+
+  #send(to: MemberId, id: string, isResponse: boolean): void {
+    const json = JSON.stringify({ id, isResponse, tokens: this.#store.list() });
+    this.#link.send(to, new TextEncoder().encode(String.fromCharCode(1, FrameKind.tokens) + json));
+  }
+}

@@ -1,0 +1,130 @@
+// Interrupted joins, restarts, departures and recovery of a cluster on the loopback interface.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import type { Child, Environment } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { serverEntry } from "../../support/paths.ts";
+import {
+  exportedVariables,
+  fails,
+  printedToken,
+  ready,
+  SetupHost,
+  succeeds,
+  timeoutMs,
+} from "../../support/setupHost.ts";
+
+const hosts = [new SetupHost(), new SetupHost(), new SetupHost(), new SetupHost()] as const;
+const [a, b, c, d] = hosts;
+after(() => Promise.all(hosts.map((host) => host.kill())));
+const ports = await freePorts(8);
+const portsOf = (host: SetupHost): readonly number[] => ports.slice(2 * hosts.indexOf(host));
+
+function start(host: SetupHost, line: string, env: Environment = {}): Child {
+  const [client, peer] = portsOf(host);
+  const name = "abcd"[hosts.indexOf(host)];
+  const flags = `--advertise 127.0.0.1 --name ${name} --client-port ${client} --peer-port ${peer}`;
+  return host.quorlet(`${line} ${flags}`.split(" "), env);
+}
+
+async function ctl(host: SetupHost, line: string): Promise<string> {
+  const printed = await succeeds(host.quorlet(["credentials", "root", "--out", tempDir()]));
+  const env = {
+    ...exportedVariables(printed),
+    ETCDCTL_ENDPOINTS: `https://127.0.0.1:${portsOf(host)[0]}`,
+  };
+  return succeeds(host.spawn([process.execPath, serverEntry, ...line.split(" ")], env));
+}
+
+async function voters(host: SetupHost): Promise<string> {
+  const rows = (await ctl(host, "member list")).split("\n");
+  return rows
+    .map((row) => /started, (\w),.*false$/.exec(row)?.[1] ?? row)
+    .sort()
+    .join("");
+}
+
+/** Stops a join after the cluster has accepted it, by occupying its client port. */
+async function interrupt(host: SetupHost, line: string): Promise<void> {
+  const occupant = createServer().listen(portsOf(host)[0], "127.0.0.1");
+  await once(occupant, "listening");
+  await fails(start(host, line), /in use/).finally(() => occupant.close());
+}
+
+let token = printedToken(await ready(start(a, "init")));
+
+test("an interrupted join resumes, with authentication enabled", async () => {
+  for (const line of [
+    "put greeting hello",
+    "user add root --no-password",
+    "user grant-role root root",
+    "auth enable",
+  ])
+    await ctl(a, line);
+  await interrupt(b, `join ${token}`);
+  await fails(start(b, "init"), /unfinished join/);
+  await start(b, `join ${token}`).line({ pattern: /^Joining/, timeoutMs });
+  await b.kill();
+  await ready(start(b, `join ${token}`));
+  assert.equal(await voters(b), "ab");
+});
+
+test("a new join from the same address removes an abandoned one", async () => {
+  await interrupt(c, `join ${token}`);
+  rmSync(c.dataDir, { recursive: true });
+  await ready(start(c, "join", { QUORLET_JOIN_TOKEN: token }));
+  assert.equal(await voters(c), "abc");
+});
+
+test("the same commands restart the cluster after the token is revoked", async () => {
+  await succeeds(c.quorlet(["token", "revoke", token]));
+  await Promise.all(hosts.map((host) => host.kill()));
+  const members = [start(a, "init"), start(b, `join ${token}`), start(c, "join")];
+  for (const member of members) assert.doesNotMatch((await ready(member)).output, /qjt1/);
+  await fails(start(d, `join ${token}`), /token is revoked/);
+  await fails(start(a, "init"), /in use/);
+});
+
+test("while a voter is down, a host can join, but no other voter can be removed", async () => {
+  token = await succeeds(a.quorlet(["token", "create"]));
+  await a.kill();
+  await fails(start(d, `join ${token} --replace c`), /c is still running/);
+  await fails(b.quorlet(["leave"]), /would have no quorum/);
+  const file = join(tempDir(), "token");
+  writeFileSync(file, `\ufeff${token}\r\n`, "utf16le");
+  await ready(start(d, `join --token-file ${file}`));
+  assert.equal(await voters(d), "abcd");
+});
+
+test("an interrupted replacement under the same name and address resumes", async () => {
+  rmSync(a.dataDir, { recursive: true });
+  await interrupt(a, `join ${token} --replace a`);
+  await ready(start(a, `join ${token} --replace a`));
+  assert.equal(await voters(a), "abcd");
+});
+
+test("members leave, including the leader, and delete their keys", async () => {
+  for (const host of [b, c, d, d]) {
+    await succeeds(host.quorlet(["leave"]));
+    assert.doesNotMatch(readdirSync(join(host.dataDir, "quorlet-pki")).join(), /\.pem/);
+  }
+  assert.equal(await voters(a), "a");
+  await fails(start(b, `join ${token}`), /was removed from its cluster/);
+});
+
+test("a snapshot contains no keys, and init adopts its restored data", async () => {
+  const file = join(tempDir(), "snapshot");
+  await ctl(a, `snapshot save ${file}`);
+  assert.ok(!readFileSync(file).includes("PRIVATE KEY"));
+  for (const host of [b, c]) rmSync(host.dataDir, { recursive: true });
+  const url = `https://127.0.0.1:${portsOf(b)[1]}`;
+  const flags = `--name b --initial-cluster b=${url} --initial-advertise-peer-urls ${url}`;
+  await succeeds(b.quorlet(`snapshot restore ${file} ${flags}`.split(" ")));
+  await ready(start(c, `join ${printedToken(await ready(start(b, "init")))}`));
+  assert.equal(await ctl(c, "get greeting"), "greeting\nhello");
+});
