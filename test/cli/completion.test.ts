@@ -29,7 +29,7 @@ const shells = {
 };
 
 const lines = [
-  ["lea\tgr\t5", "lease grant 5"],
+  ["leas\tgr\t5", "lease grant 5"],
   ["get --lim\t5 -w js\t", "get --limit=5 -w json"],
   ["--endpoints=h:1 memb\t--write-out=ta\t", "--endpoints=h:1 member --write-out=table"],
   ["snapshot status back\t", "snapshot status backup.db"],
@@ -74,7 +74,7 @@ const noPowerShell = spawnSync("pwsh", ["--version"]).status !== 0 && "no pwsh";
 test("PowerShell completes verbs, flags and files", { skip: noPowerShell }, async () => {
   const home = tempDir();
   const completed = {
-    lea: "lease ",
+    leas: "lease ",
     "lease ": "grant ",
     "get --lim": "--limit=",
     "get -w js": "json ",
