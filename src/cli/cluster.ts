@@ -16,6 +16,7 @@ import { timeoutMsOf, timerMsMax } from "../client/numbers.ts";
 import { type Endpoint, parseEndpoint } from "./endpoints.ts";
 import { ExitCode, Failure } from "./failure.ts";
 import { durationText } from "./goText.ts";
+import type { Page } from "./page.ts";
 
 /** Delay before each further endpoint is dialled, so that most commands need one connection. */
 const staggerMs = 100;
@@ -155,7 +156,7 @@ export class Cluster {
   }
 
   /** Fetches an HTTP page from the first endpoint; undefined if that fails. */
-  async page(path: string): Promise<string | undefined> {
+  async page(path: string): Promise<Page | undefined> {
     const [endpoint] = this.#parsed.values();
     const { readPage } = await import("./page.ts");
     return endpoint && (await readPage(endpoint, path, this.#settings.tls));

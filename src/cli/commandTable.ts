@@ -79,6 +79,12 @@ export const commands: CommandTable = {
     binaryFrom: 0,
     load: async () => del,
   },
+  doctor: {
+    usage: "",
+    summary: "Check links, disks, clocks and certificates",
+    example: "doctor --endpoints=host1:2379",
+    load: async () => (await import("./commands/doctor.ts")).doctor,
+  },
   "downgrade cancel": {
     usage: "",
     summary: "Cancel the downgrade in progress",

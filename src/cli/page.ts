@@ -1,29 +1,48 @@
 // Reads a page that a member serves besides gRPC, such as /metrics.
 import { request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
+import { TLSSocket } from "node:tls";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
+import { remoteChain } from "../server/tls/remoteCertificate.ts";
 import type { Endpoint } from "./endpoints.ts";
 
 const pageMsMax = 2_000;
 const pageBytesMax = 16 << 20;
+
+export interface Page {
+  readonly text: string;
+  /** Local times of the request and the response, and the server's Date header (or NaN). */
+  readonly sentMs: number;
+  readonly receivedMs: number;
+  readonly dateMs: number;
+  /** The earliest expiry in the server's certificate chain; infinite without TLS. */
+  readonly certificateExpiryMs: number;
+}
 
 /** @returns undefined if that fails, since the other results are still useful. */
 export function readPage(
   { origin, isSecure, socketPath }: Endpoint,
   path: string,
   tls: TlsOptions,
-): Promise<string | undefined> {
+): Promise<Page | undefined> {
   return new Promise((resolve) => {
+    const sentMs = Date.now();
     const request = isSecure ? requestSecure : requestPlain;
     const asked = request(origin, { ...tls, path, socketPath, timeout: pageMsMax, agent: false });
     asked.on("response", (response) => {
+      const { socket, headers } = response;
+      const times = { sentMs, receivedMs: Date.now(), dateMs: Date.parse(headers.date ?? "") };
+      const chain = socket instanceof TLSSocket ? remoteChain(socket) : [];
+      const certificateExpiryMs = Math.min(...chain.map(({ validTo }) => Date.parse(validTo)));
       let text = "";
       response.setEncoding("utf8");
       response.on("data", (part: string) => {
         text += part;
         if (text.length > pageBytesMax) asked.destroy();
       });
-      response.on("end", () => resolve(response.statusCode === 200 ? text : undefined));
+      response.on("end", () =>
+        resolve(response.statusCode === 200 ? { text, ...times, certificateExpiryMs } : undefined),
+      );
       response.on("error", () => resolve(undefined));
     });
     asked.on("timeout", () => asked.destroy());

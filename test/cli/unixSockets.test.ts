@@ -44,7 +44,7 @@ test("calls, locks and pages go through unix sockets", { skip }, async (t) => {
     const place = parseEndpoint(endpoint, flags.length > 0);
     assert.ok(place);
     const page = await readPage(place, "/version", { ca: readFileSync(folder.ca.cert) });
-    assert.match(page ?? "", /etcdserver/);
+    assert.match(page?.text ?? "", /etcdserver/);
   }
   const get = ["get", "a", "--command-timeout=1s"];
   const [wrong, missing, empty] = await Promise.all([

@@ -145,7 +145,7 @@ async function cleanUp({
 
 /** Memory in bytes of the process that serves the first endpoint. */
 async function memoryOf(cluster: Cluster, when: string): Promise<number> {
-  const page = await cluster.page("/metrics");
+  const page = (await cluster.page("/metrics"))?.text;
   const bytes = Number(/^process_resident_memory_bytes (\S+)$/m.exec(page ?? "")?.[1] ?? 0);
   if (bytes > 0) return bytes;
   throw new Failure(`could not read process_resident_memory_bytes ${when} the put operations`);

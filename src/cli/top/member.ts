@@ -27,7 +27,7 @@ export interface MemberStatus {
 export async function readStatus(member: Cluster, endpoint: string): Promise<MemberStatus> {
   const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
   const read = message.flag("isLearner") ? Number.NaN : await timeRead(member);
-  const page = (await member.page("/metrics")) ?? "";
+  const page = (await member.page("/metrics"))?.text ?? "";
   const { memberId, revision } = headerOf(message);
   const follower = message.flag("isLearner") ? "learner" : "follower";
   return {

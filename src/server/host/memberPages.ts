@@ -16,18 +16,25 @@ import type { GatedChecks } from "../metrics/features.ts";
 import { MetricsPage } from "../metrics/page.ts";
 import { metricsContentType } from "../metrics/text.ts";
 import { DiskCounters, slowSyncMs, timedDisk } from "../metrics/timedDisk.ts";
+import type { MeshEndpoint } from "./control.ts";
 import { HealthCounters, healthPages } from "./health.ts";
 
 export class MemberPages {
   readonly stats: GrpcStats;
   readonly #log: Log;
+  readonly #peerCertFile: string | undefined;
   readonly #disk = new DiskCounters();
   readonly #health = new HealthCounters();
   #link: CountedLink | undefined;
   #metrics: MetricsPage | undefined;
   #isLeader = false;
 
-  constructor(log: Log, options: { readonly isTimed: boolean }) {
+  constructor(
+    log: Log,
+    options: { readonly isTimed: boolean; readonly peerTls: MeshEndpoint["tls"] },
+  ) {
+    const { peerTls = {} } = options;
+    this.#peerCertFile = "auto" in peerTls ? undefined : peerTls.certFile;
     this.#log = log;
     this.stats = new GrpcStats(options);
   }
@@ -79,6 +86,7 @@ export class MemberPages {
       id,
       etcdVersion,
       dataChecks,
+      peerCertFile: this.#peerCertFile,
     });
     this.#metrics = metrics;
     return pages.set(

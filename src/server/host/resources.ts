@@ -63,7 +63,10 @@ export class HostResources {
       write: data.logFeed && feedWriter(data.logFeed),
     });
     this.peers = new PeerNetwork(this.log);
-    this.pages = new MemberPages(this.log, { isTimed: data.metrics === "extensive" });
+    this.pages = new MemberPages(this.log, {
+      isTimed: data.metrics === "extensive",
+      peerTls: data.mesh?.tls,
+    });
     const { stats } = this.pages;
     const { http2, grpc, sockets, embedded } = this.limits;
     this.listener = new Listener({

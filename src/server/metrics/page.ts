@@ -7,6 +7,7 @@ import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";
 import { type GatedChecks, writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
+import { writeHost } from "./hostFamilies.ts";
 import { LoopDelay } from "./loopDelay.ts";
 import {
   writeByPeer,
@@ -42,6 +43,7 @@ export interface MetricsSources {
   readonly health: HealthNumbers;
   readonly alarms: () => readonly { readonly memberId: bigint; readonly kind: number }[];
   readonly dataChecks: GatedChecks | undefined;
+  readonly peerCertFile: string | undefined;
   readonly id: MemberId;
   /** Version of etcd whose API this release implements, such as "3.5.30". */
   readonly etcdVersion: string;
@@ -76,6 +78,7 @@ export class MetricsPage {
     writeDefrag(text, numbers);
     writeLeader(text, numbers);
     writeConstants(text);
+    writeHost(text, this.#sources.peerCertFile);
     writePeers(text, this.#sources);
     writeRoutes(text, this.#sources.link, this.#sources.peers());
     writeAlarms(text, this.#sources.alarms());

@@ -1,0 +1,167 @@
+// Derives a cluster's fault tolerance and its problems from the state of its members.
+import type { MemberState, Status } from "./survey.ts";
+
+const syncMsMax = 100;
+const roundTripMsMax = 500;
+/** etcd rejects writes at this gap between the commit index and the applied index. */
+const lagEntriesMax = 5_000;
+const skewMsMax = 1_000;
+const certificateDaysMin = 14;
+const quotaPercentMax = 80;
+
+type Members = readonly MemberState[];
+type Problem = { readonly problem: string; readonly remedy: string };
+
+export type Diagnosis = {
+  readonly members: Members;
+  /** Any so many more voters may fail; -1 without a quorum. */
+  readonly failuresTolerated: number;
+  readonly problems: readonly Problem[];
+};
+
+export function diagnose(members: Members): Diagnosis {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const working = voters.filter((voter) => isWorking(voter, members));
+  const failuresTolerated = toleranceOf(working, Math.floor(voters.length / 2) + 1);
+  const problems = members.flatMap((member) => [
+    ...memberProblems(member, members),
+    ...linkProblems(member, members),
+  ]);
+  if (failuresTolerated < 0) {
+    problems.unshift({
+      problem: `There is no quorum: ${working.length} of ${voters.length} voters have a leader.`,
+      remedy:
+        "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
+    });
+  }
+  const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
+  if (versions.size > 1) {
+    problems.push({
+      problem: `The members run different versions: ${[...versions].join(", ")}.`,
+      remedy: "Finish the upgrade, one member at a time.",
+    });
+  }
+  return { members, failuresTolerated, problems };
+}
+
+export const lagOf = ({ appliedIndex }: Status, members: Members): number =>
+  Math.max(appliedIndex, ...members.map(({ status }) => status?.commitIndex ?? 0)) - appliedIndex;
+
+/** The difference from the median clock that measurement error cannot explain. */
+export function skewMsOf({ clockOffsetMs }: Status, members: Members): number | undefined {
+  const all = members.flatMap(({ status }) =>
+    status?.clockOffsetMs ? [status.clockOffsetMs] : [],
+  );
+  const median = all.sort(([a], [b]) => a - b)[all.length >> 1];
+  if (clockOffsetMs === undefined || median === undefined) return undefined;
+  return Math.round(Math.max(0, clockOffsetMs[0] - median[1], median[0] - clockOffsetMs[1]));
+}
+
+/** A member that cannot be queried from here, as behind NAT, works if a working peer reaches it. */
+function isWorking({ id, status }: MemberState, members: Members): boolean {
+  if (status !== undefined) return status.leader !== "0";
+  return members.some(
+    ({ status: peer }) => peer?.leader !== "0" && (peer?.links[id]?.state ?? "down") !== "down",
+  );
+}
+
+/**
+ * A lower bound. After any f failures, one of the f + 1 best connected voters remains, and has lost
+ * at most f of its direct links.
+ */
+function toleranceOf(voters: Members, quorum: number): number {
+  if (voters.length < quorum) return -1;
+  const isDirect = (from: MemberState, to: MemberState): boolean =>
+    (from.status?.links[to.id]?.state ?? "direct") === "direct";
+  const reach = voters
+    .map((a) => voters.filter((b) => isDirect(a, b) && isDirect(b, a)).length)
+    .sort((a, b) => b - a);
+  return Math.max(
+    0,
+    reach.findLastIndex((count, failures) => count - failures >= quorum),
+  );
+}
+
+function* memberProblems(member: MemberState, members: Members): Generator<Problem> {
+  const { name, status, error } = member;
+  if (status === undefined) {
+    yield {
+      problem: `${name} is unreachable: ${error}.`,
+      remedy: isWorking(member, members)
+        ? "Its peers still reach it. Check --advertise-client-urls, or add a reachable address to --endpoints."
+        : "Start the member and check its log. If it is permanently lost, remove and replace it.",
+    };
+    return;
+  }
+  const { syncMs = 0, quotaPercent = 0 } = status;
+  const [lag, skewMs = 0] = [lagOf(status, members), skewMsOf(status, members)];
+  const checks: readonly (readonly [failed: boolean, problem: string, remedy: string])[] = [
+    [
+      syncMs > syncMsMax,
+      `needs ${Math.round(syncMs)} ms for a disk sync`,
+      "Move its data to a faster or dedicated disk.",
+    ],
+    [
+      lag > lagEntriesMax,
+      `is ${lag} entries behind`,
+      "If it does not catch up, check its disk, CPU and bandwidth.",
+    ],
+    [
+      skewMs > skewMsMax,
+      `has a clock skew of at least ${skewMs} ms`,
+      "Synchronize the clocks with NTP.",
+    ],
+    [quotaPercent > quotaPercentMax, `uses ${Math.round(quotaPercent)}% of its quota`, freeSpace],
+  ];
+  for (const [failed, problem, remedy] of checks)
+    if (failed) yield { problem: `${name} ${problem}.`, remedy };
+  for (const text of status.errors) {
+    // Every member reports every alarm.
+    const first = members.find((other) => other.status?.errors.includes(text));
+    if (first === member || !text.includes("alarm:"))
+      yield { problem: `${name} reports: ${text.trim()}.`, remedy: remedyOf(text) };
+  }
+  yield* expiryProblems(`A certificate of ${name}'s client port`, status.clientCertificateDays);
+  yield* expiryProblems(`The peer certificate of ${name}`, status.peerCertificateDays);
+}
+
+const freeSpace = 'Run "quorlet compaction" and "quorlet defrag", or raise --quota-backend-bytes.';
+
+function remedyOf(error: string): string {
+  if (error.includes("NOSPACE")) return `${freeSpace} Then run "quorlet alarm disarm".`;
+  if (error.includes("CORRUPT"))
+    return 'Replace the member that the alarm names, then run "quorlet alarm disarm".';
+  return "Check its log and its links to the other voters.";
+}
+
+function* expiryProblems(subject: string, days: number | undefined): Generator<Problem> {
+  if (days === undefined || days >= certificateDaysMin) return;
+  yield {
+    problem: `${subject} ${days < 0 ? "has expired" : `expires in ${days.toFixed(1)} days`}.`,
+    remedy: "Replace the certificate files. They are reloaded without a restart.",
+  };
+}
+
+/** Each pair is reported once. Links to a member that is down are not separate problems. */
+function* linkProblems(from: MemberState, members: Members): Generator<Problem> {
+  for (const to of members.slice(members.indexOf(from) + 1)) {
+    if ([from, to].some((end) => !end.status && !isWorking(end, members))) continue;
+    const links = [from.status?.links[to.id], to.status?.links[from.id]];
+    const subject = `The link between ${from.name} and ${to.name}`;
+    const broken = links.find((link) => link && link.state !== "direct");
+    const ms = Math.max(...links.map((link) => link?.roundTripMs ?? 0));
+    if (broken) {
+      yield {
+        problem: `${subject} is ${broken.state}.`,
+        remedy:
+          "Open the peer port between them, and check both logs for certificate or proxy errors.",
+      };
+    } else if (ms > roundTripMsMax) {
+      yield {
+        problem: `${subject} has a round trip of ${Math.round(ms)} ms.`,
+        remedy:
+          "Check the network and CPU load, and keep --election-timeout above ten round trips.",
+      };
+    }
+  }
+}

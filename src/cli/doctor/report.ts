@@ -1,0 +1,82 @@
+// Formats a diagnosis for a terminal of 80 columns.
+import { escapeControls } from "../../base/controlCharacters.ts";
+import { wrap } from "../flags/helpLayout.ts";
+import { type Diagnosis, lagOf, skewMsOf } from "./diagnosis.ts";
+import type { Link, MemberState } from "./survey.ts";
+
+const nameWidthMax = 16;
+/** A wider matrix continues in another block. */
+const matrixColumnsMax = 3;
+
+export function reportLines({
+  members,
+  failuresTolerated,
+  problems,
+}: Diagnosis): readonly string[] {
+  const head = ["MEMBER", "ROLE", "VERSION", "DISK", "LAG", "SKEW", "CERT", "QUOTA"];
+  const lines = table([head, ...members.map((member) => memberRow(member, members))]);
+  for (let at = 0; members.length > 1 && at < members.length; at += matrixColumnsMax) {
+    const peers = members.slice(at, at + matrixColumnsMax);
+    const rows = members.map((from) => [
+      nameOf(from),
+      ...peers.map(({ id }) => linkText(from.status?.links[id])),
+    ]);
+    lines.push("", ...table([["FROM \\ TO", ...peers.map(nameOf)], ...rows]));
+  }
+  if (failuresTolerated >= 0) {
+    const noun = failuresTolerated === 1 ? "failure" : "failures";
+    lines.push("", `The cluster can survive ${failuresTolerated} more voter ${noun}.`);
+  }
+  if (problems.length === 0) lines.push("No problems found.");
+  for (const { problem, remedy } of problems)
+    lines.push("", `Problem: ${wrap(escapeControls(problem), 9)}`, `Remedy:  ${wrap(remedy, 9)}`);
+  return lines;
+}
+
+function memberRow(member: MemberState, members: readonly MemberState[]): readonly string[] {
+  const { id, status, isLearner } = member;
+  if (status === undefined) return [nameOf(member), "unknown"];
+  const { clientCertificateDays = Infinity, peerCertificateDays = Infinity } = status;
+  const voterRole = status.leader === id ? "leader" : "follower";
+  return [
+    nameOf(member),
+    isLearner ? "learner" : voterRole,
+    escapeControls(status.version),
+    duration(status.syncMs),
+    `${lagOf(status, members)}`,
+    duration(skewMsOf(status, members)),
+    whole(Math.min(clientCertificateDays, peerCertificateDays), "d"),
+    whole(status.quotaPercent ?? Number.NaN, "%"),
+  ];
+}
+
+/** Host names often differ only at one end, so both ends are kept. */
+function nameOf({ name }: MemberState): string {
+  const text = escapeControls(name);
+  return text.length > nameWidthMax ? `${text.slice(0, nameWidthMax - 6)}…${text.slice(-5)}` : text;
+}
+
+function linkText(link: Link | undefined): string {
+  return link?.roundTripMs === undefined
+    ? (link?.state ?? "-")
+    : `${link.state} ${duration(link.roundTripMs)}`;
+}
+
+function duration(ms = Number.NaN): string {
+  if (ms > 0 && ms < 10) return `${ms.toFixed(1)}ms`;
+  return ms < 10_000 ? whole(ms, "ms") : whole(ms / 1_000, "s");
+}
+
+const whole = (value: number, unit: string): string =>
+  Number.isFinite(value) ? `${Math.round(value)}${unit}` : "-";
+
+function table(rows: readonly (readonly string[])[]): string[] {
+  const width = (column: number): number =>
+    Math.max(...rows.map((row) => row[column]?.length ?? 0));
+  return rows.map((row) =>
+    row
+      .map((cell, at) => cell.padEnd(width(at)))
+      .join("  ")
+      .trimEnd(),
+  );
+}

@@ -1,0 +1,141 @@
+// Collects the state of each member from the Status call and /metrics, of Quorlet or etcd.
+import { EtcdError } from "../../base/errors.ts";
+import { callMethod, headerOf } from "../callMethod.ts";
+import type { Cluster } from "../cluster.ts";
+import { Failure } from "../failure.ts";
+import type { Message } from "../message.ts";
+import type { Page } from "../page.ts";
+import { samplesOf } from "../top/samples.ts";
+
+const linkStates = ["direct", "relayed", "down"] as const;
+
+export type Link = {
+  readonly state: (typeof linkStates)[number];
+  readonly roundTripMs?: number | undefined;
+};
+
+/** Values that the member does not expose are undefined. */
+export type Status = {
+  /** The ID of its leader; "0" if it has none. */
+  readonly leader: string;
+  readonly version: string;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly errors: readonly string[];
+  /** By the peer's ID. */
+  readonly links: Readonly<Record<string, Link | undefined>>;
+  /** Mean duration of a log sync since the member started. */
+  readonly syncMs?: number | undefined;
+  readonly quotaPercent?: number | undefined;
+  /** The member's clock is ahead of the local one by an amount within these bounds. */
+  readonly clockOffsetMs?: readonly [min: number, max: number] | undefined;
+  /** Days until the earliest expiry in the client listener's chain, and of the peer certificate. */
+  readonly clientCertificateDays?: number | undefined;
+  readonly peerCertificateDays?: number | undefined;
+};
+
+export type MemberState = {
+  readonly id: string;
+  readonly name: string;
+  readonly isLearner: boolean;
+  readonly status?: Status;
+  /** Why there is no status. */
+  readonly error?: string;
+};
+
+type Metrics = ReadonlyMap<string, number>;
+
+/** Works without a quorum. @throws {EtcdError | Failure} if no endpoint lists the members. */
+export async function survey(cluster: Cluster): Promise<readonly MemberState[]> {
+  const { message } = await callMethod(cluster, "/etcdserverpb.Cluster/MemberList");
+  const members = message.parts("members");
+  const ids = members.map((member) => member.id("ID").toString(16));
+  // The given endpoints may be reachable from here when the advertised ones are not.
+  const urls = new Set([
+    ...cluster.endpoints,
+    ...members.flatMap((one) => one.texts("clientURLs")),
+  ]);
+  const statuses = new Map<string, Status>();
+  const errors = new Map<string, string>();
+  const read = async (url: string): Promise<void> => {
+    const member = cluster.at(url);
+    try {
+      const { message: status } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
+      const id = headerOf(status).memberId.toString(16);
+      statuses.set(id, statusOf(status, await member.page("/metrics"), { id, ids }));
+    } catch (error) {
+      if (!(error instanceof EtcdError || error instanceof Failure)) throw error;
+      errors.set(url, error.message);
+    } finally {
+      member.close();
+    }
+  };
+  await Promise.all([...urls].map(read));
+  const states = members.map((member): MemberState => {
+    const id = member.id("ID").toString(16);
+    const [status, [url]] = [statuses.get(id), member.texts("clientURLs")];
+    const error = url
+      ? (errors.get(url) ?? `${url} leads to another member`)
+      : "it has never started";
+    const name = member.text("name") || id;
+    return { id, name, isLearner: member.flag("isLearner"), ...(status ? { status } : { error }) };
+  });
+  return states.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+}
+
+function statusOf(
+  message: Message,
+  page: Page | undefined,
+  { id, ids }: { readonly id: string; readonly ids: readonly string[] },
+): Status {
+  const { values } = samplesOf(page?.text ?? "", 0);
+  const release = /^quorlet_build_info\{version="(.+)"/m.exec(page?.text ?? "")?.[1];
+  const usedBytes = values.get("quorlet_quota_used_bytes") ?? message.number("dbSize");
+  const quotaBytes = values.get("etcd_server_quota_backend_bytes") ?? 0;
+  const peers = page ? ids.filter((peer) => peer !== id) : [];
+  return {
+    leader: message.id("leader").toString(16),
+    version: release ?? message.text("version"),
+    commitIndex: message.number("raftIndex"),
+    appliedIndex: message.number("raftAppliedIndex"),
+    errors: message.texts("errors"),
+    links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),
+    syncMs: meanMs(values, "etcd_disk_wal_fsync_duration_seconds"),
+    quotaPercent: quotaBytes > 0 ? (100 * usedBytes) / quotaBytes : undefined,
+    clockOffsetMs: page && clockOffsetOf(page, msOf(values, "quorlet_time_seconds")),
+    clientCertificateDays: daysUntil(page?.certificateExpiryMs),
+    peerCertificateDays: daysUntil(msOf(values, "quorlet_peer_certificate_expiry_seconds")),
+  };
+}
+
+function linkOf(values: Metrics, id: string, peer: string): Link {
+  const state = linkStates.find((one) =>
+    values.get(`quorlet_peer_link_state{peer="${peer}",state="${one}"}`),
+  );
+  if (state)
+    return { state, roundTripMs: msOf(values, `quorlet_peer_round_trip_seconds{peer="${peer}"}`) };
+  if (!values.get(`etcd_network_active_peers{Local="${id}",Remote="${peer}"}`))
+    return { state: "down" };
+  const roundTripMs = meanMs(values, "etcd_network_peer_round_trip_time_seconds", `{To="${peer}"}`);
+  return { state: "direct", roundTripMs: roundTripMs || undefined };
+}
+
+/** The Date header is rounded down to a second. */
+function clockOffsetOf(
+  { sentMs, receivedMs, dateMs }: Page,
+  exactMs: number | undefined,
+): Status["clockOffsetMs"] {
+  if (exactMs !== undefined) return [exactMs - receivedMs, exactMs - sentMs];
+  return Number.isNaN(dateMs) ? undefined : [dateMs - receivedMs, dateMs + 1_000 - sentMs];
+}
+
+const finite = (value: number): number | undefined => (Number.isFinite(value) ? value : undefined);
+
+const msOf = (values: Metrics, series: string): number | undefined =>
+  finite(1_000 * (values.get(series) ?? Number.NaN));
+
+const meanMs = (values: Metrics, name: string, labels = ""): number | undefined =>
+  finite((msOf(values, `${name}_sum${labels}`) ?? 0) / (values.get(`${name}_count${labels}`) ?? 0));
+
+const daysUntil = (timeMs = Number.NaN): number | undefined =>
+  finite((timeMs - Date.now()) / 86_400_000);

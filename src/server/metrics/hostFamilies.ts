@@ -1,0 +1,30 @@
+// Metrics for the member's release, clock and peer certificate.
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import type { MetricsText } from "./text.ts";
+
+/** Read at startup, since an upgrade replaces the file before the process restarts. */
+const version = attempt(
+  (): string => createRequire(import.meta.url)("quorlet/package.json").version,
+);
+
+export function writeHost(text: MetricsText, peerCertFile: string | undefined): void {
+  text.family("quorlet_build_info", "gauge", "Release of Quorlet.");
+  text.sample("quorlet_build_info", [["version", version ?? "unknown"]], 1);
+  text.gauge("quorlet_time_seconds", "The member's clock, in Unix time.", Date.now() / 1_000);
+  const expiry =
+    peerCertFile && attempt(() => new X509Certificate(readFileSync(peerCertFile)).validTo);
+  if (!expiry) return;
+  const help = "Expiry of the peer certificate, in Unix time.";
+  text.gauge("quorlet_peer_certificate_expiry_seconds", help, Date.parse(expiry) / 1_000);
+}
+
+/** A missing or partly written file must not fail the scrape. */
+function attempt(read: () => string): string | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

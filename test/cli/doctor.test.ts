@@ -1,0 +1,107 @@
+// The command doctor against Quorlet and etcd, and its diagnosis of given states.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ProcessCluster } from "../../bench/harness/processCluster.ts";
+import { diagnose } from "../../src/cli/doctor/diagnosis.ts";
+import { reportLines } from "../../src/cli/doctor/report.ts";
+import type { MemberState, Status } from "../../src/cli/doctor/survey.ts";
+import { findEtcd, noEtcdReason } from "../support/etcd.ts";
+import { noWarmUp } from "../support/server.ts";
+import { retryTransient } from "../support/turns.ts";
+import { ownCtl } from "./testEnvironment.ts";
+
+async function loseMembers(cluster: ProcessCluster, version: string): Promise<void> {
+  const args = ["doctor", "--command-timeout=1s", `--endpoints=${cluster.endpoint}`];
+  const shows = (text: RegExp): Promise<void> =>
+    retryTransient(
+      async () => {
+        const { stdout, code } = await ownCtl({ tool: "quorlet", args });
+        assert.match(stdout, text);
+        assert.equal(code, stdout.includes("Problem:") ? 1 : 0);
+      },
+      `${text}`,
+    );
+  await shows(new RegExp(`leader +${version}\\S+ +[\\d.]+ms .*m1 +- +direct.*survive 1 more`, "s"));
+  const json = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });
+  assert.equal(JSON.parse(json.stdout).members.length, 3);
+  await cluster.kill9(2);
+  await shows(/ down\n.*survive 0 more.*m3 is unreachable.*Start the member/s);
+  await cluster.kill9(1);
+  await shows(/There is no quorum/);
+}
+
+test("doctor reports the loss of Quorlet members", async () => {
+  await using cluster = await ProcessCluster.start({ flags: [noWarmUp] });
+  await loseMembers(cluster, "0");
+});
+
+const program = findEtcd();
+test("doctor reports the loss of etcd members", { skip: !program && noEtcdReason }, async () => {
+  assert.ok(program);
+  await using cluster = await ProcessCluster.start({ program });
+  await loseMembers(cluster, "3");
+});
+
+/** Healthy members, of which the first has this status. */
+function membersWith(first: Partial<Status>, count = 3): MemberState[] {
+  const ids = Array.from({ length: count }, (_, at) => `${at + 1}`);
+  const links = Object.fromEntries(
+    ids.map((id) => [id, { state: "direct", roundTripMs: 120 } as const]),
+  );
+  const healthy: Status = {
+    leader: "2",
+    version: "1.0.0",
+    commitIndex: 9_000,
+    appliedIndex: 9_000,
+    errors: [],
+    links,
+    clockOffsetMs: [60_000, 60_010],
+  };
+  return ids.map((id) => ({
+    id,
+    name: `m${id}`,
+    isLearner: false,
+    status: { ...healthy, ...(id === "1" && first) },
+  }));
+}
+
+test("each fault is reported as one problem", () => {
+  const rows: readonly (readonly [Partial<Status>, RegExp])[] = [
+    [{}, /^$/],
+    [{ clockOffsetMs: [58_000, 60_000] }, /^$/],
+    [{ clockOffsetMs: [0, 10] }, /^m1 has a clock skew of at least 59990 ms/],
+    [{ syncMs: 300 }, /300 ms for a disk sync/],
+    [{ appliedIndex: 1 }, /8999 entries behind/],
+    [{ quotaPercent: 91 }, /91% of its quota/],
+    [{ version: "0.9.0" }, /different versions/],
+    [{ peerCertificateDays: -1 }, /has expired/],
+    [{ errors: ["memberID:1 alarm:NOSPACE "] }, /NOSPACE.*alarm disarm/],
+    [{ links: { 3: { state: "relayed" } } }, /between m1 and m3 is relayed/],
+  ];
+  for (const [status, expected] of rows) {
+    const { problems } = diagnose(membersWith(status));
+    assert.match(problems.flatMap(Object.values).join(" "), expected);
+    assert.ok(problems.length <= 1, `${expected}`);
+  }
+});
+
+test("fault tolerance accounts for relays, learners and members that only peers reach", () => {
+  const links = { 3: { state: "relayed" } } as const;
+  const clusters = [
+    membersWith({}, 5),
+    membersWith({ links }),
+    membersWith({}).map((member, at) => ({ ...member, isLearner: at === 0 })),
+    membersWith({}).with(0, { id: "1", name: "m1", isLearner: false, error: "timeout" }),
+  ];
+  assert.deepEqual(
+    clusters.map((members) => diagnose(members).failuresTolerated),
+    [2, 0, 0, 1],
+  );
+});
+
+test("the report fits 80 columns and escapes control characters", () => {
+  const members = membersWith({ quotaPercent: 100, syncMs: 1_234, peerCertificateDays: 3_650 }, 9);
+  const named = members.map((member) => ({ ...member, name: `\x1b[2J${"n".repeat(40)}` }));
+  for (const line of reportLines(diagnose(named)).join("\n").split("\n"))
+    assert.match(line, /^\P{Cc}{0,80}$/u);
+});
