@@ -12,6 +12,11 @@ import { ForwardedReads, ReadRounds } from "./reads.ts";
 import type { ReadState } from "./ready.ts";
 import type { LogReader, Membership, RaftRole, RepairFloor } from "./types.ts";
 
+/** A stalled disk lags if it has been behind the commit index for this share of its wait ... */
+const lagShare = 0.75;
+/** ... or for this many election timeouts. */
+const lagTimeoutsMax = 3;
+
 /** What the next Ready hands out. */
 export class RaftOutbox {
   messages: Message[] = [];
@@ -143,6 +148,20 @@ export class Core {
    */
   get diskStalls(): boolean {
     return this.durability.waitedTicks(this.now) >= this.config.electionTicksMin;
+  }
+
+  /**
+   * The disk stalls, and a quorum of other disks is much faster. Among equally slow disks, one is
+   * always last, but it is behind for at most one of the two syncs that a write waits for.
+   */
+  get diskLags(): boolean {
+    if (!this.diskStalls) return false;
+    const { durability, config, now } = this;
+    const ticksMin = Math.min(
+      lagShare * durability.waitedTicks(now),
+      lagTimeoutsMax * config.electionTicksMin,
+    );
+    return durability.overtakenTicks(now) >= ticksMin;
   }
 
   drawElectionTicks(): void {

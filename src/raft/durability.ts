@@ -9,6 +9,8 @@ interface Write {
   readonly tick: number;
   /** Last index that this write makes durable; lowered when the log is cut below it. */
   index: LogIndex;
+  /** Tick at which other members were first seen to have committed entries that wait for it. */
+  overtakenTick: number | undefined;
 }
 
 /**
@@ -62,6 +64,21 @@ export class Durability {
     return oldest === undefined ? 0 : now - oldest.tick;
   }
 
+  /** Call it once per tick. */
+  observeCommit(commit: LogIndex, now: number): void {
+    let before = this.#index;
+    for (const write of this.#outstanding) {
+      if (commit <= before) return;
+      write.overtakenTick ??= now;
+      before = write.index;
+    }
+  }
+
+  /** The part of `waitedTicks` since other members committed without that write. */
+  overtakenTicks(now: number): number {
+    return now - (this.#outstanding[0]?.overtakenTick ?? now);
+  }
+
   /** Whether the current or the previous write has taken more than a whole tick. */
   isSlow(now: number): boolean {
     return this.#lastTicks > 1 || this.waitedTicks(now) > 1;
@@ -71,7 +88,14 @@ export class Durability {
   begin(write: { index: LogIndex; term: Term; vote: MemberId; tick: number }): number {
     this.#lastNumber++;
     const { index, term, vote, tick } = write;
-    this.#outstanding.push({ number: this.#lastNumber, index, term, vote, tick });
+    this.#outstanding.push({
+      number: this.#lastNumber,
+      index,
+      term,
+      vote,
+      tick,
+      overtakenTick: undefined,
+    });
     return this.#lastNumber;
   }
 

@@ -110,10 +110,8 @@ export function appendChange(core: Core, leadership: LeaderState, data: Uint8Arr
 export function tickLeader(core: Core, leadership: LeaderState): void {
   core.heartbeatElapsed++;
   core.electionElapsed++;
-  // The others commit without this disk, so any of them would answer clients sooner. If all disks
-  // are slow, or the quorum needs this one, `commit` does not pass it, and resigning would gain
-  // nothing.
-  if (core.diskStalls && core.log.commit > core.durability.index) {
+  // If all disks are slow, an election would gain nothing, and its votes might time out.
+  if (core.diskLags) {
     resign(core, leadership);
     return;
   }

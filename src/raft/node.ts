@@ -135,6 +135,11 @@ export class RaftNode {
     return this.#core.durability.index;
   }
 
+  /** Whether this member's disk stalls while a quorum of others is much faster. */
+  get diskLags(): boolean {
+    return this.#core.diskLags;
+  }
+
   /** Whether this member would accept a transfer of leadership. */
   get mayCampaign(): boolean {
     return mayCampaign(this.#core);
@@ -144,6 +149,7 @@ export class RaftNode {
   tick(): void {
     const core = this.#core;
     core.now++;
+    core.durability.observeCommit(core.log.commit, core.now);
     this.#saveCommit = true;
     if (core.leadership) {
       tickLeader(core, core.leadership);
@@ -212,8 +218,8 @@ export class RaftNode {
     return leadership !== undefined && beginTransfer(this.#core, leadership, to);
   }
 
-  /** Steps down and asks `to` to campaign, even if it lacks some uncommitted entries. */
-  resign(to: MemberId): void {
+  /** Steps down and asks `to`, by default the voter with the longest log, to campaign immediately. */
+  resign(to?: MemberId): void {
     const core = this.#core;
     if (core.leadership) resign(core, core.leadership, to);
   }

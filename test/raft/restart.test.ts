@@ -49,3 +49,22 @@ test("a change before the applied index survives a restart, in the log and as to
   stage.restart(two, { applied, configurations: [{ index, membership }] });
   assert.deepEqual(stage.member(two).node.membership.learners, [9n]);
 });
+
+test("after all disks have paused, the leader steps down only if its own stays behind", () => {
+  const stage = new Stage({ preVote: true, checkQuorum: true });
+  const roleAfter = (ticks: number): string => {
+    for (let i = 0; i < ticks; i++) {
+      stage.settle();
+      stage.tick(stage.ids, 1);
+    }
+    return stage.member(one).node.role;
+  };
+  for (const id of ids) stage.add(id, { voters: ids });
+  stage.elect(one);
+  for (const id of ids) stage.hold(id);
+  stage.propose(one, "a");
+  assert.equal(roleAfter(100), "leader");
+  for (const id of ids.slice(1)) stage.release(id);
+  assert.equal(roleAfter(20), "leader");
+  assert.equal(roleAfter(15), "follower");
+});

@@ -116,7 +116,7 @@ export const failoverMutants: readonly Mutant[] = [
     name: "a leader with a hung disk keeps its leadership",
     trap: "own",
     file: "src/raft/leader.ts",
-    find: "core.diskStalls && core.log.commit > core.durability.index",
+    find: "core.diskLags",
     replace: "false",
     focus: onlyScenario("leaderDiskHangs"),
   },
