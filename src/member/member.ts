@@ -4,6 +4,7 @@
 
 import { type MemberId, noMember, type Term } from "../base/brand.ts";
 import {
+  errDefragmentFailed,
   errNoLeader,
   errNoSpace,
   errStopped,
@@ -185,7 +186,7 @@ export class Member implements MemberService {
     });
     this.#diskSpace = new DiskSpace({
       raftLog: ports.raftLog,
-      isStalled: () => this.#stalls.rejectsRequests,
+      stalls: () => this.#stalls,
       isStoreFull: () => this.#store.isOutOfSpace,
       isBacklogFull: () => this.#applier.unflushedBytes > unflushedBytesMax,
       log: ports.log,
@@ -441,6 +442,9 @@ export class Member implements MemberService {
 
   defragment(completion: DefragmentCompletion): void {
     if (this.#stopped) completion.onRefused(errStopped);
+    // Creating the new store would block the thread.
+    else if (this.#stalls.isDiskStalled)
+      completion.onRefused(errDefragmentFailed("the disk is stalled"));
     else this.#store.defragment.add(completion);
     this.#ports.requestTurn();
   }
@@ -568,11 +572,15 @@ export class Member implements MemberService {
     return new Stalls(this.#config.timing, log, {
       logWrite: () => (this.#pump.unsavedCount > 0 ? this.#raft.durableIndex : undefined),
       storeWrite: () => this.#store.batchInProgress,
+      isLogLagging: () => this.#raft.diskLags,
+      isBacklogFull: () => this.#applier.unflushedBytes > unflushedBytesMax,
       unapplied: () =>
         raftLog.lastIndex() > this.#applier.applied ? this.#applier.applied : undefined,
       isProposalOverdue: (ticks) => this.#pending.isOverdue(ticks),
       hasPeers: () => this.#raft.membership.voters.some((id) => id !== this.id),
-      onRejecting: () => {
+      onRejecting: (file) => {
+        // Raft itself observes only the log.
+        if (file === "store" && this.#raft.role === "leader") this.#raft.resign();
         // Other members may still commit these writes.
         this.#pending.refuseAll(errTimeout);
         this.#reads.refuseAll(errNoLeader);
@@ -614,6 +622,7 @@ export class Member implements MemberService {
     this.#maintenance.tick();
     this.#diskSpace.tick();
     this.#stalls.tick();
+    if (this.#stalls.rejectsRequests) this.backups.failWaiting(errNoLeader);
     this.#leaderLoss.tick(this.#raft.leader !== noMember && !this.#stalls.rejectsRequests);
     this.#cutOff.judge(this.#leaderLoss.isOver);
     this.#cluster.tick();

@@ -1,13 +1,19 @@
 // Detects that a member's disk hangs or that its writes do not commit. Time is counted in ticks, so a
 // paused or overloaded process does not blame its disk.
 import type { Log } from "../base/ports.ts";
-import type { MemberTiming } from "./events.ts";
+import { type MemberTiming, requestTicksMax } from "./events.ts";
+
+type DiskFile = "log" | "store";
 
 export interface StallSources {
   /** Identifies the oldest unfinished write to the log; undefined without one. */
   readonly logWrite: () => unknown;
   /** Identifies the batch that the store is writing; undefined without one. */
   readonly storeWrite: () => unknown;
+  /** Whether a quorum of other members writes its log much faster. */
+  readonly isLogLagging: () => boolean;
+  /** Whether the changes that wait for the store have reached their limit. */
+  readonly isBacklogFull: () => boolean;
   /** The applied index if the log has later entries, else undefined. */
   readonly unapplied: () => number | undefined;
   /** Whether a proposal of this member has waited for that many ticks. */
@@ -15,7 +21,7 @@ export interface StallSources {
   /** Whether clients could use another member. */
   readonly hasPeers: () => boolean;
   /** Called when `rejectsRequests` becomes true. */
-  readonly onRejecting: () => void;
+  readonly onRejecting: (file: DiskFile) => void;
 }
 
 /** The log has stalled after two election timeouts, but at least this long. */
@@ -57,9 +63,14 @@ export class Stalls {
     return this.#rejectsRequests;
   }
 
+  /** Whether a blocking operation on the disk would probably hang. */
+  get isDiskStalled(): boolean {
+    return this.#isLogStalled || this.#isStoreStalled;
+  }
+
   /** Why a write through this member would not commit; undefined if there is no sign of that. */
   get reason(): string | undefined {
-    if (this.#waits.log.ticks >= this.#diskTicksMax) return "disk stalled";
+    if (this.#isLogStalled || this.#isStoreBlocking) return "disk stalled";
     const ticks = this.#timing.electionTicks;
     const isStuck = this.#waits.commit.ticks >= ticks || this.#sources.isProposalOverdue(2 * ticks);
     return isStuck ? "commit stalled" : undefined;
@@ -71,11 +82,29 @@ export class Stalls {
     this.#watchDisk("store", storeWrite(), storeFactor * this.#diskTicksMax);
     this.#watchDisk("log", logWrite(), this.#diskTicksMax);
     const wasRejecting = this.#rejectsRequests;
-    this.#rejectsRequests = this.#waits.log.ticks >= this.#diskTicksMax && hasPeers();
-    if (this.#rejectsRequests && !wasRejecting) onRejecting();
+    this.#rejectsRequests = (this.#isLogBlocking || this.#isStoreBlocking) && hasPeers();
+    if (this.#rejectsRequests && !wasRejecting) onRejecting(this.#isLogBlocking ? "log" : "store");
   }
 
-  #watchDisk(file: "log" | "store", work: unknown, ticksMax: number): void {
+  get #isLogStalled(): boolean {
+    return this.#waits.log.ticks >= this.#diskTicksMax;
+  }
+
+  get #isStoreStalled(): boolean {
+    return this.#waits.store.ticks >= storeFactor * this.#diskTicksMax;
+  }
+
+  /** Unless other members are known to be faster, requests get their full time. */
+  get #isLogBlocking(): boolean {
+    if (!this.#isLogStalled) return false;
+    return this.#sources.isLogLagging() || this.#waits.log.ticks >= requestTicksMax(this.#timing);
+  }
+
+  get #isStoreBlocking(): boolean {
+    return this.#isStoreStalled && this.#sources.isBacklogFull();
+  }
+
+  #watchDisk(file: DiskFile, work: unknown, ticksMax: number): void {
     const wait = this.#waits[file];
     const before = wait.ticks;
     wait.tick(work);

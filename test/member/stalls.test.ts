@@ -1,22 +1,16 @@
 // Members whose disk hangs, or whose writes do not commit.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { errNoLeader, errTimeout } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/ports.ts";
-import type { LogWrite } from "../../src/storage/wal/log.ts";
+import { defaultTiming } from "../../src/member/events.ts";
+import { Stalls } from "../../src/member/stalls.ts";
+import type { LogWrite, RaftLog } from "../../src/storage/wal/log.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { assertEqualStates, kindOf, put } from "./support.ts";
 
-test("a follower with a hung disk fails requests, logs the cause and recovers", (t) => {
-  const warnings: string[] = [];
-  const cluster = new LocalCluster(3, 1, {
-    log: { ...silentLog, warn: (text) => void warnings.push(text) },
-  });
-  cluster.tick(30);
-  const follower = cluster.member(
-    cluster.ids.find((id) => id !== cluster.leader().id) ?? assert.fail(),
-  );
-  const log = cluster.logOf(follower.id);
+/** @returns a function that completes the writes. */
+function hangLog(t: TestContext, log: RaftLog): () => void {
   const save = log.save.bind(log);
   const held: (() => void)[] = [];
   const hang = t.mock.method(
@@ -28,6 +22,23 @@ test("a follower with a hung disk fails requests, logs the cause and recovers", 
       return false;
     },
   );
+  return () => {
+    hang.mock.restore();
+    for (const done of held) done();
+  };
+}
+
+test("a follower with a hung disk fails requests, logs the cause and recovers", (t) => {
+  const warnings: string[] = [];
+  const cluster = new LocalCluster(3, 1, {
+    log: { ...silentLog, warn: (text) => void warnings.push(text) },
+  });
+  cluster.tick(30);
+  const follower = cluster.member(
+    cluster.ids.find((id) => id !== cluster.leader().id) ?? assert.fail(),
+  );
+  const log = cluster.logOf(follower.id);
+  const resume = hangLog(t, log);
   put(cluster.leader(), "first", "v");
   cluster.tick(19);
   assert.notEqual(follower.writeObstacle, "disk stalled");
@@ -39,6 +50,15 @@ test("a follower with a hung disk fails requests, logs the cause and recovers", 
   assert.equal(put(follower, "new", "v").error, errNoLeader);
   assert.equal(follower.writeObstacle, "disk stalled");
 
+  const errors: Error[] = [];
+  const onRefused = (error: Error): void => void errors.push(error);
+  const unexpected = (): never => assert.fail("the store was used");
+  follower.defragment({ onDone: unexpected, onRefused });
+  follower.backups.open({ onBegin: unexpected, onBytes: unexpected, onEnd: unexpected, onRefused });
+  cluster.tick(2);
+  assert.match(`${errors[0]}`, /disk is stalled/);
+  assert.equal(errors[1], errNoLeader);
+
   const lastIndex = log.lastIndex();
   const elsewhere = put(cluster.leader(), "elsewhere", "v");
   cluster.tick(10);
@@ -46,8 +66,7 @@ test("a follower with a hung disk fails requests, logs the cause and recovers", 
   assert.equal(log.lastIndex(), lastIndex, "entries do not accumulate");
   assert.equal(warnings.filter((text) => text.startsWith("disk stalled")).length, 1);
 
-  hang.mock.restore();
-  for (const done of held) done();
+  resume();
   cluster.tick(30);
   const later = put(follower, "later", "v");
   cluster.tick(2);
@@ -71,4 +90,51 @@ test("members report a stalled commit although heartbeats arrive", () => {
     cluster.tick(60);
     assert.equal(member.writeObstacle, undefined);
   }
+});
+
+test("when all disks pause, requests are rejected only after the request timeout", (t) => {
+  const cluster = new LocalCluster(3);
+  cluster.tick(30);
+  const { term } = cluster.leader();
+  const hangAll = (): (() => void)[] => cluster.ids.map((id) => hangLog(t, cluster.logOf(id)));
+  const resumes = hangAll();
+  const puts = cluster.ids.map((id) => put(cluster.member(id), "k", "v"));
+  cluster.tick(40);
+  assert.equal(cluster.leader().writeObstacle, "disk stalled");
+  for (const resume of resumes) {
+    resume();
+    cluster.tick(3);
+  }
+  assert.deepEqual(puts.map(kindOf), ["put", "put", "put"]);
+  assert.equal(cluster.leader().term, term);
+
+  hangAll();
+  put(cluster.leader(), "k", "v");
+  cluster.tick(75);
+  assert.equal(put(cluster.leader(), "k", "v").error, errNoLeader);
+});
+
+test("a hung store causes rejections once its backlog is full", () => {
+  const store = { batch: 1, isFull: false };
+  const causes: string[] = [];
+  const stalls = new Stalls(defaultTiming, silentLog, {
+    logWrite: () => undefined,
+    storeWrite: () => store.batch,
+    isLogLagging: () => false,
+    isBacklogFull: () => store.isFull,
+    unapplied: () => undefined,
+    isProposalOverdue: () => false,
+    hasPeers: () => true,
+    onRejecting: (file) => causes.push(file),
+  });
+  const stateAfter = (ticks: number): unknown[] => {
+    for (let i = 0; i < ticks; i++) stalls.tick();
+    return [stalls.isDiskStalled, stalls.rejectsRequests, stalls.reason];
+  };
+  assert.deepEqual(stateAfter(100), [true, false, undefined]);
+  store.isFull = true;
+  assert.deepEqual(stateAfter(2), [true, true, "disk stalled"]);
+  store.batch++;
+  assert.deepEqual(stateAfter(1), [false, false, undefined]);
+  assert.deepEqual(causes, ["store"]);
 });

@@ -94,6 +94,13 @@ export class Backups implements BackupRequests {
     }
   }
 
+  /** Fails the backups that have waited for the store for more than a tick. */
+  failWaiting(error: EtcdError): void {
+    for (const run of this.#runs) {
+      if (run.rows === undefined && run.stalledTicks > 1) this.#fail(run, error);
+    }
+  }
+
   stop(): void {
     this.#isStopped = true;
     for (const run of this.#runs) this.#fail(run, errStopped);

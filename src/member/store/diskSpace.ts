@@ -2,6 +2,7 @@
 // votes, so it goes on: it refuses writes, and takes them again when there is room.
 import type { Log } from "../../base/ports.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
+import type { Stalls } from "../stalls.ts";
 
 export interface DiskSpaceParts {
   readonly raftLog: Pick<RaftLog, "isOutOfSpace" | "hasRoom" | "lookForRoom">;
@@ -9,8 +10,7 @@ export interface DiskSpaceParts {
   readonly isStoreFull: () => boolean;
   /** Too much waits for the store. */
   readonly isBacklogFull: () => boolean;
-  /** The disk hangs, so further entries would only accumulate in memory. */
-  readonly isStalled?: () => boolean;
+  readonly stalls?: () => Pick<Stalls, "isDiskStalled" | "rejectsRequests">;
   readonly log: Log;
   /** There is no room any more. Another member may have some, and should lead. */
   readonly onFull: () => void;
@@ -25,7 +25,7 @@ export class DiskSpace {
   }
 
   get isStalled(): boolean {
-    return this.#parts.isStalled?.() === true;
+    return this.#parts.stalls?.().isDiskStalled === true;
   }
 
   /** No client's write is taken. */
@@ -38,7 +38,8 @@ export class DiskSpace {
    * its sender tries again until there is room.
    */
   accepts(datas: readonly Uint8Array[]): boolean {
-    if (this.isStalled) return false;
+    // Further entries would only accumulate in memory.
+    if (this.#parts.stalls?.().rejectsRequests) return false;
     if (!this.isFull || datas.length === 0) return true;
     const { raftLog, isStoreFull, isBacklogFull } = this.#parts;
     const bytes = datas.reduce((sum, { length }) => sum + length, 0);
