@@ -1,7 +1,7 @@
 // Members that stand still, and more calls than a member takes at once.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Term } from "../../src/base/brand.ts";
+import { noMember, Term } from "../../src/base/brand.ts";
 import { StatusCode } from "../../src/base/errors.ts";
 import type { CallError } from "../../src/client/callError.ts";
 import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
@@ -117,4 +117,15 @@ test("a follower that is busy keeps its writes for longer than it takes to be fo
   busy.open[0]?.respond(bytes("done"));
   busy.door.flush();
   assert.equal(text(await write), "done");
+});
+
+test("a write fails early on a member that stays without a leader while another member leads", async (t) => {
+  const { client, members } = world(t, [silent, echo], { silenceMsMax: 50 });
+  const write = client.unary(put, bytes("write"));
+  await turnsUntil(() => members[0]?.asked.length === 1, "the write arrives");
+  members[0]?.door.tellLeader(noMember, Term(1));
+  members[1]?.door.tellLeader(second, Term(2));
+  await assert.rejects(write, { code: StatusCode.unavailable, maybeApplied: true });
+  await client.unary(put, bytes("next"));
+  assert.deepEqual(members[1]?.asked, ["next"]);
 });

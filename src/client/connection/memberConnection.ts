@@ -82,6 +82,8 @@ export class MemberConnection implements ResponseVisitor {
   readonly key: string;
   /** When a request last failed because the member was unhealthy. Maintained by the pool. */
   failedAtMs: number | undefined;
+  /** Defined while the member reports no leader. The pool counts the checks in which there is one. */
+  leaderlessChecks: number | undefined;
   readonly #port: BatchPort;
   readonly #hooks: ConnectionHooks;
   readonly #batch = new BatchWriter();
@@ -151,6 +153,10 @@ export class MemberConnection implements ResponseVisitor {
   /** Whether the member has not even answered a probe while calls or streams are open. */
   get isSilent(): boolean {
     return this.#retired || this.#quietChecks > 2 * quietChecksMax;
+  }
+
+  get isProbeOverdue(): boolean {
+    return this.#quietChecks > quietChecksMax;
   }
 
   /** Checks in a row that have found the member silent. */
@@ -296,6 +302,7 @@ export class MemberConnection implements ResponseVisitor {
 
   onLeader({ leader, term, self }: LeaderChange): void {
     this.#readiness = 2;
+    this.leaderlessChecks = leader === 0n ? (this.leaderlessChecks ?? 0) : undefined;
     if (self !== 0n) this.#member = MemberId(self);
     if (leader !== 0n) this.#hooks.onLeader(MemberId(leader), term);
   }

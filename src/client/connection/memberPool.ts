@@ -147,6 +147,21 @@ export class MemberPool {
     this.#checkTimer = quietTimer(() => this.#check(), this.#checkEveryMs);
   }
 
+  /** A member that stays without a leader while another one leads is partitioned from it. */
+  #leavePartitionedMembers(): void {
+    const best = this.best();
+    if (best?.member === undefined || best.member !== this.#leader) return;
+    if (best.isSilent || best.leaderlessChecks !== undefined) return;
+    for (const connection of [...this.#connections.values()]) {
+      if (connection.leaderlessChecks === undefined || !connection.isBusy) continue;
+      // Its last report may be out of date.
+      if (connection.isProbeOverdue) continue;
+      if (++connection.leaderlessChecks < checksPerSilence) continue;
+      this.#hooks.moveReads(connection);
+      this.#hooks.giveUp(connection);
+    }
+  }
+
   // If this program itself was blocked, it has only missed some checks. No member counts as silent
   // because of that.
   #check(): void {
@@ -160,6 +175,7 @@ export class MemberPool {
       } else hasChanged ||= connection.quietChecks === writeChecksMax;
     }
     if (hasChanged) this.leaveSilentMembers();
+    this.#leavePartitionedMembers();
     if ([...this.#connections.values()].some(({ isBusy, isRetired }) => isBusy || isRetired)) {
       this.armCheck();
     }
