@@ -1,7 +1,7 @@
 // PortLink beyond the contract: replaced ports, small frames against the bound, odd messages.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { MessageChannel, type MessagePort } from "node:worker_threads";
+import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { MemberId } from "../../../src/base/brand.ts";
 import { postBytes, transferBytesMin } from "../../../src/protocol/batch/postBytes.ts";
 import { frameOverheadBytes, PortLink } from "../../../src/server/transport/port.ts";
@@ -105,4 +105,17 @@ test("a muted peer is sent nothing over any port, and is still heard", async (t)
   link.send(peer, Uint8Array.of(9));
   await turnsUntil(() => arrived.length === 1, "others may be muted");
   assert.deepEqual(arrived, [Uint8Array.of(9)]);
+});
+
+test("a peer whose thread exits is reported as gone, except across a partition", async (t) => {
+  for (const isPartitioned of [false, true]) {
+    const [link, port] = linkAndPort(t);
+    const gone: MemberId[] = [];
+    link.onGone = (id) => gone.push(id);
+    if (isPartitioned) link.mute(new Set([peer]));
+    const worker = new Worker("", { eval: true, workerData: port, transferList: [port] });
+    await new Promise((resolve) => worker.once("exit", resolve));
+    await turnsUntil(() => !link.connected(peer), "the port closes");
+    assert.deepEqual(gone, isPartitioned ? [] : [peer]);
+  }
 });
