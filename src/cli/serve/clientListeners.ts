@@ -51,7 +51,8 @@ export function clientListeners(settings: Settings): ClientSettings {
       more: listening
         .filter((one) => one !== main)
         .map(({ at, secure, serves: what }) => ({ at, secure, serves: what })),
-      ...corsOf(settings),
+      // Many configuration files spell out etcd's default, *, which must not open /v1/ws.
+      ...(settings.list("cors").join() !== "*" && corsOf(settings)),
       ...(settings.isChanged("host-whitelist") && {
         hostWhitelist: settings.list("host-whitelist"),
       }),

@@ -165,11 +165,16 @@ test("the flags of dev override its defaults", () => {
   );
 });
 
+test("--cors=* is the server's default, and opens /v1/ws only in dev", () => {
+  assert.deepEqual(server(["--cors=*"])?.clients, server(["--name=default"])?.clients);
+  assert.deepEqual(devConfig(["--cors=*"]).cors, ["*"]);
+});
+
 test("every flag that dev shares with the server produces the same option", () => {
   const samples: Readonly<Record<string, readonly [value: string, option: keyof DevConfig]>> = {
     "data-dir": ["d", "dataDir"],
     ui: ["write", "ui"],
-    cors: ["*", "cors"],
+    cors: ["http://page.example", "cors"],
     "log-level": ["FATAL", "logLevel"],
     "wal-dir": ["w", "walDir"],
     "store-engine": ["lmdb", "storeEngine"],

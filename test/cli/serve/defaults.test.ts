@@ -63,8 +63,6 @@ test("the defaults that a real etcd's help tells change nothing either", {
   for (const [, name = "", quoted, plain = ""] of rows) {
     const text = quoted ?? plain;
     assert.ok(resolveFlag(name, serverFlags), `no flag --${name}`);
-    // An explicit * also opens /v1/ws, which etcd does not have.
-    if (name === "cors") continue;
     for (const given of waysToSay({ [name]: describedDefaults[text] ?? text })) {
       const found = config(given);
       const warnings = found.warnings.filter((warning) => !/ is empty /.test(warning));
