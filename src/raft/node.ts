@@ -207,7 +207,7 @@ export class RaftNode {
     }
     const dropped = core.forwarded.add(requestId);
     if (dropped !== undefined) lost.push(dropped);
-    // A member that refills its log may have forgotten a later term.
+    // A member that repairs its log may have forgotten a later term.
     const term = core.refill === undefined ? core.term : Term(0);
     core.send({ kind: "readIndex", from: core.id, to: core.leader, term, requestId });
   }
