@@ -1,0 +1,125 @@
+// Members behind nginx and HAProxy, with the configurations from the guide.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { silentLog } from "../../../src/base/ports.ts";
+import { PeerTls } from "../../../src/server/tls/peerTls.ts";
+import { askForMembers } from "../../../src/server/transport/fetchMembers.ts";
+import { ownCtl } from "../../cli/testEnvironment.ts";
+import { CertificateFolder, hasOpenssl } from "../../support/certificates.ts";
+import { projectRoot, serverEntry } from "../../support/paths.ts";
+import { noWarmUp } from "../../support/server.ts";
+
+const hasProxies = ["nginx", "haproxy"].every((name) => spawnSync(name, ["-v"]).status === 0);
+const skip = !(hasProxies && hasOpenssl()) && "no nginx, haproxy or openssl on the path";
+const guide = readFileSync(join(projectRoot, "src/docs/guide/networks.md"), "utf8");
+const timeoutMs = 30_000;
+
+function startProxy(
+  command: string,
+  config: string,
+  folder: CertificateFolder,
+  name: string,
+): Child {
+  if (command === "haproxy")
+    return new Child({ command, args: ["-db", "-f", folder.write(name, config)] });
+  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+    (kind) => `${kind}_temp_path .;`,
+  );
+  const main = `daemon off; master_process off; pid ${name}.pid; events {}`;
+  const file = folder.write(name, `${main} http { access_log off; ${paths.join("")} ${config} }`);
+  return new Child({ command, args: ["-e", "stderr", "-p", folder.path, "-c", file] });
+}
+
+async function ctl(endpoint: string, ...args: readonly string[]): Promise<string> {
+  const { stdout, stderr } = await ownCtl({
+    tool: "quorlet",
+    args: [...args, `--endpoints=${endpoint}`, "--command-timeout=30s"],
+  });
+  return stdout + stderr;
+}
+
+/** Starts a member and adds a second one. Each is behind its own proxy. */
+async function startPair(t: TestContext, section: string, edit = (config: string) => config) {
+  const [, command = "", template = ""] =
+    new RegExp(`### ${section}.*?\`{3}(\\w+)\n(.*?)\`{3}`, "s").exec(guide) ?? [];
+  const isTcp = section.endsWith("TCP");
+  const folder = new CertificateFolder();
+  const children: Child[] = [];
+  t.after(async () => {
+    await Promise.all(children.map((child) => child.kill9()));
+    folder[Symbol.dispose]();
+  });
+  const { cert, key } = folder.issue("peer");
+  folder.write("peer.pem", `${readFileSync(cert)}${readFileSync(key)}`);
+  const urls: string[] = [];
+  const start = async (name: string, existing?: string) => {
+    const [front, back, client] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+    const config = edit(template)
+      .replace("127.0.0.1:2380", `${back}`)
+      .replace("*:443", `${front}`)
+      .replaceAll("/etc/quorlet", folder.path);
+    children.push(startProxy(command, config, folder, `${name}.conf`));
+    const url = isTcp ? `https://${front}` : `wss://${front}/mesh`;
+    urls.push(`${name}=${url}`);
+    if (existing)
+      assert.match(await ctl(existing, "member", "add", name, `--peer-urls=${url}`), /added/);
+    const endpoint = `http://${client}`;
+    const flags = Object.entries({
+      name,
+      "data-dir": folder.file(name),
+      "listen-client-urls": endpoint,
+      "advertise-client-urls": endpoint,
+      "listen-peer-urls": `${isTcp ? "https" : "http"}://${back}`,
+      "initial-advertise-peer-urls": url,
+      "initial-cluster": urls,
+      "initial-cluster-state": existing ? "existing" : "new",
+      "peer-cert-file": cert,
+      "peer-key-file": key,
+      "peer-trusted-ca-file": folder.ca.cert,
+      "peer-skip-client-san-verification": isTcp,
+    }).map(([flag, value]) => `--${flag}=${value}`);
+    const child = new Child({ command: process.execPath, args: [serverEntry, noWarmUp, ...flags] });
+    children.push(child);
+    return { child, endpoint, url, ca: folder.ca.cert };
+  };
+  const first = await start("m1");
+  await first.child.line({ pattern: /^ready /, timeoutMs });
+  return [first, await start("m2", first.endpoint)] as const;
+}
+
+for (const section of ["nginx, HTTP", "HAProxy, HTTP", "HAProxy, TCP"]) {
+  test(`${section}: a member joins and replicates, and a certificate is required`, {
+    skip,
+  }, async (t) => {
+    const [first, second] = await startPair(t, section);
+    await second.child.line({ pattern: /^ready /, timeoutMs });
+    const value = "v".repeat(1_200_000);
+    assert.equal(await ctl(second.endpoint, "put", "key", value), "OK\n");
+    assert.ok((await ctl(first.endpoint, "get", "key")).includes(value));
+    assert.match(
+      await ctl(first.endpoint, "doctor"),
+      /direct [\s\S]*peer certificate of m1 expires in 2.0 days/,
+    );
+    const anonymous = new PeerTls({ trustedCaFile: first.ca }, silentLog);
+    await assert.rejects(
+      askForMembers(first.url, anonymous),
+      /with 40[03]|certificate required|hang up|ECONNRESET|EPIPE/,
+    );
+  });
+}
+
+test("both ends log that a proxy drops the upgrade", { skip }, async (t) => {
+  const [{ child }] = await startPair(t, "nginx, HTTP", (config) =>
+    config.replace(/proxy_set_header.*/g, ""),
+  );
+  for (const message of ["could not connect to a peer", "refused a peer connection"])
+    await child.line({
+      pattern: new RegExp(`a proxy dropped the WebSocket.*${message}`),
+      timeoutMs,
+    });
+});
