@@ -5,6 +5,7 @@ import type { RequestLimits } from "../base/requestLimits.ts";
 import { StartError } from "../base/startError.ts";
 import { type LogFormat, type LogLevel, systemLog } from "../base/system.ts";
 import { defaultTiming, type MemberTiming, type SlowMs } from "../member/events.ts";
+import type { Placement } from "../member/memberParts.ts";
 import type { ChangePolicy } from "../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import type { AutoCompaction } from "../member/store/autoCompactor.ts";
@@ -54,6 +55,7 @@ export interface SoloOptions {
   readonly timing?: MemberTiming;
   /** When this member, as leader, refuses membership changes. Defaults are etcd's. */
   readonly changePolicy?: Partial<ChangePolicy>;
+  readonly placement?: Placement;
   /**
    * Leaders answer reads under their lease (docs/decisions/0014 says when that is safe). Default
    * false.
@@ -129,6 +131,7 @@ export function threadDataOf(
     timing: options.timing ?? defaultTiming,
     leaseReads: options.leaseReads ?? false,
     warmUp: options.warmUp ?? false,
+    ...(options.placement && { placement: options.placement }),
     ...(options.changePolicy && { changePolicy: options.changePolicy }),
     ...(options.autoCompaction && { autoCompaction: options.autoCompaction }),
     ...(options.dataChecks && { dataChecks: options.dataChecks }),

@@ -56,8 +56,8 @@ export class CallerMember implements MemberService {
     return this.#member.term;
   }
 
-  get isLearner(): boolean {
-    return this.#member.isLearner;
+  get rejectsClients(): boolean {
+    return this.#member.rejectsClients;
   }
 
   get times(): ReadTimes {

@@ -238,7 +238,8 @@ export class Member implements MemberService {
       confirm: (completion) => this.readIndex(completion),
     });
     const isDiskFull = (): boolean => this.#diskSpace.isFull;
-    this.#monitor = new LeaderMonitor(config, ports, { raft, pending, isDiskFull });
+    const onReplica = (id: MemberId): void => this.#cluster.changes.onReplica(id);
+    this.#monitor = new LeaderMonitor(config, ports, { raft, pending, isDiskFull, onReplica });
     this.#stalls = this.#newStalls();
     this.#inbox = this.#newInbox();
   }
@@ -257,6 +258,10 @@ export class Member implements MemberService {
 
   get isLearner(): boolean {
     return this.#cluster.roster.isLearner;
+  }
+
+  get rejectsClients(): boolean {
+    return this.isLearner && this.#config.placement?.readReplica !== true;
   }
 
   get auth(): AuthState {

@@ -41,6 +41,14 @@ export interface TaskLimits {
   readonly watch?: Pick<WatchHubOptions, "roundRowsMax" | "bytesAtOnceMax">;
 }
 
+/** The role of a member in a cluster that spans several sites. */
+export interface Placement {
+  /** Leadership moves to the healthy voter with the highest value. Default: 0. */
+  readonly leaderPriority?: number;
+  /** As a learner, the member serves all client requests and is not promoted automatically. */
+  readonly readReplica?: boolean;
+}
+
 export interface MemberConfig {
   readonly clusterId: bigint;
   readonly id: MemberId;
@@ -51,6 +59,7 @@ export interface MemberConfig {
   readonly members: readonly MemberInfo[];
   /** Attributes that this member publishes to the others. Default: none. */
   readonly told?: PublishedAttributes;
+  readonly placement?: Placement;
   readonly changePolicy?: Partial<ChangePolicy>;
   /**
    * Continue without the other members, which are lost permanently (etcd's --force-new-cluster).

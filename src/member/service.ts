@@ -149,8 +149,8 @@ export interface MemberService {
   readonly id: MemberId;
   /** The current term, for the headers of answers. */
   readonly term: Term;
-  /** A learner receives the log but has no vote, and refuses most calls. */
-  readonly isLearner: boolean;
+  /** A learner rejects most calls, unless it is a read replica. */
+  readonly rejectsClients: boolean;
   readonly state: StateReader;
   readonly times: ReadTimes;
   /** Users and roles, as applied on this member. */

@@ -166,8 +166,8 @@ export function serviceWith(
     get term() {
       return member.term;
     },
-    get isLearner() {
-      return member.isLearner;
+    get rejectsClients() {
+      return member.rejectsClients;
     },
     get state() {
       return member.state;

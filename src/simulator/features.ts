@@ -37,6 +37,9 @@ const choices = {
   congestedBytes: [1],
   watchRows: [1, 3],
   watchBytes: [1],
+  /** The ID of a member with a leader priority, and of one that is a read replica. */
+  preferredLeader: [0, 1, 2],
+  readReplica: [4, 6],
 } as const;
 
 export type Features = Readonly<Record<keyof typeof choices, number>>;

@@ -211,6 +211,10 @@ export class SimMember implements EventOwner {
       longDeletes: longDeletesOf(odds),
       watchProgressMs,
       leaseCheckpointSec: odds.leaseCheckpointSec,
+      placement: {
+        leaderPriority: Number(this.id) === odds.features.preferredLeader ? 1 : 0,
+        readReplica: Number(this.id) === odds.features.readReplica,
+      },
     };
     return Object.assign(
       config,

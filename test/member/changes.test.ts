@@ -197,8 +197,20 @@ suite("learners", () => {
     cluster.tick(20);
     assertLists(cluster, "m1 m2 m3 (4)*");
     cluster.join(memberId(4));
-    cluster.tick(5);
+    cluster.tick(15);
     assertLists(cluster, "m1 m2 m3 m4");
+  });
+
+  test("no leader promotes a read replica automatically", () => {
+    const cluster = started(3, 9, { changePolicy: { promoteLearners: true } });
+    change(cluster.leader(), addLearner(4));
+    cluster.join(memberId(4));
+    cluster.crash(memberId(4));
+    cluster.start(memberId(4), { placement: { readReplica: true } });
+    cluster.tick(50);
+    transfer(cluster.leader(), followerOf(cluster).id);
+    cluster.tick(50);
+    assertLists(cluster, "m1 m2 m3 m4*");
   });
 
   test("a learner never leads, whatever happens to the voters", () => {

@@ -103,7 +103,7 @@ export class LocalCluster {
   }
 
   /** @param more settings of this life alone. */
-  start(id: MemberId, more: Pick<MemberConfig, "forceAlone"> = {}): Member {
+  start(id: MemberId, more: Pick<MemberConfig, "forceAlone" | "placement"> = {}): Member {
     const disk = this.#disks.get(id);
     if (disk === undefined) throw new Error(`no member ${id}`);
     disk.incarnation++;

@@ -29,7 +29,7 @@ export function diagnose(members: Members): Diagnosis {
   ]);
   if (failuresTolerated < 0) {
     problems.unshift({
-      problem: `There is no quorum: ${working.length} of ${voters.length} voters have a leader.`,
+      problem: `There is no quorum: ${working.length} of ${voters.length} voters are available.`,
       remedy:
         "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
     });

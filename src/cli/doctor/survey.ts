@@ -71,6 +71,8 @@ export async function survey(cluster: Cluster): Promise<readonly MemberState[]> 
     }
   };
   await Promise.all([...urls].map(read));
+  // With missing permissions, for example, nothing can be said about the quorum.
+  if (statuses.size === 0) throw new Failure([...new Set(errors.values())].join("; "));
   const states = members.map((member): MemberState => {
     const id = member.id("ID").toString(16);
     const [status, [url]] = [statuses.get(id), member.texts("clientURLs")];
@@ -91,7 +93,7 @@ function statusOf(
   const { values } = samplesOf(page?.text ?? "", 0);
   const release = /^quorlet_build_info\{version="(.+)"/m.exec(page?.text ?? "")?.[1];
   const usedBytes = values.get("quorlet_quota_used_bytes") ?? message.number("dbSize");
-  const quotaBytes = values.get("etcd_server_quota_backend_bytes") ?? 0;
+  const quotaBytes = finite(values.get("etcd_server_quota_backend_bytes") ?? 0) ?? 0;
   const peers = page ? ids.filter((peer) => peer !== id) : [];
   return {
     leader: message.id("leader").toString(16),

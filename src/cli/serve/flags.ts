@@ -112,7 +112,7 @@ const tls = {
 const access = {
   cors: list(
     "",
-    "origins whose web pages may connect, or * for all (default: all for the JSON API, same origin for /v1/ws)",
+    "origins whose web pages may connect; * opens /v1/ws only in dev (default: all for the JSON API, same origin for /v1/ws)",
   ),
   "host-whitelist": list("*", "Host headers accepted on HTTP without TLS, or * for all"),
   "auth-token": flag("simple", "token type: simple, or jwt,sign-method=METHOD,priv-key=FILE"),
@@ -144,6 +144,8 @@ const extensions = {
   "access-log": flag("", "log every change and its user to this file, or to stdout"),
   "access-log-reads": flag(false, "include reads in the access log"),
   "promote-learners": flag(false, "promote learners automatically once they have caught up"),
+  "leader-priority": flag(0, "the healthy voter with the highest priority leads", [0, 1000]),
+  "read-replica": flag(false, "as a learner, serve all requests and skip automatic promotion"),
   "lease-reads": flag(false, "serve reads without a quorum round; needs bounded clock drift"),
   "quota-alarm": choice(
     ["auto", "manual"],

@@ -74,6 +74,10 @@ export function serveConfig(sources: SettingSources): ServeConfig {
       learnersMax: settings.integer("max-learners"),
       promoteLearners: settings.bool("promote-learners"),
     },
+    placement: {
+      leaderPriority: settings.integer("leader-priority"),
+      readReplica: settings.bool("read-replica"),
+    },
     forceAlone: settings.bool("force-new-cluster"),
     timing: timingOf(settings),
     snapshotEntries: settings.integerOrDefault("snapshot-count"),

@@ -1,10 +1,11 @@
-// Transfers leadership away from a leader that sends heartbeats but makes poor progress, and limits
-// how often that happens (docs/internals/failover.md).
+// Transfers leadership away from a leader that sends heartbeats but makes poor progress, or to a
+// member with a higher priority, and limits how often that happens (docs/internals/failover.md).
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import type { MemberConfig, MemberPorts } from "../memberParts.ts";
 import type { Pending } from "../turn/pending.ts";
 import { LinkProbes } from "./linkProbes.ts";
+import { PriorityRule, SyncTimer } from "./priority.ts";
 import { decodeProbeFrame } from "./probeFrames.ts";
 import { type TransferReason, TransferRules } from "./transferRules.ts";
 
@@ -33,9 +34,11 @@ export interface LeaderMonitorParts {
   readonly raft: RaftNode;
   readonly pending: Pick<Pending, "isOverdue">;
   readonly isDiskFull: () => boolean;
+  /** Receives the periodic report of a read replica. */
+  readonly onReplica: (id: MemberId) => void;
 }
 
-type Config = Pick<MemberConfig, "id" | "timing">;
+type Config = Pick<MemberConfig, "id" | "timing" | "placement">;
 type Ports = Pick<MemberPorts, "clock" | "link" | "log">;
 
 export class LeaderMonitor {
@@ -54,12 +57,23 @@ export class LeaderMonitor {
    * other rules compare like with like and need no backoff between terms.
    */
   #linkBackoff: Backoff | undefined;
+  readonly #priority: number;
+  /** Set if this member has a priority. */
+  readonly #syncTimer: SyncTimer | undefined;
+  /** Set while this member leads. */
+  #priorityRule: PriorityRule | undefined;
+  /** Follows each transfer by priority, since a successor that crashes forgets its own backoff. */
+  #priorityBackoff: Backoff | undefined;
+  /** Follows each loss of leadership, whatever its cause. */
+  #offerBackoff: Backoff | undefined;
 
   constructor(config: Config, ports: Ports, parts: LeaderMonitorParts) {
     this.#config = config;
     this.#ports = ports;
     this.#parts = parts;
     const { raft, isDiskFull } = parts;
+    this.#priority = config.placement?.leaderPriority ?? 0;
+    this.#syncTimer = this.#priority > 0 ? new SyncTimer(raft, ports.clock) : undefined;
     this.#probes = new LinkProbes({
       self: config.id,
       raft,
@@ -73,6 +87,7 @@ export class LeaderMonitor {
   /** Call it after raft has run. */
   turn(): void {
     this.#currentRules()?.turn();
+    this.#syncTimer?.turn();
   }
 
   tick(): void {
@@ -81,10 +96,11 @@ export class LeaderMonitor {
     const rules = this.#currentRules();
     if (rules !== undefined) {
       rules.tick();
-      this.#considerTransfer(rules);
+      this.#considerTransfer(rules, this.#priorityRule?.tick(rules.commitMs));
       return;
     }
     this.#probes.tick(0);
+    if (raft.leader !== noMember) this.#reportPlacement();
     if (raft.leader !== noMember && pending.isOverdue(this.#config.timing.electionTicks, Infinity))
       this.#probes.send(raft.leader, { type: "stalled" });
   }
@@ -94,8 +110,24 @@ export class LeaderMonitor {
     const frame = decodeProbeFrame(bytes);
     if (frame === undefined) return false;
     if (frame.type === "stalled") this.#rules?.onStallReported();
+    else if (frame.type === "replica") this.#parts.onReplica(from);
+    else if (frame.type === "offer")
+      this.#priorityRule?.onOffer(from, frame.sequence, frame.delayMs ?? 0);
     else this.#probes.onFrame(from, frame);
     return true;
+  }
+
+  #reportPlacement(): void {
+    const { raft, isDiskFull } = this.#parts;
+    if (this.#config.placement?.readReplica) this.#probes.send(raft.leader, { type: "replica" });
+    const delayMs = this.#syncTimer?.tick();
+    if (
+      delayMs !== undefined &&
+      raft.mayCampaign &&
+      !isDiskFull() &&
+      this.#isOver(this.#offerBackoff)
+    )
+      this.#probes.send(raft.leader, { type: "offer", sequence: this.#priority, delayMs });
   }
 
   /** Each leadership starts without measurements. */
@@ -105,15 +137,18 @@ export class LeaderMonitor {
     if (term === this.#rulesTerm) return this.#rules;
     if (this.#attempt?.reason === "slowLinks")
       this.#linkBackoff = this.#nextBackoff(this.#linkBackoff, backoffTimeouts);
+    if (term === 0) this.#offerBackoff = this.#nextBackoff(this.#offerBackoff, backoffTimeouts);
     this.#attempt = undefined;
     this.#rulesTerm = term;
     this.#probes.reset();
     const [{ timing }, { clock }, probes] = [this.#config, this.#ports, this.#probes];
     this.#rules = term === 0 ? undefined : new TransferRules({ raft, clock, timing, probes });
+    this.#priorityRule =
+      this.#rules && new PriorityRule({ raft, clock, timing, probes }, this.#priority);
     return this.#rules;
   }
 
-  #considerTransfer(rules: TransferRules): void {
+  #considerTransfer(rules: TransferRules, preferred: MemberId | undefined): void {
     const { raft } = this.#parts;
     const { voters, outgoing } = raft.latestMembership;
     if (raft.transferee !== noMember || outgoing.length > 0) return;
@@ -121,22 +156,34 @@ export class LeaderMonitor {
       .peers()
       .filter(({ id }) => voters.includes(id))
       .sort((a, b) => b.match - a.match);
+    const priorityOf = (id: MemberId): number => this.#priorityRule?.priorityOf(id) ?? 0;
+    const byPriority = candidates.toSorted((a, b) => priorityOf(b.id) - priorityOf(a.id));
     for (const reason of reasons) {
-      const successor = candidates.find((peer) => rules.prefers(peer, reason));
+      // A stalled leader's successor must win with the log that it has.
+      const ranked = reason === "stalled" ? candidates : byPriority;
+      const successor = ranked.find((peer) => rules.prefers(peer, reason));
       if (successor === undefined || !this.#isAllowed(reason)) continue;
       this.#transfer(successor.id, reason);
       return;
     }
+    if (preferred === undefined || !this.#isOver(this.#priorityBackoff)) return;
+    this.#ports.log.info("transferring leadership to a member with a higher priority", {
+      to: preferred,
+    });
+    this.#priorityBackoff = this.#nextBackoff(this.#priorityBackoff, backoffTimeouts);
+    raft.transferLeadership(preferred);
+  }
+
+  #isOver(backoff: Backoff | undefined): boolean {
+    return this.#tick >= (backoff?.untilTick ?? 0);
   }
 
   #isAllowed(reason: TransferReason): boolean {
-    const isOver = (backoff: Backoff | undefined): boolean =>
-      this.#tick >= (backoff?.untilTick ?? 0);
-    if (reason === "slowDisk") return isOver(this.#attempt);
+    if (reason === "slowDisk") return this.#isOver(this.#attempt);
     // A voter of protocol version 1 echoes no probes, which would distort the comparison.
     const { voters } = this.#parts.raft.latestMembership;
     if (voters.some((id) => this.#ports.link.versionWith?.(id) === 1)) return false;
-    return reason === "stalled" || (isOver(this.#attempt) && isOver(this.#linkBackoff));
+    return reason === "stalled" || (this.#isOver(this.#attempt) && this.#isOver(this.#linkBackoff));
   }
 
   #transfer(to: MemberId, reason: TransferReason): void {

@@ -142,15 +142,18 @@ export class LinkProbes {
     const { raft, canLead } = this.#parts;
     const isFromLeader = from === raft.leader;
     if (isFromLeader) this.request({ large });
-    const report = isFromLeader && canLead() ? this.#report() : {};
+    const report =
+      isFromLeader && canLead()
+        ? { large: this.largeReachesQuorum, delayMs: this.meanDelayMs() }
+        : {};
     this.send(from, { type: "echo", sequence, ...report });
   }
 
-  #report(): Pick<ProbeFrame, "large" | "delayMs"> {
+  /** Mean round trip to a quorum; undefined until it has been measured for long enough. */
+  meanDelayMs(): number | undefined {
     const delays = this.periodDelaysMs();
     const meanMs = delays.reduce((sum, ms) => sum + ms, 0) / delays.length;
-    const delayMs = delays.length >= reportTimeoutsMin ? Math.max(0, meanMs) : undefined;
-    return { large: this.largeReachesQuorum, delayMs };
+    return delays.length >= reportTimeoutsMin ? Math.max(0, meanMs) : undefined;
   }
 
   #onEcho(from: MemberId, echo: Required<ProbeFrame>): void {

@@ -8,18 +8,21 @@ import { asBuffer } from "../../base/bytes.ts";
 import { FrameKind } from "../peer/frame.ts";
 
 /** The positions are on the wire: only append. */
-const types = ["probe", "echo", "largeProbe", "largeEcho", "stalled"] as const;
+const types = ["probe", "echo", "largeProbe", "largeEcho", "stalled", "offer", "replica"] as const;
 
 export interface ProbeFrame {
-  /** "stalled" is a follower's report that its forwarded writes are not committed. */
+  /**
+   * Three types are reports to the leader. "stalled": forwarded writes are not committed. "offer":
+   * the sender has a leader priority and could take over. "replica": it is a read replica.
+   */
   readonly type: (typeof types)[number];
-  /** Probe and echo: the number of the probe. */
+  /** Probe and echo: the number of the probe. Offer: the sender's priority. */
   readonly sequence?: number;
   /** Probe: the leader requests large probes. Echo: the sender's large probes reach a quorum. */
   readonly large?: boolean;
   /** Large probe and echo: use the connection of heartbeats, where no log entries are queued. */
   readonly urgent?: boolean;
-  /** Echo: the sender's mean round trip to a quorum, if it has measured long enough. */
+  /** Echo: the sender's mean round trip to a quorum, if known. Offer: its disk latency. */
   readonly delayMs?: number | undefined;
 }
 

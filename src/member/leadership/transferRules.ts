@@ -35,6 +35,8 @@ export interface TransferRulesParts {
 }
 
 export class TransferRules {
+  /** Duration of the last commit that was timed. */
+  commitMs = 0;
   readonly #parts: TransferRulesParts;
   readonly #sampler: CommitSampler;
   #lastTickMs: number;
@@ -61,6 +63,7 @@ export class TransferRules {
   turn(): void {
     const sample = this.#sampler.turn();
     if (sample === undefined) return;
+    this.commitMs = sample.commitMs;
     if (sample.commitMs > marginMs) this.#parts.probes.request({ large: false });
     this.#compareDisk(sample);
   }

@@ -72,6 +72,8 @@ export class Changes {
   readonly #inbox = new Map<MemberId, Asked>();
   #tick = 0;
   #mayPromote = false;
+  /** Ticks in which each learner responded to this leader since it last reported as a replica. */
+  readonly #promotableTicks = new Map<MemberId, number>();
   /** Tick of the last change of leader. */
   #ledSinceTick = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
@@ -111,6 +113,7 @@ export class Changes {
       for (const one of late) one.completion.onRefused(this.#timeoutError(one));
     }
     this.#mayPromote = this.#parts.policy.promoteLearners;
+    if (this.#mayPromote) this.#observeLearners();
     // A member that installed a snapshot did not see the entry. Check whether the change is in the
     // new state.
     const { self, incarnation } = this.#parts;
@@ -224,11 +227,26 @@ export class Changes {
     this.#takeFirst()?.completion.onChanged(this.#parts.roster.list());
   }
 
+  onReplica(id: MemberId): void {
+    this.#promotableTicks.delete(id);
+  }
+
+  #observeLearners(): void {
+    const { raft, timing } = this.#parts;
+    const { learners } = raft.latestMembership;
+    if (raft.role !== "leader" || learners.length === 0) this.#promotableTicks.clear();
+    for (const { id, silentTicks } of raft.peers()) {
+      if (learners.includes(id) && silentTicks <= timing.heartbeatTicks)
+        this.#promotableTicks.set(id, (this.#promotableTicks.get(id) ?? 0) + 1);
+    }
+  }
+
   /** Promotes one learner that has caught up. */
   #promote(): void {
     this.#mayPromote = false;
     const view = this.#view();
     for (const { id, name, isLearner } of view.members) {
+      if ((this.#promotableTicks.get(id) ?? 0) < this.#parts.timing.electionTicks) continue;
       const isReady = isLearner && name !== "" && view.isActive(id);
       if (!isReady || changeRefusalOf({ kind: "promote", id }, view) !== undefined) continue;
       this.#parts.raft.proposeMembership({ kind: "promote", id }, contextOf(undefined));

@@ -106,7 +106,7 @@ export class ElectionService {
   };
 
   readonly observe: StreamMethod = (call) => {
-    if (!this.#member.isLearner) {
+    if (!this.#member.rejectsClients) {
       return new ObserveCall(this.#member, call, (row, revision) =>
         encodeLeaderResponse(this.#writer, this.#headers.at(revision), row),
       );

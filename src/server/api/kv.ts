@@ -76,7 +76,7 @@ export class KvService {
     if (refusal !== undefined) return call.fail(refusal);
     const read = new RangeRead(this.#reading, call, request);
     if (request.serializable) readNow(read, this.#reading);
-    else if (this.#member.isLearner) call.fail(errLearnerRefuses);
+    else if (this.#member.rejectsClients) call.fail(errLearnerRefuses);
     else this.#member.readIndex(read);
   };
 

@@ -102,7 +102,8 @@ export class LeaseService {
   };
 
   readonly keepAlive: StreamMethod = (call) => {
-    if (!this.#member.isLearner) return new KeepAliveCall(call, this.#member, this.#answerRenewal);
+    if (!this.#member.rejectsClients)
+      return new KeepAliveCall(call, this.#member, this.#answerRenewal);
     call.fail(errLearnerRefuses);
     return deaf;
   };

@@ -175,7 +175,7 @@ const learnerPaths: ReadonlySet<string> = new Set([
 
 function withLearnerRule(member: MemberService, method: UnaryMethod): UnaryMethod {
   return (call, message) => {
-    if (member.isLearner) call.fail(errLearnerRefuses);
+    if (member.rejectsClients) call.fail(errLearnerRefuses);
     else method(call, message);
   };
 }

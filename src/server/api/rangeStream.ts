@@ -39,7 +39,7 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     if (this.#next !== undefined || this.#isOver) return;
     const { member } = this.#reading;
     const request = decodeRangeRequest(Buffer.from(message));
-    const refusal = member.isLearner ? errLearnerRefusesStream : refusalOfStream(request);
+    const refusal = member.rejectsClients ? errLearnerRefusesStream : refusalOfStream(request);
     if (refusal !== undefined) this.onRefused(refusal);
     else if (!(request instanceof Malformed)) {
       const range = new StreamedRange(request);

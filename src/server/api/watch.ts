@@ -72,7 +72,7 @@ export class WatchService {
   }
 
   readonly watch: StreamMethod = (call) => {
-    if (!this.#member.isLearner) return new WatchCall(this.#member, this.#responses, call);
+    if (!this.#member.rejectsClients) return new WatchCall(this.#member, this.#responses, call);
     call.fail(errLearnerRefuses);
     return deaf;
   };

@@ -6,6 +6,7 @@ import type { RequestLimits } from "../../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../../base/system.ts";
 import type { UiMode } from "../../base/uiMode.ts";
 import type { MemberTiming, SlowMs } from "../../member/events.ts";
+import type { Placement } from "../../member/memberParts.ts";
 import type { ChangePolicy } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
 import type { AutoCompaction } from "../../member/store/autoCompactor.ts";
@@ -113,6 +114,7 @@ export interface MemberThreadData {
   readonly warmUp?: boolean;
   /** When to refuse membership changes. Defaults are etcd's. */
   readonly changePolicy?: Partial<ChangePolicy>;
+  readonly placement?: Placement;
   /** Interval of progress messages to an idle watcher. Default 10 minutes, as in etcd. */
   readonly watchProgressMs?: number;
   /** When to compact the log. Defaults are the member's own. */

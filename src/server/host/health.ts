@@ -25,7 +25,7 @@ export class HealthCounters {
 }
 
 export interface HealthSource {
-  readonly member: Pick<MemberService, "status" | "readIndex" | "as" | "alarms">;
+  readonly member: Pick<MemberService, "status" | "readIndex" | "as" | "alarms" | "rejectsClients">;
   readonly tally: HealthCounters;
   /** Why a write through this member would not commit, if there is a sign of that. */
   readonly writeObstacle: () => string | undefined;
@@ -105,7 +105,7 @@ function alarmNames({ member }: HealthSource): readonly string[] {
 }
 
 const nonLearner: Check = ({ member }, done) => {
-  done(member.status().isLearner ? "not supported for learner" : undefined);
+  done(member.rejectsClients ? "not supported for learner" : undefined);
 };
 
 const checks: Readonly<Record<"livez" | "readyz", ReadonlyMap<string, Check>>> = {

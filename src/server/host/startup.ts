@@ -118,6 +118,7 @@ export class Startup {
         incarnation: message.incarnation,
         timing,
         readMode,
+        ...(this.#host.data.placement && { placement: this.#host.data.placement }),
         ...(changePolicy && { changePolicy }),
         members: message.members,
         forceAlone: message.forceAlone === true,
@@ -229,6 +230,7 @@ export class Startup {
       clock: systemClock,
       log: this.#host.log,
       syncSec: this.#host.pages.syncSec,
+      link: this.#host.peers.link,
       post: this.#host.data.mesh === undefined ? this.#host.post : undefined,
       onMistake: (error) => this.#shutdown.crash(error),
       openSockets: (offered) =>

@@ -6,6 +6,7 @@ import { errTooManyRequests } from "../../base/errors.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Member } from "../../member/member.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
 import type { Access } from "../../state/auth/access.ts";
 import { isTombstone, StoredHead } from "../../state/mvcc/row.ts";
 import type { StreamCall, StreamHandler } from "../api/call.ts";
@@ -23,6 +24,7 @@ const alarmNames = ["NONE", "NOSPACE", "CORRUPT"];
 export interface ActivityParts {
   readonly member: Member;
   readonly clock: Clock;
+  readonly link: Pick<PeerLink, "route">;
   /** Syncs of the log since the member's start. */
   readonly syncSec: Histogram;
 }
@@ -89,8 +91,10 @@ export class Activity {
   }
 
   #take(probe: Probe): Omit<ActivitySample, "isRoot"> {
-    const { member } = this.#parts;
+    const { member, link } = this.#parts;
+    const peers = member.members().filter(({ id }) => id !== member.id);
     return {
+      routes: Object.fromEntries(peers.map(({ id }) => [id.toString(16), link.route?.(id)])),
       raft: raftViewOf(member),
       revision: member.openState.revision,
       roster: member

@@ -1,7 +1,7 @@
 // The calls that the page has beside etcd's. They travel as JSON within the typed client's batches.
 // Keys are latin1 strings: one character for each byte. A page and its members are of one release.
 import type { Interval } from "../../base/rangeTree.ts";
-import type { Flight, Id, Link, RaftView } from "./scene.ts";
+import type { Flight, Id, Link, RaftView, Routes } from "./scene.ts";
 
 export const inspectPath = (name: CallName | "Activity"): string => `/quorlet.Inspect/${name}`;
 
@@ -47,6 +47,7 @@ export interface Hello {
 /** What a member did since its last pulse. */
 export interface ActivitySample {
   readonly raft: RaftView;
+  readonly routes: Routes;
   readonly revision: number;
   readonly roster: readonly MemberDirectoryEntry[];
   readonly alarms: readonly string[];

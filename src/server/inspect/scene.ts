@@ -1,4 +1,5 @@
 // One moment of a cluster as the page draws it. A live cluster and the simulator both produce it.
+import type { PeerRoute } from "../../member/peer/link.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RaftRole } from "../../raft/types.ts";
 
@@ -20,7 +21,11 @@ export interface SceneMember {
   readonly health: "up" | "paused" | "down" | "silent";
   /** The last that is known; undefined if the member was never heard. */
   readonly raft: RaftView | undefined;
+  readonly routes?: Routes | undefined;
 }
+
+/** How a member reaches each peer. */
+export type Routes = Readonly<Record<Id, PeerRoute | undefined>>;
 
 export interface RaftView {
   readonly role: RaftRole | "learner";

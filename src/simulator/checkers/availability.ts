@@ -15,6 +15,8 @@ const afterRecoveryUs = 1_500_000;
 const observeUs = 9_000_000;
 /** Time for measurements of earlier faults to be discarded. */
 const settleUs = 3_000_000;
+/** Covers the longest backoff that earlier faults can have caused. */
+const preferredLeadsUs = 700_000_000;
 
 export function checkAvailability(cluster: SimCluster, random: Prng): void {
   const { members, odds, faults, queue } = cluster;
@@ -25,6 +27,7 @@ export function checkAvailability(cluster: SimCluster, random: Prng): void {
     // Members that started together would otherwise tick together.
     member.pause(random.integer(2 * writeGapUs));
   }
+  checkPreferredLeads(cluster);
   cluster.run(settleUs + random.integer(writeGapUs));
   const leader = members.find(({ member }) => member?.status().role === "leader");
   const followers = members.filter((each) => each !== leader && !each.member?.isLearner);
@@ -51,6 +54,17 @@ export function checkAvailability(cluster: SimCluster, random: Prng): void {
   check(held >= elections, "liveness", describe);
   faults.end();
   checkConverges(cluster);
+}
+
+function checkPreferredLeads(cluster: SimCluster): void {
+  const { members, odds, queue, checkers } = cluster;
+  const preferred = members.find(({ id }) => Number(id) === odds.features.preferredLeader);
+  if (preferred === undefined || !checkers.membership.voters.includes(preferred.id)) return;
+  const endUs = queue.nowUs + preferredLeadsUs;
+  while (preferred.member?.status().role !== "leader") {
+    check(queue.nowUs < endUs, "liveness", () => `m${preferred.id} has priority but does not lead`);
+    cluster.run(writeGapUs);
+  }
 }
 
 /** A write may be rejected before `recoveredUs`, but must not remain open after it. */

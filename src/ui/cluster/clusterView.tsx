@@ -12,6 +12,7 @@ import type { LiveScene } from "../live/history.ts";
 import type { ViewProps } from "../live/session.ts";
 import { clockText, numberText } from "../text/numbers.ts";
 import { FaultButtons } from "./faultButtons.tsx";
+import { LinkMatrix } from "./linkMatrix.tsx";
 import { Plots } from "./plots.tsx";
 
 const spanMsMin = 20_000;
@@ -86,6 +87,7 @@ export function ClusterView({ session }: ViewProps) {
         />
         <Plots scenes={scenes} span={span} atMs={scene.atMs} />
       </Card>
+      <LinkMatrix scene={scene} />
     </div>
   );
 }

@@ -132,6 +132,7 @@ export class Session {
       name: name || id.slice(0, 6),
       health: this.#healthOf(id),
       raft: this.links.of(id)?.pulse?.raft,
+      routes: this.links.of(id)?.pulse?.routes,
     }));
     this.history.add({ members, cuts: this.#harm.cuts });
   }

@@ -63,6 +63,9 @@ export class FakeMember implements MemberService {
   list: readonly MemberInfo[] = [];
   raised: readonly AlarmRecord[] = [];
   isLearner = false;
+  get rejectsClients(): boolean {
+    return this.isLearner;
+  }
 
   /** What the next read gives, or throws. */
   rangeResult: () => RangeOutcome = () => emptyRange;

@@ -92,6 +92,7 @@ function sourceOf(ailment: Ailment, tally: HealthCounters): HealthSource {
     writeObstacle: () => ailment.obstacle,
     member: {
       alarms: () => (ailment.alarms ?? []).map((name) => ({ memberId: 1n, kind: kinds[name] })),
+      rejectsClients: status.isLearner,
       status: () => status,
       readIndex(completion) {
         if (ailment.hold) ailment.hold(() => completion.onReady());

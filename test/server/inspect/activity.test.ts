@@ -32,7 +32,7 @@ test("a reader that lags gets no pulse, and the last one to leave ends all obser
   assert.ok(member && clock);
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const observe = t.mock.method(member, "observe");
-  const activity = new Activity({ member, clock, syncSec: new Histogram([]) });
+  const activity = new Activity({ member, clock, link: {}, syncSec: new Histogram([]) });
   assert.equal(observe.mock.callCount(), 0);
 
   const [quick, slow] = [new Reader(), new Reader()];
