@@ -86,7 +86,8 @@ interface LoadFigures {
 
 export const generatorBusyMax = 0.85;
 const foreignShareMax = 0.1;
-const stealShareMax = 0.05;
+/** On a virtual disk, steal time rises with the servers' own fsyncs: up to 6% on two cores. */
+const stealShareMax = 0.08;
 export const rateShareMin = 0.95;
 
 /** The highest rate of a capacity search that met the target; 0 if none did. */
@@ -175,7 +176,7 @@ export function warningsOf(
     ],
     [
       rate > 0 && result.perSec < rateShareMin * rate,
-      `the rate of ${rate} per second was not reached`,
+      `the rate of ${rate} per second was not reached with --clients ${result.clients}`,
     ],
     [
       lateP99Ms > 5 && lateP99Ms > result.latencyMs.p99 / 2,
