@@ -48,7 +48,10 @@ export async function runCapacity(options: CapacityOptions, onResult: OnResult):
   }
 }
 
-/** Doubles the rate until it fails, then bisects. */
+/**
+ * Doubles the rate until it fails, then bisects. The failure that ends the doubling must occur twice,
+ * because one pause at a low rate would otherwise limit the whole search.
+ */
 export async function searchRate(
   first: number,
   steps: number,
@@ -58,7 +61,7 @@ export async function searchRate(
   for (let step = 0; step < steps && failed > passed * resolution; step++) {
     const rate = Math.max(rateMin, Math.round(Number(next.toPrecision(3))));
     if (rate === passed || rate === failed) return;
-    if (await passes(rate)) passed = rate;
+    if ((await passes(rate)) || (failed === Infinity && (await passes(rate)))) passed = rate;
     else failed = rate;
     next = failed === Infinity ? 2 * passed : (passed + failed) / 2;
   }
@@ -71,11 +74,19 @@ export function outcomeOf(
 ): CapacityStep["outcome"] {
   const { load, errors, perSec, latencyMs } = result;
   const hasErrors = Object.keys(errors).length > 0;
-  const isSlow = latencyViolations(result, limits).length > 0;
+  // A rare operation may not occur at a low rate, which is no reason to lower the rate further.
+  const workload = limits.workload && {
+    ...limits.workload,
+    operations: limits.workload.operations.filter(({ name }) =>
+      result.operations?.some((one) => one.name === name),
+    ),
+  };
+  const isSlow = latencyViolations(result, { ...limits, ...(workload && { workload }) }).length > 0;
+  if (hasErrors && !isSlow) return "errors";
   // The last responses may take as long as the target allows.
   const keptUp = perSec * (1 + limits.p99 / 1000 / result.elapsedSec) >= rateShareMin * rate;
-  if (!hasErrors && !isSlow && keptUp) return "met";
+  if (!isSlow && keptUp) return "met";
   if (load.busy > generatorBusyMax || (load.lateP99Ms ?? 0) > latencyMs.p99 / 2)
     return "generator limit";
-  return hasErrors && !isSlow ? "errors" : "too slow";
+  return "too slow";
 }

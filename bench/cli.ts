@@ -118,7 +118,7 @@ function benchCommand(commandLine: string): Command {
     "find the highest throughput that meets a latency target",
     [
       workload,
-      count("--steps <n>", "maximum number of rates to try", 10),
+      count("--steps <n>", "maximum number of rates to try", 15),
       ...timedFlags(
         { duration: "5s", "warmup-time": "5s", p99: "10ms" },
         "rate rounds loss-max profile",

@@ -44,7 +44,8 @@ export function targetsOf(options: TargetOptions): readonly OpenTarget[] {
 
 /** If either target is an existing cluster, both get keys of the same length. */
 function scopeOf(options: TargetOptions): Scope {
-  if (!usesExisting(options)) return newScope();
+  // The peer with users cannot compact, so neither side does.
+  if (!usesExisting(options)) return newScope("", options.peer !== "users");
   return newScope(
     `${options.keyPrefix}${randomBytes(6).toString("hex")}/`,
     options.compact === true,
@@ -94,6 +95,7 @@ function rejectConflicts(options: TargetOptions): void {
     "--rtt": options.rtt,
     "--user": connection.credentials ?? connection.access.token,
     "--cacert or --cert": connection.access.isSecure,
+    "a TLS endpoint": options.endpoints?.some((endpoint) => /^(https|unixs):/.test(endpoint)),
     "--peer": peer,
     [`--peer ${peer?.split("=")[0]}`]: true,
     [`--client ${client}`]: true,
@@ -110,6 +112,7 @@ function rejectConflicts(options: TargetOptions): void {
     ],
     ["--against", ["--peer"], "a comparison has two sides"],
     ["--embedded", [...settings, "--peer", "--against"], "an embedded cluster uses no sockets"],
+    ["--peer", ["--user", "a TLS endpoint", "--cacert or --cert"], unequal],
     ["--peer etcd", ["--memory", "--client ws"], unequal],
     ["--peer zookeeper", [...settings, "--memory", "--data-dir"], unequal],
     [

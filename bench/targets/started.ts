@@ -6,8 +6,9 @@ import { PeerNetwork } from "../harness/peerNetwork.ts";
 import { ProcessCluster } from "../harness/processCluster.ts";
 import type { Program } from "../harness/programs.ts";
 import { tempDir } from "../harness/tempDir.ts";
-import type { Access } from "../load/grpcConnection.ts";
+import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { newScope, type Scope } from "../load/scope.ts";
+import { positionOf } from "../measure/position.ts";
 import { usageOf } from "../measure/usage.ts";
 import type { ClusterOptions } from "../options.ts";
 import { enableAuth, logIn } from "./auth.ts";
@@ -35,8 +36,9 @@ export async function startTarget(
     ...(tls && { scheme: "https", peerScheme: "https" }),
     ...(network && { peerProxy: network.addProxy }),
   });
-  const { name, endpoint, endpoints, pids } = cluster;
+  const { name, endpoint, pids } = cluster;
   const startup = { ms: performance.now() - startMs, ...usageOf(pids) };
+  const endpoints = await leaderFirst(cluster.endpoints, access);
   const credentials = auth ? await enableAuth(endpoint, access) : undefined;
   return {
     name,
@@ -51,6 +53,18 @@ export async function startTarget(
       await network?.[Symbol.asyncDispose]();
     },
   };
+}
+
+/** Connections are assigned in this order, so the election does not decide how many reach the leader. */
+export async function leaderFirst(
+  endpoints: readonly string[],
+  access: Access,
+): Promise<readonly string[]> {
+  for (const [at, endpoint] of endpoints.entries()) {
+    using connection = await GrpcConnection.open(endpoint, access);
+    if ((await positionOf(connection)).leads) return [endpoint, ...endpoints.toSpliced(at, 1)];
+  }
+  return endpoints;
 }
 
 /** One self-signed certificate serves clients and authenticates peers. */

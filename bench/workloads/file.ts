@@ -1,7 +1,7 @@
 // Reads and validates a workload file. Every error names the file, the line and the field.
 import { readFileSync, statSync } from "node:fs";
 import { basename } from "node:path";
-import { type Document, isMap, isNode, LineCounter, parseDocument } from "yaml";
+import { type Document, isMap, isNode, LineCounter, parseDocument, visit } from "yaml";
 import { parseDuration } from "../../src/base/duration.ts";
 import { builtInWorkloads } from "./builtIn.ts";
 import {
@@ -44,7 +44,19 @@ export function parseWorkload(text: string, file: string): Workload {
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, merge: true });
   const [error] = document.errors;
-  if (error) throw new Error(`${file}:${lines.linePos(error.pos[0]).line}: ${error.message}`);
+  const reject = (problem: string, offset = 0): never => {
+    throw new Error(`${file}:${lines.linePos(offset).line}: ${problem}`);
+  };
+  if (error?.code === "MULTIPLE_DOCS")
+    reject('a workload must be one YAML document; remove this "---"', error.pos[0]);
+  if (error) reject(error.message, error.pos[0]);
+  visit(document, {
+    Alias(_, alias, ancestors) {
+      const anchor = alias.resolve(document);
+      if (anchor === undefined || ancestors.includes(anchor))
+        reject(`*${alias.source} must refer to an earlier, complete anchor`, alias.range?.[0]);
+    },
+  });
   const root = new Field({ file, document, lines }, [], document.toJS());
   root.allow(["description", "keys", "operations", "compactEvery"]);
   const keys = root.get("keys").entries().map(keySetOf);
@@ -80,8 +92,12 @@ function keySetOf(field: Field): KeySetSpec {
 }
 
 function operationOf(field: Field, keySets: readonly string[]): OperationSpec {
+  const common = ["type", "keys", "weight", "p99"];
+  // Reports a misspelled "type", or an operation that is not a mapping, as such.
+  if (field.get("type").value === undefined)
+    field.allow([...new Set([...common, ...Object.values(operationFields).flat()])]);
   const type = field.get("type").oneOf(Object.keys(operationFields) as OperationType[]);
-  field.allow(["type", "keys", "weight", "p99", ...operationFields[type]]);
+  field.allow([...common, ...operationFields[type]]);
   return {
     name: field.name,
     type,

@@ -7,6 +7,7 @@ import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { markdownTable, textTable } from "../../bench/report/table.ts";
 import { targetsOf } from "../../bench/targets/openTarget.ts";
 import { violations } from "../../bench/thresholds.ts";
+import { parseWorkload } from "../../bench/workloads/file.ts";
 import { resultOf } from "./support.ts";
 
 test("the search finds the capacity within 5% from either side", async () => {
@@ -18,6 +19,31 @@ test("the search finds the capacity within 5% from either side", async () => {
     });
     assert.ok(best > 7_777 / 1.05, `${best}`);
   }
+});
+
+test("one pause at a low rate does not limit the search", async () => {
+  let [best, runs] = [0, 0];
+  await searchRate(900, 10, async (rate) => {
+    const passes = ++runs > 1 && rate <= 7_777;
+    if (passes) best = rate;
+    return passes;
+  });
+  assert.ok(best > 7_777 / 1.05, `${best}`);
+});
+
+test("prompt errors are not attributed to the generator", () => {
+  const result = resultOf({ errors: { x: 1 }, load: { cpuUs: 1, busy: 0.1, lateP99Ms: 3 } });
+  assert.equal(outcomeOf(result, 50_000, { p99: 10 }), "errors");
+});
+
+test("the threshold of an operation applies only to the rates at which it occurred", () => {
+  const workload = parseWorkload(
+    "keys: { k: {} }\noperations: { o: { type: list, p99: 1ms } }",
+    "w",
+  );
+  const operations = [{ name: "o", done: 1, latencyMs: resultOf().latencyMs }];
+  assert.equal(outcomeOf(resultOf(), 50_000, { p99: 10, workload }), "met");
+  assert.equal(outcomeOf(resultOf({ operations }), 50_000, { p99: 10, workload }), "too slow");
 });
 
 test("a capacity is only a lower bound if the generator was the limit", () => {
@@ -46,6 +72,8 @@ test("settings that only one server would get are rejected", () => {
   for (const options of [
     { peer: "etcd", memory: true },
     { peer: "etcd", embedded: true },
+    { peer: "etcd", endpoints: ["https://127.0.0.1:1"] },
+    { peer: "etcd", connection: { access: { token: "t" } } },
     { peer: "zookeeper", rtt: 5 },
   ])
     assert.throws(

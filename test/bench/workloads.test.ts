@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { Caller } from "../../bench/load/caller.ts";
 import { runLoad } from "../../bench/load/generator.ts";
@@ -11,7 +12,9 @@ import { latencyMs } from "../../bench/load/histogram.ts";
 import type { LoadResult, LoadTask } from "../../bench/load/loadTask.ts";
 import { paths } from "../../bench/load/requests.ts";
 import { newScope } from "../../bench/load/scope.ts";
+import { positionOf } from "../../bench/measure/position.ts";
 import type { ScenarioOptions } from "../../bench/options.ts";
+import { leaderFirst } from "../../bench/targets/started.ts";
 import { builtInWorkloads } from "../../bench/workloads/builtIn.ts";
 import { loadWorkload, parseWorkload } from "../../bench/workloads/file.ts";
 import type { Workload } from "../../bench/workloads/workload.ts";
@@ -139,6 +142,20 @@ test("an open loop charges a stall to every operation that was due during it", a
   assert.ok(latencyMs(latencies).p50 >= 250);
 });
 
+test("the first connection goes to the leader, whichever member that is", async () => {
+  await using cluster = await ProcessCluster.start({
+    members: 2,
+    threads: true,
+    flags: ["--memory"],
+  });
+  for (const endpoints of [cluster.endpoints, cluster.endpoints.toReversed()]) {
+    const ordered = await leaderFirst(endpoints, {});
+    assert.deepEqual(ordered.toSorted(), endpoints.toSorted());
+    using connection = await GrpcConnection.open(ordered[0] ?? "");
+    assert.ok((await positionOf(connection)).leads);
+  }
+});
+
 test("an invalid workload is reported with its line and field", () => {
   const rows = [
     [source("cuont: 5", "type: get"), /^w:2: keys.k.cuont is not a valid field/],
@@ -150,6 +167,14 @@ test("an invalid workload is reported with its line and field", () => {
     [source("", "type: get, p99: 10"), /^w:4: operations.o.p99 must be a positive duration/],
     [source("", "type: get, weight: 0"), /^w:3: operations must include a weight/],
     ["keys: {}\nkeys: {}", /^w:2: Map keys must be unique/],
+    [source("", "tpye: get"), /^w:4: operations.o.tpye is not a valid field/],
+    [
+      "keys: { k: {} }\noperations:\n  get: 80",
+      /^w:3: operations.get must be a mapping; received 80/,
+    ],
+    [source("count: *n", "type: get"), /^w:2: \*n must refer to an earlier/],
+    [source("count: &n [*n]", "type: get"), /^w:2: \*n must refer to an earlier/],
+    [`${source("", "type: get")}---\nkeys:`, /^w:5: a workload must be one YAML document/],
     ["", /^w:1: the workload must be a mapping/],
   ] as const;
   for (const [text, message] of rows) assert.throws(() => parseWorkload(text, "w"), { message });
