@@ -131,3 +131,16 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
     await lock.release();
   });
 });
+
+test("a lock file is stale if its process ID was reused", {
+  skip: !fs.existsSync("/bin/ps") && "no ps",
+}, async () => {
+  const directory = freshFolder();
+  fs.writeFileSync(
+    path.join(directory, ".quorlet.lock"),
+    `${process.pid}.00.Mon Jan  1 00:00:00 2001`,
+  );
+  const lock = await lockDirectory(directory, { kind: "file" });
+  await assert.rejects(lockDirectory(directory, { kind: "file" }), DataDirError);
+  await lock.release();
+});

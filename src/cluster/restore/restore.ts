@@ -22,7 +22,7 @@ import { giveToOwner } from "../../storage/fileOwner.ts";
 import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes, LmdbEngine } from "../../storage/lmdb/lmdbEngine.ts";
 import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
-import { syncDirectoryAside } from "../../storage/syncDirectory.ts";
+import { syncDirectoryAside, syncFileAside } from "../../storage/syncDirectory.ts";
 import { FsLogDisk } from "../../storage/wal/diskFs.ts";
 import { firstSegmentBytes } from "../../storage/wal/logFile.ts";
 import { openRaftLog } from "../../storage/wal/raftLog.ts";
@@ -153,17 +153,8 @@ async function writeStore(
   } finally {
     await engine.close();
   }
-  await syncFile(path.join(directory, dataName));
+  await syncFileAside(path.join(directory, dataName));
   await syncDirectoryAside(directory);
-}
-
-async function syncFile(file: string): Promise<void> {
-  const handle = await fs.open(file, "r+");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }
 
 /** A log without entries, which begins after the restored state. */

@@ -6,7 +6,7 @@
 // Earlier releases only know the name of an abstract socket, so that is taken as well.
 // Windows: the name of a pipe.
 // Others: a file with the process id; see `lockByFile`.
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, constants, openSync } from "node:fs";
@@ -59,6 +59,7 @@ export async function lockDirectory(
 export async function lockForReading(
   file: string,
 ): Promise<Pick<DataDirLock, "release"> | undefined> {
+  if (process.platform === "darwin") return openWithSharedLock(file);
   const fd = openSync(file, constants.O_RDONLY);
   const outcome = await flock(fd, "-s").catch((error: unknown) => {
     closeSync(fd);
@@ -67,6 +68,21 @@ export async function lockForReading(
   if (outcome !== "taken") return { release: async () => closeSync(fd) };
   closeSync(fd);
   return undefined;
+}
+
+/** O_SHLOCK of macOS, which has no flock program. Node does not export this constant. */
+const sharedLockFlag = 0x10;
+
+function openWithSharedLock(file: string): Pick<DataDirLock, "release"> | undefined {
+  try {
+    const fd = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK | sharedLockFlag);
+    return { release: async () => closeSync(fd) };
+  } catch (error) {
+    const { code } = Object(error);
+    if (code === "EAGAIN") return undefined;
+    if (code === "ENOTSUP") return { release: async () => {} };
+    throw error;
+  }
 }
 
 async function lockByKernel(directory: string, who: string): Promise<DataDirLock> {
@@ -158,7 +174,7 @@ async function lockByFile(directory: string): Promise<DataDirLock> {
   const unique = `${process.pid}.${randomBytes(6).toString("hex")}`;
   const own = path.join(directory, `${lockName}.${unique}.tmp`);
   const lock = path.join(directory, lockName);
-  await fs.writeFile(own, unique, { mode: 0o600 });
+  await fs.writeFile(own, `${unique}.${startTimeOf(process.pid)}`, { mode: 0o600 });
   try {
     if (!(await link(own, lock)) && !(await takeStale(own, lock))) {
       throw new DataDirError({ kind: "inUse", directory });
@@ -206,6 +222,10 @@ async function isHeld(file: string): Promise<boolean> {
   const text = await fs.readFile(file, "utf8").catch(() => "");
   const pid = Number(text.split(".")[0]);
   if (!Number.isSafeInteger(pid) || pid <= 0) return false;
+  // Another process may have been given the same ID.
+  const recorded = text.split(".")[2];
+  const actual = recorded && startTimeOf(pid);
+  if (actual && actual !== recorded) return false;
   try {
     process.kill(pid, 0);
     return true;
@@ -213,4 +233,14 @@ async function isHeld(file: string): Promise<boolean> {
     // EPERM: the process exists and belongs to another user.
     return error instanceof Error && "code" in error && error.code === "EPERM";
   }
+}
+
+/** @returns "" if it is unknown. */
+function startTimeOf(pid: number): string {
+  const env = { LC_ALL: "C", TZ: "UTC" };
+  const { status, stdout } = spawnSync("/bin/ps", ["-o", "lstart=", "-p", `${pid}`], {
+    env,
+    encoding: "utf8",
+  });
+  return status === 0 ? stdout.trim() : "";
 }

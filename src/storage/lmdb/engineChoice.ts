@@ -1,5 +1,5 @@
 // Chooses the package that opens a store: the requested one; else the one that wrote the store, if
-// it loads; else node-lmdb before lmdb.
+// it loads; else node-lmdb before lmdb, except on macOS.
 import { EngineFault } from "../engineFault.ts";
 import { type EngineName, engineNames, type StoreEngine } from "../engineNames.ts";
 import type { DataVersion, LmdbAddon } from "./lmdbAddon.ts";
@@ -33,5 +33,7 @@ export function chooseAddon(wanted: StoreEngine, found: DataVersion | undefined)
 
 function candidates(wanted: StoreEngine, found: DataVersion | undefined): readonly EngineName[] {
   if (wanted !== "auto") return [wanted];
-  return found === 2 ? engineNames.toReversed() : engineNames;
+  // On macOS, only lmdb flushes the cache of the drive (F_FULLFSYNC).
+  const prefersLmdb = found === undefined ? process.platform === "darwin" : found === 2;
+  return prefersLmdb ? engineNames.toReversed() : engineNames;
 }

@@ -15,6 +15,7 @@ import type { EngineName, StoreEngine } from "../engineNames.ts";
 import { IncomingSteps, type SwapKind } from "../incomingSteps.ts";
 import { writeJsonFile } from "../jsonFile.ts";
 import type { IncomingStore, StoreBackend, StoreMoment } from "../storeBackend.ts";
+import { canReplaceOpenFile, syncDirectoryAside, syncFileAside } from "../syncDirectory.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import {
   dataName,
@@ -225,15 +226,11 @@ class LmdbIncoming {
     // An open old file is not deleted within the rename, which could take long. Also, an error here
     // only refuses the new store, while an error during the swap ends the member.
     this.#oldFile = await fs.promises.open(this.#oldPath, "r");
-    const file = await fs.promises.open(path.join(this.directory, dataName), "r");
-    try {
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    if (!canReplaceOpenFile()) await this.#oldFile.close();
+    await syncFileAside(path.join(this.directory, dataName));
     this.#onStep?.("synced");
     await writeJsonFile(path.join(this.directory, markerName), { index, term });
-    await fs.promises.open(path.dirname(this.directory), "r").then(syncAndClose);
+    await syncDirectoryAside(path.dirname(this.directory));
     this.#onStep?.("finished");
   }
 }
@@ -244,13 +241,5 @@ function removeQuietly(directory: string): void {
     fs.rmSync(directory, { recursive: true, force: true });
   } catch {
     return;
-  }
-}
-
-async function syncAndClose(directory: fs.promises.FileHandle): Promise<void> {
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
   }
 }

@@ -9,6 +9,7 @@ import type { Log, OnProgress } from "../../base/ports.ts";
 import { Table } from "../engine.ts";
 import { EngineFault, type MissingSpace } from "../engineFault.ts";
 import { giveToOwner } from "../fileOwner.ts";
+import { syncFile } from "../syncDirectory.ts";
 import { rowHeadBytes } from "../tables.ts";
 import type { LmdbAddon, LmdbEnv } from "./lmdbAddon.ts";
 import { dataName, takePlace } from "./lmdbBoot.ts";
@@ -141,13 +142,3 @@ function copyRows(trees: LmdbTrees, env: LmdbEnv, onStep: (bytes: number) => voi
 }
 
 const mebibytes = (bytes: number): number => Math.round(bytes / 2 ** 20);
-
-function syncFile(file: string): void {
-  // Windows syncs only files that are open for writing.
-  const fd = fs.openSync(file, "r+");
-  try {
-    fs.fsyncSync(fd);
-  } finally {
-    fs.closeSync(fd);
-  }
-}

@@ -1,0 +1,21 @@
+// Runs storage tests again under the file rules of Windows.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { projectRoot } from "../support/paths.ts";
+
+const skip = process.platform !== "linux" && "the emulation needs /proc";
+const preload = join(projectRoot, "test/support/windowsFiles.cjs");
+
+for (const name of ["contract/storeBackend", "contract/log", "logIdsFile", "logPlace"]) {
+  test(`${name} passes under the file rules of Windows`, { skip }, () => {
+    const file = join(projectRoot, `.build/test/storage/${name}.test.js`);
+    const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
+    const { status, stdout, stderr } = spawnSync(process.execPath, ["--require", preload, file], {
+      env,
+      encoding: "utf8",
+    });
+    assert.equal(status, 0, stdout + stderr);
+  });
+}
