@@ -2,7 +2,7 @@
 // time. The separate modules remain available for tests.
 //
 //   .build/bundle/main.js, server.js      the command, and the part of it that runs members
-//   .build/bundle/quorlet.js              what programs import
+//   .build/bundle/quorlet.js, client.js   what programs import
 //   .build/bundle/testing.js              what tests import
 //   .build/bundle/browser.js              what pages import
 //   .build/bundle/member.js, load.js, …   threads
@@ -48,6 +48,16 @@ const serverApart = {
 /** A member in memory without TLS, users, WebSockets or log lines needs none of these. None is used in a hot path. */
 const seldomUsed = /^(ws|piscina|pino|node:(child_process|(dns|fs)\/promises|https|os|tls|zlib))$/;
 
+/** Prefers the installed ws. The copy serves applications that are bundled and shipped without node_modules. */
+const installedOrCopiedWs = `(() => {
+  const { createRequire } = require("node:module");
+  try {
+    return createRequire(createRequire(bundleUrl).resolve("quorlet/package.json"))("ws");
+  } catch {
+    return require("ws");
+  }
+})()`;
+
 /**
  * Loads modules of Node, ws, Piscina and pino with `require`. An `import` reads every
  * export, and those of node:http load all of `fetch`: 45 ms a thread on Node 24. Seldom used modules are loaded when
@@ -55,14 +65,15 @@ const seldomUsed = /^(ws|piscina|pino|node:(child_process|(dns|fs)\/promises|htt
  */
 const required = {
   name: "required",
-  setup({ onResolve, onLoad }) {
+  setup({ onResolve, onLoad, initialOptions }) {
     onResolve({ filter: /^(ws$|piscina$|pino$|node:)/, namespace: "file" }, ({ kind, path }) =>
       kind === "import-statement" && !path.startsWith("node:assert")
         ? { path, namespace: "required", sideEffects: false }
         : undefined,
     );
     onLoad({ filter: /./, namespace: "required" }, ({ path }) => {
-      const loaded = `require("${path}")`;
+      const isCopied = path === "ws" && !initialOptions.external.includes(path);
+      const loaded = isCopied ? installedOrCopiedWs : `require("${path}")`;
       const later = `new Proxy({}, { get: (_, name) => ${loaded}[name] })`;
       // For each importer esbuild copies the own properties of a module, and only keeps its prototype.
       const contents = `module.exports = Object.create(${seldomUsed.test(path) ? later : loaded});`;
@@ -142,6 +153,7 @@ async function bundleForNode() {
     entryPoints: [
       ".build/src/cli/serve/server.js",
       ".build/src/quorlet.js",
+      ".build/src/client.js",
       ".build/src/testing.js",
       ".build/src/cluster/testing/setup.js",
       ".build/src/cluster/testing/teardown.js",
@@ -156,11 +168,11 @@ async function bundleForNode() {
     target: "node20",
     // Piscina looks for files of its own. The others parse network input, so `npm update` must be able to patch them.
     // Native packages are asked for by name at run time.
-    external: ["piscina", "msgpackr", "ws"],
+    external: ["piscina", "msgpackr", "bufferutil", "utf-8-validate"],
     plugins: [sideBySide, required],
-    // Packages that are not modules ask for Node's own by this name.
+    // Packages that are not modules ask for Node's own by this name. Rebundled as CommonJS, a file has no URL.
     banner: {
-      js: 'import { createRequire as requireOf } from "node:module"; const require = requireOf(import.meta.url);',
+      js: 'import { createRequire as requireOf } from "node:module"; const bundleUrl = import.meta.url ?? process.execPath; const require = requireOf(bundleUrl);',
     },
   });
 }
@@ -305,7 +317,7 @@ async function bundle(options) {
 
 /** The declarations that the entries lead to. What `await using` needs is not in every program's settings. */
 function writeTypes(place, type) {
-  const entries = ["quorlet.d.ts", "browser.d.ts", "testing.d.ts"];
+  const entries = ["quorlet.d.ts", "client.d.ts", "browser.d.ts", "testing.d.ts"];
   const found = new Set(entries);
   for (const name of found) {
     const text = readFileSync(join(".build/src", name), "utf8").replace(

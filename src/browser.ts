@@ -4,7 +4,7 @@
 import { Client } from "./client/client.ts";
 import { asUser } from "./client/connection/authChannel.ts";
 import { dialWith, type WebSocketClass } from "./client/connection/browserSocket.ts";
-import { memberUrl, webSocketUrl } from "./client/connection/memberUrl.ts";
+import { memberUrl, splitAddresses, webSocketUrl } from "./client/connection/memberUrl.ts";
 import { SocketChannel, type SocketOptions } from "./client/connection/socketChannel.ts";
 import { socketOptions } from "./client/options.ts";
 import { warnUnknownOptions } from "./client/unknownOptions.ts";
@@ -23,8 +23,10 @@ export type {
   ConnectionEvent,
   Credentials,
 } from "./client/connection/channel.ts";
+export type { WaitOptions } from "./client/connection/retry.ts";
 export type { SocketOptions as ConnectOptions } from "./client/connection/socketChannel.ts";
 export type { FollowBatch, FollowOptions, PageOptions } from "./client/follow.ts";
+export type { HistoryOptions } from "./client/history.ts";
 export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
 export type { ObservedCall, Span, Tracer } from "./client/observe.ts";
 export type {
@@ -33,6 +35,7 @@ export type {
   KeyRange,
   PutOptions,
   RangeOptions,
+  WriteOptions,
 } from "./client/requests.ts";
 export {
   type DeleteResult,
@@ -64,7 +67,7 @@ export function connect(
   warnUnknownOptions("connect", options, socketOptions);
   const { WebSocket, location } = globalThis as unknown as BrowserGlobals;
   const isSecure = location?.protocol === "https:";
-  const urls = [addresses].flat().map((text) => webSocketUrl(memberUrl(text, { isSecure })));
+  const urls = splitAddresses(addresses).map((text) => webSocketUrl(memberUrl(text, { isSecure })));
   return new Client(asUser(new SocketChannel(urls, dialWith(WebSocket), options), options));
 }
 

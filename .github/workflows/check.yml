@@ -11,3 +11,22 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: bash .ci/run
+  smoke:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { os: macos-latest, script: "test:smoke" }
+          - { os: windows-latest, script: "test:smoke" }
+          - { os: ubuntu-latest, script: "test:bun" }
+          - { os: ubuntu-latest, script: "test:deno" }
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - run: npm ci --ignore-scripts
+      - run: npm run ${{ matrix.script }}
+      - run: node .build/bundle/main.js dev -- npm --version

@@ -1,7 +1,6 @@
 // The error of a failed call. It adds details to etcd's code and message.
 import {
   EtcdError,
-  errCanceled,
   errCompacted,
   errNoLeader,
   errTooManyRequests,
@@ -52,7 +51,7 @@ export const clientClosed = (maybeApplied = false): CallError =>
 
 /** The error of an aborted call. `cause` is the reason of the signal. */
 export const callAborted = (signal: AbortSignal | undefined, maybeApplied = false): CallError =>
-  new CallError(errCanceled.code, errCanceled.message, {
+  new CallError(StatusCode.canceled, "request canceled by the caller's signal", {
     reason: "aborted",
     maybeApplied,
     cause: signal?.reason,

@@ -27,8 +27,15 @@ import { Election } from "./concurrency/election.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { Lease, LeaseOptions, TimeToLive } from "./concurrency/lease.ts";
 import { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
-import { acquireLock, type Lock, type LockOptions, tryAcquireLock } from "./concurrency/lock.ts";
+import {
+  acquireLock,
+  type Lock,
+  type LockOptions,
+  runLocked,
+  tryAcquireLock,
+} from "./concurrency/lock.ts";
 import type { CallOptions, Channel, ConnectionEvent } from "./connection/channel.ts";
+import { type WaitOptions, withTimeout } from "./connection/retry.ts";
 import {
   type FollowBatch,
   type FollowOptions,
@@ -36,6 +43,7 @@ import {
   type PageOptions,
   pagesOf,
 } from "./follow.ts";
+import { type HistoryOptions, readHistory } from "./history.ts";
 import { allKeys, type KeyScope } from "./keyScope.ts";
 import { Maintenance } from "./maintenance.ts";
 import { describe, requiredInteger } from "./numbers.ts";
@@ -45,6 +53,7 @@ import {
   deleteOptions,
   followOptions,
   getOptions,
+  historyOptions,
   leaseOptions,
   lockOptions,
   onlyCallOptions,
@@ -52,9 +61,9 @@ import {
   putOptions,
   revertOptions,
   scanOptions,
-  signalOptions,
   timeToLiveOptions,
   updateOptions,
+  waitOptions,
   watchOptions,
 } from "./options.ts";
 import {
@@ -63,11 +72,11 @@ import {
   deleteRequest,
   type KeyRange,
   leaseIdOf,
-  type PutOptions,
   putRequest,
   type RangeOptions,
   rangeRequest,
   toBytes,
+  type WriteOptions,
 } from "./requests.ts";
 import {
   type DeleteResult,
@@ -77,6 +86,7 @@ import {
   type PutResult,
   parsed,
   type RangeResult,
+  serializable,
   toDeleteResult,
   toHeader,
   toPutResult,
@@ -85,17 +95,19 @@ import {
 } from "./results.ts";
 import { type RevertOptions, type RevertResult, revertRange } from "./revert.ts";
 import { type ScanOptions, scanRange } from "./scan.ts";
+import { writeWithTtl } from "./ttl.ts";
 import { compare, Txn } from "./txn.ts";
 import { ask } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
+import type { WatchEvent } from "./watchEvent.ts";
 import { WatchPool } from "./watchPool.ts";
 
 /**
  * A client. Every call may reject with a CallError, which has etcd's code and message, or with a
  * TypeError or RangeError if its arguments are invalid.
  */
-export class Client implements KeyStore {
+export class Client implements KeyStore, Disposable {
   readonly #channel: Channel;
   readonly #writer = new Writer();
   readonly #watches: WatchPool;
@@ -168,8 +180,15 @@ export class Client implements KeyStore {
    * @example
    * await client.put("port", "8080");
    */
-  async put(key: Bytes, value: Bytes, options: PutOptions & CallOptions = {}): Promise<PutResult> {
+  async put(
+    key: Bytes,
+    value: Bytes,
+    options: WriteOptions & CallOptions = {},
+  ): Promise<PutResult> {
     checkWriteOptions("client.put", options, putOptions);
+    if (options.ttl !== undefined) {
+      return writeWithTtl(this.#channel, options, (leased) => this.put(key, value, leased));
+    }
     const request = encodePutRequest(
       this.#writer,
       this.#scope.put(putRequest({ key, value }, options)),
@@ -207,9 +226,12 @@ export class Client implements KeyStore {
   async create(
     key: Bytes,
     value: Bytes,
-    options: PutOptions & CallOptions = {},
+    options: WriteOptions & CallOptions = {},
   ): Promise<PutResult | undefined> {
     warnUnknownOptions("client.create", options, putOptions);
+    if (options.ttl !== undefined) {
+      return writeWithTtl(this.#channel, options, (leased) => this.create(key, value, leased));
+    }
     return this.#putIf(
       compare(key).createRevision("=", 0),
       putRequest({ key, value }, options),
@@ -227,9 +249,14 @@ export class Client implements KeyStore {
   async update(
     key: Bytes,
     value: Bytes,
-    options: { readonly revision: number } & PutOptions & CallOptions,
+    options: { readonly revision: number } & WriteOptions & CallOptions,
   ): Promise<PutResult | undefined> {
     checkWriteOptions("client.update", options, updateOptions);
+    if (options?.ttl !== undefined) {
+      return writeWithTtl(this.#channel, options, (leased) =>
+        this.update(key, value, { ...leased, revision: options.revision }),
+      );
+    }
     const unchanged = compare(key).modRevision(
       "=",
       requiredInteger("options.revision", options?.revision),
@@ -285,6 +312,19 @@ export class Client implements KeyStore {
   follow(range: KeyRange, options: FollowOptions = {}): AsyncGenerator<FollowBatch, void> {
     warnUnknownOptions("client.follow", options, followOptions);
     return followRange(this, range, options);
+  }
+
+  /**
+   * Returns the changes of a key since the last compaction, oldest first, including deletions.
+   * @example
+   * for (const { kind, pair } of await client.history("port")) console.log(kind, pair.text());
+   */
+  history(key: Bytes, options: HistoryOptions = {}): Promise<readonly WatchEvent[]> {
+    warnUnknownOptions("client.history", options, historyOptions);
+    const source = { channel: this.#channel, scope: this.#scope, store: this };
+    return withTimeout(options, (wait) =>
+      readHistory(source, toBytes(key, "key"), { ...options, ...wait }),
+    );
   }
 
   /**
@@ -348,9 +388,9 @@ export class Client implements KeyStore {
    * const lease = await client.lease({ ttl: 10 });
    * await client.put("web/1", "up", { lease: lease.id });
    */
-  lease(options: LeaseOptions): Promise<Lease> {
+  async lease(options: LeaseOptions): Promise<Lease> {
     warnUnknownOptions("client.lease", options, leaseOptions);
-    return this.#leases.grant(options);
+    return await withTimeout(options, (wait) => this.#leases.grant({ ...options, ...wait }));
   }
 
   /**
@@ -370,9 +410,9 @@ export class Client implements KeyStore {
    * @example
    * const hasExpired = (await client.renewLease(id)) === -1;
    */
-  async renewLease(id: bigint, options: { readonly signal?: AbortSignal } = {}): Promise<number> {
-    warnUnknownOptions("client.renewLease", options, signalOptions);
-    return this.#leases.renewOnce(leaseIdOf(id), options.signal);
+  async renewLease(id: bigint, options: WaitOptions = {}): Promise<number> {
+    warnUnknownOptions("client.renewLease", options, waitOptions);
+    return withTimeout(options, ({ signal }) => this.#leases.renewOnce(leaseIdOf(id), signal));
   }
 
   /**
@@ -432,6 +472,23 @@ export class Client implements KeyStore {
   }
 
   /**
+   * Waits for a lock, calls `run` and releases the lock, even if `run` throws.
+   * @throws the reason of `lock.lost` if the lock was lost before `run` finished.
+   * @example
+   * const report = await client.withLock("job", (lock) => runJob({ signal: lock.lost }));
+   */
+  async withLock<T>(
+    name: Bytes,
+    run: (lock: Lock) => T | Promise<T>,
+    options: LockOptions = {},
+  ): Promise<T> {
+    warnUnknownOptions("client.withLock", options, lockOptions);
+    if (typeof run !== "function")
+      throw new TypeError(`run must be a function; received ${describe(run)}`);
+    return runLocked(await acquireLock(this, name, options), run);
+  }
+
+  /**
    * Returns the election with this name, without joining it.
    * @example
    * const leadership = await client.election("scheduler").campaign("host-1");
@@ -451,7 +508,7 @@ export class Client implements KeyStore {
     const request = this.#writer.finish();
     const info = { path: "/etcdserverpb.Cluster/MemberList", name: "memberList" };
     const response = await ask(this.#channel, info, request, options);
-    return parsed(decodeMemberList(response));
+    return serializable(parsed(decodeMemberList(response)));
   }
 
   /**
@@ -462,7 +519,7 @@ export class Client implements KeyStore {
   async status(options: CallOptions = {}): Promise<StatusResult> {
     warnUnknownOptions("client.status", options, callOptions);
     const info = { path: "/etcdserverpb.Maintenance/Status", name: "status" };
-    return parsed(decodeStatus(await ask(this.#channel, info, emptyBytes, options)));
+    return serializable(parsed(decodeStatus(await ask(this.#channel, info, emptyBytes, options))));
   }
 
   /**
@@ -487,6 +544,10 @@ export class Client implements KeyStore {
     this.#watches.close();
     this.#leases.close();
     this.#channel.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { Client } from "./client.ts";
 import { asUser } from "./connection/authChannel.ts";
-import { memberUrl } from "./connection/memberUrl.ts";
+import { memberUrl, splitAddresses } from "./connection/memberUrl.ts";
 import { dialNode } from "./connection/nodeSocket.ts";
 import { SocketChannel, type SocketOptions } from "./connection/socketChannel.ts";
 import type { TlsOptions } from "./connection/tlsOptions.ts";
@@ -52,6 +52,8 @@ export function connect(
   warnUnknownOptions("connect", options, connectOptions);
   const { tls } = options;
   if (tls !== undefined) process.getBuiltinModule("node:tls").createSecureContext(tls);
-  const urls = [addresses].flat().map((text) => memberUrl(text, { isSecure: tls !== undefined }));
+  const urls = splitAddresses(addresses).map((text) =>
+    memberUrl(text, { isSecure: tls !== undefined }),
+  );
   return new Client(asUser(new SocketChannel(urls, dialNode(tls), options), options));
 }

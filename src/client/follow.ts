@@ -4,7 +4,7 @@
 import { isCompacted } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { CallOptions } from "./connection/channel.ts";
-import { retryTransient } from "./connection/retry.ts";
+import { retryWithin } from "./connection/retry.ts";
 import { describe } from "./numbers.ts";
 import { type KeyRange, type RangeOptions, rangeOf } from "./requests.ts";
 import type { KeyValue, RangeResult } from "./results.ts";
@@ -48,9 +48,8 @@ export async function* pagesOf(
   let from = key;
   for (;;) {
     const asked = { ...options, limit: size, ...(revision !== undefined && { revision }) };
-    const page = await retryTransient(
-      () => store.getAll({ key: from, rangeEnd }, asked),
-      options.signal,
+    const page = await retryWithin(options, (wait) =>
+      store.getAll({ key: from, rangeEnd }, { ...asked, ...wait }),
     );
     yield page;
     const last = page.pairs.at(-1);

@@ -23,7 +23,7 @@ import type { CallOptions, Channel } from "./connection/channel.ts";
 import { messagesOf } from "./messages.ts";
 import { integerOf } from "./numbers.ts";
 import { callOptions, signalOptions } from "./options.ts";
-import { parsed } from "./results.ts";
+import { parsed, serializable } from "./results.ts";
 import { ask } from "./unaryCall.ts";
 import { warnUnknownOptions } from "./unknownOptions.ts";
 
@@ -61,7 +61,9 @@ export class Maintenance {
     { learner = false, ...options }: { readonly learner?: boolean } & CallOptions = {},
   ): Promise<readonly ClusterMember[]> {
     const request = encodeMemberAddRequest(this.#writer, { peerUrls, isLearner: learner });
-    return parsed(decodeMemberAddResponse(await this.#call("MemberAdd", request, options))).members;
+    return serializable(
+      parsed(decodeMemberAddResponse(await this.#call("MemberAdd", request, options))).members,
+    );
   }
 
   async removeMember(id: bigint, options?: CallOptions): Promise<readonly ClusterMember[]> {
@@ -128,10 +130,12 @@ export class Maintenance {
 
   async #alarm(request: AlarmRequest, options?: CallOptions): Promise<readonly Alarm[]> {
     const response = await this.#call("Alarm", encodeAlarmRequest(this.#writer, request), options);
-    return parsed(decodeAlarmResponse(response)).map(({ memberId, kind }) => ({
-      memberId,
-      kind: kind === AlarmKind.noSpace ? "noSpace" : "corrupt",
-    }));
+    return serializable(
+      parsed(decodeAlarmResponse(response)).map(({ memberId, kind }) => ({
+        memberId,
+        kind: kind === AlarmKind.noSpace ? "noSpace" : "corrupt",
+      })),
+    );
   }
 
   async #changeMembers(
@@ -140,7 +144,7 @@ export class Maintenance {
     options?: CallOptions,
   ): Promise<readonly ClusterMember[]> {
     const response = await this.#call(method, encodeMemberIdRequest(this.#writer, member), options);
-    return parsed(decodeMemberList(response)).members;
+    return serializable(parsed(decodeMemberList(response)).members);
   }
 
   #call(name: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {

@@ -1,6 +1,7 @@
 // Reports each call to the program: as events on Node's diagnostics_channel, in the form of
 // tracingChannel("quorlet.call"), and as spans of an OpenTelemetry tracer.
 import type { CallError } from "./callError.ts";
+import { realTime } from "./platform.ts";
 
 /** One call. All its events contain the same object. */
 export interface ObservedCall {
@@ -77,7 +78,7 @@ export async function observed<T>(
   tracer: Tracer | undefined,
   run: () => Promise<T>,
 ): Promise<T> {
-  const startMs = performance.now();
+  const startMs = realTime.nowMs();
   const span = tracer?.startSpan(`quorlet ${call.name}`, {
     kind: clientSpan,
     attributes: {
@@ -97,7 +98,7 @@ export async function observed<T>(
     recordFailure(span, error);
     throw error;
   } finally {
-    call.durationMs = performance.now() - startMs;
+    call.durationMs = realTime.nowMs() - startMs;
     events?.asyncStart.publish(call);
     events?.asyncEnd.publish(call);
     span?.end();

@@ -20,6 +20,8 @@ const filters = {
 } as const;
 
 export const signalOptions: OptionTable = { signal: true };
+export const waitOptions = { timeoutMs: true, signal: true } as const;
+export const historyOptions: OptionTable = { limit: true, ...waitOptions };
 export const callOptions: OptionsOf<CallOptions> = {
   timeoutMs: true,
   signal: true,
@@ -42,7 +44,7 @@ export const putOpOptions: OptionsOf<PutOptions> = {
 };
 export const deleteOpOptions: OptionsOf<DeleteOptions> = { previous: true };
 export const getOptions: OptionTable = { ...getOpOptions, ...callOptions };
-export const putOptions: OptionTable = { ...putOpOptions, ...callOptions };
+export const putOptions: OptionTable = { ...putOpOptions, ttl: true, ...callOptions };
 export const updateOptions: OptionTable = { revision: true, ...putOptions };
 export const deleteOptions: OptionTable = { ...deleteOpOptions, ...callOptions };
 export const compactOptions: OptionTable = { physical: true, ...callOptions };
@@ -69,8 +71,8 @@ export const watchOptions: OptionsOf<WatchOptions> = {
   signal: true,
   bufferBytesMax: true,
 };
-export const leaseOptions: OptionsOf<LeaseOptions> = { ttl: true, id: true, signal: true };
-export const lockOptions: OptionsOf<LockOptions> = { ttl: true, lease: true, signal: true };
+export const leaseOptions: OptionsOf<LeaseOptions> = { ttl: true, id: true, ...waitOptions };
+export const lockOptions: OptionsOf<LockOptions> = { ttl: true, lease: true, ...waitOptions };
 
 const limits: OptionTable = {
   ...Object.fromEntries(Object.keys(defaultBatchChannelLimits).map((name) => [name, true])),

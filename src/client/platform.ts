@@ -1,6 +1,21 @@
 // Functions that differ between Node and browsers.
 import { timerMsMax } from "./numbers.ts";
 
+// Captured at load time, so that an application's fake timers neither stop the client nor expire its
+// connections and leases.
+const { setImmediate, setTimeout, clearTimeout, process: nodeProcess } = globalThis;
+
+/** The real time. Fake timers replace `performance.now`, but not `process.uptime`. */
+export const realTime = {
+  nowMs: nodeProcess?.versions?.node
+    ? (): number => nodeProcess.uptime() * 1_000
+    : (): number => performance.now(),
+  start: (run: () => void, delayMs: number): ReturnType<typeof globalThis.setTimeout> =>
+    setTimeout(run, Math.min(delayMs, timerMsMax)),
+  stop: (started: ReturnType<typeof globalThis.setTimeout> | undefined): void =>
+    clearTimeout(started),
+};
+
 /**
  * Runs a function after all pending events, so that callers resumed by them can still join the
  * turn.
@@ -10,16 +25,16 @@ export const afterTurn: (run: () => void) => void =
 
 /** A timer that keeps the process alive. */
 export function timer(run: () => void, delayMs: number): { stop(): void } {
-  const started = setTimeout(run, Math.min(delayMs, timerMsMax));
-  return { stop: () => clearTimeout(started) };
+  const started = realTime.start(run, delayMs);
+  return { stop: () => realTime.stop(started) };
 }
 
 /** A timer that does not keep the process alive. */
 export function quietTimer(run: () => void, delayMs: number): { stop(): void } {
-  const timer = setTimeout(run, Math.min(delayMs, timerMsMax));
+  const timer = realTime.start(run, delayMs);
   // Browsers return a number.
   if (typeof timer === "object") timer.unref();
-  return { stop: () => clearTimeout(timer) };
+  return { stop: () => realTime.stop(timer) };
 }
 
 // A timer would wait four milliseconds. A microtask would run before resumed callers.

@@ -52,6 +52,11 @@ export interface PutOptions {
   readonly ignoreLease?: boolean;
 }
 
+export interface WriteOptions extends PutOptions {
+  /** Seconds until the key expires. It gets a new lease, which is not kept alive. */
+  readonly ttl?: number;
+}
+
 export interface DeleteOptions {
   /** Return the deleted pairs. */
   readonly previous?: boolean;

@@ -175,7 +175,32 @@ export function parsed<T>(response: T | Malformed): T {
 }
 
 export function toHeader({ clusterId, memberId, revision, raftTerm }: ResponseHeader): Header {
-  return { clusterId, memberId, revision, term: raftTerm };
+  return Object.defineProperty(
+    { clusterId, memberId, revision, term: raftTerm },
+    "toJSON",
+    toJsonProperty,
+  );
+}
+
+/** Not enumerable, so that results still compare equal to plain objects. */
+const toJsonProperty: PropertyDescriptor = {
+  value(this: object): object {
+    return withStringIds(this);
+  },
+};
+
+/** Makes `JSON.stringify` work on a result and its parts. IDs become decimal strings. */
+export function serializable<T extends object>(result: T): T {
+  const parts: readonly unknown[] = Object.values(result);
+  for (const part of parts) if (typeof part === "object" && part !== null) serializable(part);
+  if ("toJSON" in result || !parts.some((part) => typeof part === "bigint")) return result;
+  return Object.defineProperty(result, "toJSON", toJsonProperty);
+}
+
+function withStringIds(result: object): object {
+  const convert = (value: unknown): unknown => (typeof value === "bigint" ? String(value) : value);
+  if (Array.isArray(result)) return result.map(convert);
+  return Object.fromEntries(Object.entries(result).map(([name, value]) => [name, convert(value)]));
 }
 
 export function toRangeResult(response: RangeResponse, scope: KeyScope): RangeResult {

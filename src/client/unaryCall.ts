@@ -5,6 +5,7 @@ import type { CallOptions, Channel } from "./connection/channel.ts";
 import { Backoff, pause } from "./connection/retry.ts";
 import { timeoutMsOf } from "./numbers.ts";
 import { isObserved, observed } from "./observe.ts";
+import { realTime } from "./platform.ts";
 import { type KeyRange, quoteKey, rangeOf } from "./requests.ts";
 
 export interface CallInfo {
@@ -40,7 +41,7 @@ async function tried(
   const { signal, repeatable = false } = options;
   const retryForMs = timeoutMsOf(options.retryForMs ?? channel.retryForMs ?? 0, "retryForMs");
   const kept = retryForMs > 0 ? copyBytes(message) : message;
-  const endMs = retryForMs > 0 ? performance.now() + retryForMs : 0;
+  const endMs = retryForMs > 0 ? realTime.nowMs() + retryForMs : 0;
   const backoff = retryForMs > 0 ? new Backoff() : undefined;
   for (;;) {
     try {
@@ -49,7 +50,7 @@ async function tried(
       const { isWrite = false } = info;
       const failure = explained(error, { operation: describeCall(info), isWrite });
       const mayRepeat =
-        backoff !== undefined && passes(failure, { repeatable }) && performance.now() < endMs;
+        backoff !== undefined && passes(failure, { repeatable }) && realTime.nowMs() < endMs;
       if (!mayRepeat || signal?.aborted) throw failure;
       await pause(backoff.failed(), signal);
     }

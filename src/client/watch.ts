@@ -9,6 +9,7 @@ import { type EtcdError, StatusCode } from "../base/errors.ts";
 import type { WatchCreateRequest, WatchEventMessage } from "../protocol/proto/watch.ts";
 import { WatchFilter } from "../protocol/proto/watch.ts";
 import { CallError, callAborted } from "./callError.ts";
+import { type WaitOptions, within } from "./connection/retry.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { boundOf, integerOf, oneOf } from "./numbers.ts";
 import { type KeyRange, rangeOf } from "./requests.ts";
@@ -102,7 +103,11 @@ export class Watch implements AsyncIterable<WatchEvent> {
    * there, so it receives everything that is written after this resolves.
    * @throws {CompactedError} if that revision is compacted.
    */
-  async ready(): Promise<number> {
+  async ready(options: WaitOptions = {}): Promise<number> {
+    return await within(this.#accepted(), options);
+  }
+
+  async #accepted(): Promise<number> {
     if (!this.#taken) await this.#news();
     const { from = 0 } = this.#options;
     // Members accept a watch in the past before they check whether its history is available.

@@ -18,6 +18,7 @@ import { isLoggedOut } from "./connection/authChannel.ts";
 import type { Channel, ClientStream } from "./connection/channel.ts";
 import { Backoff, errStreamEnded, isTransient, retryTransient } from "./connection/retry.ts";
 import type { KeyScope } from "./keyScope.ts";
+import { realTime } from "./platform.ts";
 import type { KeyRange } from "./requests.ts";
 import { rangeRequest } from "./requests.ts";
 import { ownAnswer } from "./results.ts";
@@ -91,7 +92,7 @@ export class WatchPool implements WatchHost {
   /** Fails all watches. */
   close(): void {
     this.#closed = true;
-    clearTimeout(this.#timer);
+    realTime.stop(this.#timer);
     this.#stream?.cancel();
     this.#stream = undefined;
     this.#failAll(clientClosed());
@@ -193,7 +194,7 @@ export class WatchPool implements WatchHost {
     this.#ids.clear();
     this.#asked = [];
     if (this.#waiting.size === 0) return;
-    this.#timer = setTimeout(() => {
+    this.#timer = realTime.start(() => {
       this.#timer = undefined;
       this.#createAll();
     }, this.#backoff.failed());
@@ -227,7 +228,7 @@ export class WatchPool implements WatchHost {
     this.#stream?.cancel();
     this.#stream = undefined;
     this.#asked = [];
-    clearTimeout(this.#timer);
+    realTime.stop(this.#timer);
     this.#timer = undefined;
   }
 }

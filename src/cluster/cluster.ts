@@ -9,9 +9,8 @@ import { Client } from "../client/client.ts";
 import { asUser } from "../client/connection/authChannel.ts";
 import type { BatchChannel } from "../client/connection/batchChannel.ts";
 import type { Channel, ClientOptions } from "../client/connection/channel.ts";
-import { retryTransient } from "../client/connection/retry.ts";
-import { describe } from "../client/numbers.ts";
-import { clientOptions } from "../client/options.ts";
+import { retryTransient, type WaitOptions, within } from "../client/connection/retry.ts";
+import { clientOptions, waitOptions } from "../client/options.ts";
 import { warnUnknownOptions } from "../client/unknownOptions.ts";
 import { defaultTiming } from "../member/events.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
@@ -31,6 +30,7 @@ import { runDashboardAction } from "./dashboardActions.ts";
 import { type DataLocation, openDataLocation, planCluster } from "./dataLocation.ts";
 import { EmbeddedClients } from "./embeddedClients.ts";
 import { Faults } from "./faults.ts";
+import { findMember, type MemberSelector } from "./findMember.ts";
 import { whileHeld } from "./heldProcess.ts";
 import { type ClusterSeed, isWhole, type MemberSeed } from "./identity.ts";
 import { feedTo } from "./logFeed.ts";
@@ -177,17 +177,13 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Returns the member at a zero-based index.
-   * @throws {RangeError} if the index is out of range.
+   * Returns a member by its name or zero-based index.
+   * @throws {RangeError} if there is no such member.
    * @example
    * await cluster.member(0).kill();
    */
-  member(i: number): MemberHandle {
-    const supervisor = this.#supervisors[i];
-    if (supervisor === undefined)
-      throw new RangeError(
-        `member index must be between 0 and ${this.#supervisors.length - 1}; received ${describe(i)}`,
-      );
+  member(member: MemberSelector): MemberHandle {
+    const supervisor = findMember(this.#supervisors, member);
     return {
       name: supervisor.name,
       id: supervisor.id,
@@ -205,15 +201,15 @@ export class Cluster implements AsyncDisposable {
    * @example
    * const { name } = await cluster.leader();
    */
-  async leader(options: { readonly except?: string } = {}): Promise<MemberHandle> {
-    warnUnknownOptions("cluster.leader", options, { except: true });
+  async leader(options: { readonly except?: string } & WaitOptions = {}): Promise<MemberHandle> {
+    warnUnknownOptions("cluster.leader", options, { except: true, ...waitOptions });
     const { except } = options;
     const leads = ({ name, role }: Supervisor): boolean => role === "leader" && name !== except;
     const isLed = (): boolean => {
       this.#throwIfGone([]);
       return this.#supervisors.some(leads);
     };
-    await whileHeld(() => this.#waiters.until(isLed));
+    await whileHeld(() => within(this.#waiters.until(isLed), options));
     return this.member(this.#supervisors.findIndex(leads));
   }
 
@@ -301,6 +297,7 @@ export class Cluster implements AsyncDisposable {
    * @internal
    */
   async drain(): Promise<void> {
+    this.faults.heal();
     await Promise.all(this.#supervisors.map((supervisor) => supervisor.drain()));
   }
 

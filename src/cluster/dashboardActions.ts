@@ -1,4 +1,4 @@
-// Executes the actions of the dashboard buttons. The member has checked mode and user.
+// Executes the actions of the dashboard and `quorlet fault`. The member has checked mode and user.
 
 import type { OrderOutcome } from "../server/host/control.ts";
 import type { Order } from "../server/inspect/protocol.ts";
@@ -39,6 +39,8 @@ async function execute(cluster: ActionTarget, order: Order): Promise<unknown> {
   }
   const member = find(members, order.member);
   const others = members.filter((other) => other !== member);
+  const peersOf = (peer: string): readonly MemberHandle[] =>
+    peer === "" ? others : [find(members, peer)];
   switch (order.kind) {
     case "kill":
       if (others.some(({ state }) => state === "serving")) return member.kill();
@@ -56,6 +58,20 @@ async function execute(cluster: ActionTarget, order: Order): Promise<unknown> {
       return faults.partition(member.name, find(members, order.peer).name);
     case "cutOneWay":
       return faults.partition(member.name, find(members, order.peer).name, "oneWay");
+    case "hangDisk":
+    case "fillDisk":
+      return faults[order.kind](member.name);
+    case "slowDisk":
+      return faults.slowDisk(member.name, order.latencyMs);
+    case "flap":
+      for (const { name } of peersOf(order.peer)) faults.flap(member.name, name, order.periodMs);
+      return;
+    case "slowLink": {
+      const { latencyMs, jitterMs, bytesPerSecond } = order;
+      for (const { name } of peersOf(order.peer))
+        faults.slowLink(member.name, name, { latencyMs, jitterMs, bytesPerSecond });
+      return;
+    }
     case "remove":
       return cluster.removeMember(member.id);
   }

@@ -1,23 +1,37 @@
 // Fault injection for a cluster in this process, for tests and demonstrations: crashed threads,
-// paused members, lost frames. It never changes the data.
+// paused members, bad links and bad disks. It never changes the data.
 
 import type { MemberId } from "../base/brand.ts";
-import { describe } from "../client/numbers.ts";
+import { boundOf, describe } from "../client/numbers.ts";
+import { realTime } from "../client/platform.ts";
+import { warnUnknownOptions } from "../client/unknownOptions.ts";
+import type { DiskFault } from "../server/host/diskFaults.ts";
 import type { Harm } from "../server/inspect/protocol.ts";
+import type { LinkConditions } from "../server/transport/slowLink.ts";
+import { findMember, type MemberSelector } from "./findMember.ts";
+import { whileHeld } from "./heldProcess.ts";
+import { type DirectedLink, LinkFaults } from "./linkFaults.ts";
 import type { Supervisor } from "./supervisor.ts";
 
-/** Longest duration of `pause`. */
+/** Longest duration of a pause, a delay or a period. */
 export const pauseMsMax = 60_000;
+const flapMsMin = 20;
+const bytesPerSecondMin = 100;
 
 export type PartitionDirection = "both" | "oneWay";
 
+export interface SlowLinkOptions extends LinkConditions {
+  /** Default: "both". */
+  readonly direction?: PartitionDirection;
+}
+
 /**
- * Members are identified by name, such as "m1". Every method throws RangeError for an unknown name.
+ * Members are identified by name, such as "m1", or by index. An unknown member is a RangeError.
  */
 export class Faults {
   readonly #supervisors: readonly Supervisor[];
-  /** For each member, the peers that its frames do not reach. */
-  readonly #mutedPeers = new Map<MemberId, Set<MemberId>>();
+  readonly #links: LinkFaults;
+  readonly #disks = new Map<Supervisor, DiskFault>();
   /** What the threads of paused members wait for; set to 1 to end a pause early. */
   readonly #gates = new Map<MemberId, Int32Array>();
 
@@ -26,13 +40,14 @@ export class Faults {
   /** @internal */
   constructor(supervisors: readonly Supervisor[]) {
     this.#supervisors = supervisors;
+    this.#links = new LinkFaults(supervisors);
   }
 
   /**
    * Crashes the member's thread, even if it is paused. It stays down until `MemberHandle.restart`.
    */
-  async kill(name: string): Promise<void> {
-    const supervisor = this.#named(name);
+  async kill(member: MemberSelector): Promise<void> {
+    const supervisor = this.#find(member);
     this.#open(supervisor.id);
     await supervisor.kill();
   }
@@ -44,14 +59,10 @@ export class Faults {
    *
    * @param ms from 1 to `pauseMsMax`, counted from the end of the thread's present turn.
    */
-  pause(name: string, ms: number): void {
-    const supervisor = this.#named(name);
-    if (!(ms >= 1 && ms <= pauseMsMax)) {
-      throw new RangeError(
-        `pause duration must be between 1 and ${pauseMsMax} ms; received ${describe(ms)}`,
-      );
-    }
-    const fromMs = Math.max(performance.now(), this.#pausedUntilMs.get(supervisor.id) ?? 0);
+  pause(member: MemberSelector, ms: number): void {
+    const supervisor = this.#find(member);
+    checkDuration("pause duration", ms, 1);
+    const fromMs = Math.max(realTime.nowMs(), this.#pausedUntilMs.get(supervisor.id) ?? 0);
     this.#pausedUntilMs.set(supervisor.id, fromMs + ms);
     const gate = this.#gates.get(supervisor.id) ?? new Int32Array(new SharedArrayBuffer(4));
     this.#gates.set(supervisor.id, gate);
@@ -62,28 +73,81 @@ export class Faults {
    * Drops all messages between two members until `heal` is called, even across restarts. With
    * "oneWay", drops only those from `from` to `to`. Clients stay connected.
    */
-  partition(from: string, to: string, direction: PartitionDirection = "both"): void {
-    const [a, b] = [this.#named(from), this.#named(to)];
-    if (a === b)
-      throw new RangeError(
-        `a partition requires two different members; received ${describe(from)} twice`,
-      );
-    if (direction !== "both" && direction !== "oneWay") {
-      throw new RangeError(`direction must be "both" or "oneWay"; received ${describe(direction)}`);
-    }
-    this.#mute(a, b);
-    if (direction === "both") this.#mute(b, a);
+  partition(
+    from: MemberSelector,
+    to: MemberSelector,
+    direction: PartitionDirection = "both",
+  ): void {
+    for (const link of this.#linksOf(from, to, direction, "a partition"))
+      this.#links.set(link, { isPartitioned: true });
   }
 
-  /** Removes all partitions and resumes paused members. Killed members stay down. */
+  /** Delays the messages between two members. It replaces earlier conditions of that link. */
+  slowLink(from: MemberSelector, to: MemberSelector, options: SlowLinkOptions): void {
+    if (typeof options !== "object" || options === null)
+      throw new TypeError(
+        `options must be an object such as { latencyMs: 40 }; received ${describe(options)}`,
+      );
+    warnUnknownOptions("faults.slowLink", options, {
+      latencyMs: true,
+      jitterMs: true,
+      bytesPerSecond: true,
+      direction: true,
+    });
+    const { latencyMs = 0, jitterMs = 0, bytesPerSecond = 0, direction = "both" } = options;
+    checkDuration("latencyMs", latencyMs, 0);
+    checkDuration("jitterMs", jitterMs, 0);
+    if (bytesPerSecond !== 0) boundOf("bytesPerSecond", bytesPerSecond, bytesPerSecondMin);
+    const slow = { latencyMs, jitterMs, bytesPerSecond };
+    for (const link of this.#linksOf(from, to, direction)) this.#links.set(link, { slow });
+  }
+
+  /** Partitions two members for the first half of every period. */
+  flap(from: MemberSelector, to: MemberSelector, periodMs = 4_000): void {
+    checkDuration("periodMs", periodMs, flapMsMin);
+    for (const link of this.#linksOf(from, to, "both")) this.#links.flap(link, periodMs);
+  }
+
+  /** Delays each write to the member's log. A member has one disk fault at a time. */
+  slowDisk(member: MemberSelector, latencyMs: number): void {
+    checkDuration("latencyMs", latencyMs, 0);
+    this.#setDisk(this.#find(member), latencyMs);
+  }
+
+  /** Stops writes to the member's log from completing. */
+  hangDisk(member: MemberSelector): void {
+    this.#setDisk(this.#find(member), "hung");
+  }
+
+  /** Makes the member's log report that its disk is full. No real space is used. */
+  fillDisk(member: MemberSelector): void {
+    this.#setDisk(this.#find(member), "full");
+  }
+
+  /** Distributes the members over three regions. @internal */
+  setRegions(roundTripMs: number): void {
+    this.#links.regionLatencyMs = roundTripMs / 2;
+    this.#links.sendAll();
+  }
+
+  /** Ends all link and disk faults and resumes paused members. Killed members stay down. */
   heal(): void {
     for (const id of [...this.#gates.keys()]) this.#open(id);
-    const muted = this.#supervisors.filter(({ id }) => this.#mutedPeers.delete(id));
-    for (const supervisor of muted) this.#sendMutedPeers(supervisor);
+    this.#links.heal();
+    for (const member of this.#disks.keys()) this.#setDisk(member, 0);
+  }
+
+  /** Resolves when all running members have applied the faults that were injected or healed so far. */
+  async applied(): Promise<void> {
+    const running = this.#supervisors.filter(
+      (member) => member.state === "serving" && !this.isPaused(member),
+    );
+    // Members handle control messages in order, and acknowledge this one.
+    await whileHeld(() => Promise.all(running.map((member) => member.advance(0))));
   }
 
   /** @deprecated Use `partition`. */
-  cut(from: string, to: string, direction: PartitionDirection = "both"): void {
+  cut(from: MemberSelector, to: MemberSelector, direction: PartitionDirection = "both"): void {
     this.partition(from, to, direction === "both" ? "both" : "oneWay");
   }
 
@@ -94,7 +158,7 @@ export class Faults {
 
   /** @internal */
   isPaused({ id }: Supervisor): boolean {
-    return performance.now() < (this.#pausedUntilMs.get(id) ?? 0);
+    return realTime.nowMs() < (this.#pausedUntilMs.get(id) ?? 0);
   }
 
   /** @internal */
@@ -104,26 +168,65 @@ export class Faults {
     return {
       down: idsOf(({ state }) => state !== "serving"),
       paused: idsOf((supervisor) => this.isPaused(supervisor)),
-      cuts: [...this.#mutedPeers].flatMap(([from, peers]) =>
-        [...peers].map((to) => ({ from: from.toString(16), to: to.toString(16) })),
-      ),
+      cuts: this.#links
+        .down()
+        .map(([from, to]) => ({ from: from.id.toString(16), to: to.id.toString(16) })),
+      members: this.#supervisors.map(({ id, name, endpoint, role }) => ({
+        id: id.toString(16),
+        name,
+        endpoint,
+        isLeader: role === "leader",
+      })),
+      descriptions: [
+        ...this.#supervisors.flatMap((member) => this.#describe(member)),
+        ...this.#links.describe(),
+      ],
     };
   }
 
-  /** Tells a restarted member which of its links are cut. @internal */
+  /** Applies the active faults to a restarted or new member. @internal */
   onBound(supervisor: Supervisor): void {
-    if (this.#mutedPeers.has(supervisor.id)) this.#sendMutedPeers(supervisor);
+    this.#links.sendAll();
+    const fault = this.#disks.get(supervisor);
+    if (fault !== undefined) this.#setDisk(supervisor, fault);
   }
 
-  #mute(from: Supervisor, to: Supervisor): void {
-    const peers = this.#mutedPeers.get(from.id) ?? new Set();
-    this.#mutedPeers.set(from.id, peers.add(to.id));
-    this.#sendMutedPeers(from);
+  #linksOf(
+    from: MemberSelector,
+    to: MemberSelector,
+    direction: PartitionDirection,
+    fault = "a link fault",
+  ): readonly DirectedLink[] {
+    const [a, b] = [this.#find(from), this.#find(to)];
+    if (a === b)
+      throw new RangeError(
+        `${fault} requires two different members; received ${describe(from)} twice`,
+      );
+    if (direction !== "both" && direction !== "oneWay") {
+      throw new RangeError(`direction must be "both" or "oneWay"; received ${describe(direction)}`);
+    }
+    return direction === "both"
+      ? [
+          [a, b],
+          [b, a],
+        ]
+      : [[a, b]];
   }
 
-  #sendMutedPeers(supervisor: Supervisor): void {
-    const peers = this.#mutedPeers.get(supervisor.id) ?? [];
-    supervisor.post({ kind: "mute", peers: [...peers] });
+  #setDisk(member: Supervisor, fault: DiskFault): void {
+    if (fault === 0) this.#disks.delete(member);
+    else this.#disks.set(member, fault);
+    member.post({ kind: "diskFault", fault });
+  }
+
+  #describe(member: Supervisor): readonly string[] {
+    const disk = this.#disks.get(member);
+    const parts = [
+      member.state !== "serving" && "down",
+      this.isPaused(member) && "paused",
+      disk && (typeof disk === "number" ? `disk latency ${disk} ms` : `disk ${disk}`),
+    ];
+    return parts.filter(Boolean).map((part) => `${member.name}: ${part}`);
   }
 
   #open(id: MemberId): void {
@@ -135,10 +238,14 @@ export class Faults {
     Atomics.notify(gate, 0);
   }
 
-  #named(name: string): Supervisor {
-    const found = this.#supervisors.find((supervisor) => supervisor.name === name);
-    if (found !== undefined) return found;
-    const names = this.#supervisors.map((supervisor) => supervisor.name).join(", ");
-    throw new RangeError(`unknown member ${describe(name)}; expected one of ${names}`);
+  #find(member: MemberSelector): Supervisor {
+    return findMember(this.#supervisors, member);
   }
+}
+
+function checkDuration(name: string, ms: number, least: number): void {
+  if (typeof ms === "number" && ms >= least && ms <= pauseMsMax) return;
+  throw new RangeError(
+    `${name} must be between ${least} and ${pauseMsMax} ms; received ${describe(ms)}`,
+  );
 }

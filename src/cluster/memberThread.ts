@@ -1,6 +1,7 @@
 // The main thread's side of a member thread: starts it, sends messages to it, stops or kills it.
 import { Worker } from "node:worker_threads";
 import { ThreadGate } from "../base/threadGate.ts";
+import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
 import { drainMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
 import { threadFile } from "./threadFile.ts";
@@ -65,7 +66,7 @@ export class MemberThread {
     return new Promise((resolve) => {
       this.#onDrained = resolve;
       void this.#exited.then(resolve);
-      setTimeout(resolve, this.#drainMs).unref();
+      realTime.start(resolve, this.#drainMs).unref();
     });
   }
 
@@ -82,15 +83,15 @@ export class MemberThread {
   }
 
   async #leave(extraMs = 0): Promise<void> {
-    const endMs = performance.now() + extraMs + batchMsMax;
+    const endMs = realTime.nowMs() + extraMs + batchMsMax;
     // Terminating a thread during a batch of its store would end the whole process.
     const insist = (): void => {
-      if (this.#gate.close() || performance.now() > endMs) void this.#worker.terminate();
-      else timer = setTimeout(insist, insistEveryMs);
+      if (this.#gate.close() || realTime.nowMs() > endMs) void this.#worker.terminate();
+      else timer = realTime.start(insist, insistEveryMs);
     };
-    let timer = setTimeout(insist, extraMs + leaveMsMax);
+    let timer = realTime.start(insist, extraMs + leaveMsMax);
     await this.#exited;
-    clearTimeout(timer);
+    realTime.stop(timer);
   }
 }
 

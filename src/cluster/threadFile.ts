@@ -2,12 +2,15 @@
 // registers the loader. Built code is a single bundle, which may include the caller. If the bundle
 // is missing or older than the modules (after compiling without bundling), the modules are used.
 import { existsSync, readdirSync, statSync } from "node:fs";
-import { unreachable } from "../base/assert.ts";
+import { StartError } from "../base/startError.ts";
 
-/** @param here URL of a module in this folder, or of the bundle. */
-export function threadFile(here: string): URL {
-  const file = candidates(here).find(existsSync);
-  return file ?? unreachable("no code for member threads");
+/** @param here URL of a module in this folder, or of the bundle; undefined in CommonJS. */
+export function threadFile(here: string | undefined): URL {
+  const file = here === undefined ? undefined : candidates(here).find(existsSync);
+  if (file !== undefined) return file;
+  throw new StartError(
+    'cannot find member.js, the code of member threads; if this program is bundled, mark the package "quorlet" as external (esbuild: --external:quorlet)',
+  );
 }
 
 function candidates(here: string): readonly URL[] {

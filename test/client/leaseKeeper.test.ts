@@ -3,11 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseKeeper } from "../../src/client/concurrency/leaseKeeper.ts";
 import type { StreamReader } from "../../src/client/connection/channel.ts";
+import { realTime } from "../../src/client/platform.ts";
 
 test("a delayed response extends the lease from its own request, not from a retry", async (t) => {
   let nowMs = 0;
-  t.mock.method(performance, "now", () => nowMs);
+  t.mock.method(realTime, "nowMs", () => nowMs);
   t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(realTime, "start", setTimeout);
+  t.mock.method(realTime, "stop", clearTimeout);
   const advanceTo = (endMs: number): void => {
     while (nowMs < endMs) {
       nowMs += 100;

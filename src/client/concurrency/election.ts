@@ -4,7 +4,7 @@ import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { queuePrefix } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { CallOptions } from "../connection/channel.ts";
-import { retryTransient } from "../connection/retry.ts";
+import { retryTransient, retryWithin, type WaitOptions, within } from "../connection/retry.ts";
 import { callOptions, lockOptions, onlyCallOptions, signalOptions } from "../options.ts";
 import { type Bytes, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
@@ -144,14 +144,12 @@ export class Leadership implements AsyncDisposable {
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
     warnUnknownOptions("leadership.proclaim", options, callOptions);
-    const { succeeded } = await retryTransient(
-      () =>
-        this.#client
-          .txn()
-          .if(this.held)
-          .then(op.put(this.key, value, { lease: this.lease.id }))
-          .commit(onlyCallOptions(options)),
-      options.signal,
+    const { succeeded } = await retryWithin(options, (wait) =>
+      this.#client
+        .txn()
+        .if(this.held)
+        .then(op.put(this.key, value, { lease: this.lease.id }))
+        .commit({ ...onlyCallOptions(options), ...wait }),
     );
     if (succeeded) return;
     this.#ownership.verify(undefined);
@@ -159,8 +157,8 @@ export class Leadership implements AsyncDisposable {
   }
 
   /** Ends the leadership. The next client in the queue becomes the leader. */
-  resign(): Promise<void> {
-    return this.#ownership.release();
+  resign(options: WaitOptions = {}): Promise<void> {
+    return within(this.#ownership.release(), options);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -11,6 +11,8 @@ export interface LeaseOptions {
   readonly ttl: number;
   /** The lease's id. Default: the cluster chooses one. */
   readonly id?: bigint;
+  /** Limits the wait for the lease, including retries. */
+  readonly timeoutMs?: number;
   /** Cancels the request for the lease, not the lease itself. */
   readonly signal?: AbortSignal;
 }
@@ -86,6 +88,11 @@ export class Lease implements AsyncDisposable {
   stopKeepAlive(): void {
     this.#host.stopKeepAlive(this);
     for (const dependent of this.dependents) dependent.onKeepAliveStopped();
+  }
+
+  /** The ID becomes a decimal string. */
+  toJSON(): { readonly id: string; readonly ttl: number } {
+    return { id: String(this.id), ttl: this.ttl };
   }
 
   /** @deprecated Use `stopKeepAlive`. */

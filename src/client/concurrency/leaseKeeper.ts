@@ -15,11 +15,17 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { clientClosed } from "../callError.ts";
 import type { CallOptions, Channel, ClientStream } from "../connection/channel.ts";
-import { Backoff, errStreamEnded, isTransient, retryTransient } from "../connection/retry.ts";
+import {
+  Backoff,
+  errStreamEnded,
+  isTransient,
+  retryTransient,
+  retryWithin,
+} from "../connection/retry.ts";
 import { timerMsMax, ttlSecOf } from "../numbers.ts";
-import { quietTimer, timer } from "../platform.ts";
+import { quietTimer, realTime, timer } from "../platform.ts";
 import { leaseIdOf } from "../requests.ts";
-import { parsed } from "../results.ts";
+import { parsed, serializable } from "../results.ts";
 import { ask } from "../unaryCall.ts";
 import { Lease, type LeaseHost, type LeaseOptions, type TimeToLive } from "./lease.ts";
 
@@ -51,7 +57,7 @@ export class LeaseKeeper implements LeaseHost {
   async grant({ ttl, id, signal }: LeaseOptions): Promise<Lease> {
     const request = { ttlSec: ttlSecOf(ttl), id: leaseIdOf(id) };
     const grant = async (): Promise<Lease> => {
-      const sentMs = performance.now();
+      const sentMs = realTime.nowMs();
       const response = await ask(
         this.#channel,
         { path: "/etcdserverpb.Lease/LeaseGrant", name: "lease", isWrite: true },
@@ -72,7 +78,7 @@ export class LeaseKeeper implements LeaseHost {
 
   /** Checks that the lease exists, reads its remaining time, and renews it at once. */
   async adopt(id: LeaseId, options: CallOptions): Promise<Lease> {
-    const sentMs = performance.now();
+    const sentMs = realTime.nowMs();
     const { ttl, grantedTtl } = await this.timeToLive(id, { ...options, keys: false });
     if (ttl <= 0) throw errLeaseNotFound;
     if (this.#channel.closed) throw clientClosed();
@@ -109,7 +115,7 @@ export class LeaseKeeper implements LeaseHost {
   async list(options: CallOptions): Promise<readonly bigint[]> {
     const info = { path: "/etcdserverpb.Lease/LeaseLeases", name: "leases" };
     const response = await ask(this.#channel, info, emptyBytes, options);
-    return parsed(decodeLeaseLeasesResponse(response)).leases;
+    return serializable(parsed(decodeLeaseLeasesResponse(response)).leases);
   }
 
   stopKeepAlive(lease: Lease): void {
@@ -126,10 +132,10 @@ export class LeaseKeeper implements LeaseHost {
 
   async revokeId(id: LeaseId, options: CallOptions): Promise<void> {
     const info = { path: "/etcdserverpb.Lease/LeaseRevoke", name: "revoke", isWrite: true };
-    const revoke = (): Promise<Uint8Array> =>
-      ask(this.#channel, info, encodeLeaseIdRequest(this.#writer, { id }), options);
+    const revoke = (wait: CallOptions): Promise<Uint8Array> =>
+      ask(this.#channel, info, encodeLeaseIdRequest(this.#writer, { id }), { ...options, ...wait });
     try {
-      await retryTransient(revoke, options.signal);
+      await retryWithin(options, revoke);
     } catch (error) {
       const isGone = error instanceof EtcdError && error.code === StatusCode.notFound;
       if (!isGone) throw error;
@@ -169,7 +175,7 @@ export class LeaseKeeper implements LeaseHost {
 
   #look(): void {
     this.#timer = undefined;
-    const nowMs = performance.now();
+    const nowMs = realTime.nowMs();
     for (const lease of [...this.#left]) if (lease.deadlineMs <= nowMs) this.#lose(lease);
     for (const lease of [...this.#leases.values()]) {
       if (lease.deadlineMs <= nowMs) this.#lose(lease);
@@ -231,7 +237,7 @@ export class LeaseKeeper implements LeaseHost {
       this.#reopenMs = Number.POSITIVE_INFINITY;
       return;
     }
-    const nowMs = performance.now();
+    const nowMs = realTime.nowMs();
     this.#reopenMs = nowMs + this.#backoff.failed();
     // Keep-alives may be lost with the stream, so send them again at once.
     for (const id of this.#sentMs.keys()) {
@@ -266,7 +272,7 @@ export class LeaseKeeper implements LeaseHost {
     for (const { nextKeepAliveMs, deadlineMs } of this.#leases.values()) {
       dueMs = Math.min(dueMs, deadlineMs, Math.max(nextKeepAliveMs, this.#reopenMs));
     }
-    const delayMs = Math.max(lookMsMin, Math.ceil(dueMs - performance.now()));
+    const delayMs = Math.max(lookMsMin, Math.ceil(dueMs - realTime.nowMs()));
     const startTimer = this.#leases.size > 0 ? timer : quietTimer;
     this.#timer = startTimer(() => this.#look(), Math.min(delayMs, timerMsMax));
   }

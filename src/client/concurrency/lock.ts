@@ -2,7 +2,13 @@
 
 import { placeKey } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
-import { pause, retryTransient } from "../connection/retry.ts";
+import {
+  pause,
+  retryTransient,
+  type WaitOptions,
+  within,
+  withTimeout,
+} from "../connection/retry.ts";
 import { describe } from "../numbers.ts";
 import { type Bytes, toBytes } from "../requests.ts";
 import type { KeyStore } from "./keyStore.ts";
@@ -10,15 +16,15 @@ import type { Lease } from "./lease.ts";
 import { Ownership, type QueueLease } from "./ownership.ts";
 import { anyOf, awaitFirst, enterQueue, isFirst, isLeaseGone, reasonOf } from "./queue.ts";
 
-export interface LockOptions {
+export interface LockOptions extends WaitOptions {
   /** Seconds until others can acquire the lock if the holder fails. Default 10. */
   readonly ttl?: number;
   /** An existing lease to use instead of a new one. It is not revoked with the lock. */
   readonly lease?: Lease;
-  /** Aborting it ends the wait. */
-  readonly signal?: AbortSignal;
 }
 
+/** Longer than a failover. */
+const tryTimeoutMsDefault = 5_000;
 const leaveMsMax = 2_000;
 /** Seconds. */
 export const ttlDefault = 10;
@@ -56,8 +62,8 @@ export class Lock implements AsyncDisposable {
   }
 
   /** Releases the lock. The next client in the queue acquires it. */
-  async unlock(): Promise<void> {
-    await this.#ownership.release();
+  async unlock(options: WaitOptions = {}): Promise<void> {
+    await within(this.#ownership.release(), options);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -74,6 +80,18 @@ export function acquireLock(client: KeyStore, name: Bytes, options: LockOptions)
   });
 }
 
+/** Calls `run` and then releases the lock. Fails if the lock was lost before `run` finished. */
+export async function runLocked<T>(lock: Lock, run: (lock: Lock) => T | Promise<T>): Promise<T> {
+  try {
+    const result = await run(lock);
+    lock.lost.throwIfAborted();
+    return result;
+  } finally {
+    // The release continues after the timeout, and its failure must not hide the result.
+    await lock.unlock({ timeoutMs: leaveMsMax }).catch(() => {});
+  }
+}
+
 /** @returns undefined if another client has the lock or waits for it. */
 export async function tryAcquireLock(
   client: KeyStore,
@@ -81,8 +99,9 @@ export async function tryAcquireLock(
   options: LockOptions,
 ): Promise<Lock | undefined> {
   const busy = new BusyError();
+  const { timeoutMs = tryTimeoutMsDefault } = options;
   try {
-    return await withQueueEntry(client, name, options, async (held, signal) => {
+    return await withQueueEntry(client, name, { ...options, timeoutMs }, async (held, signal) => {
       const entry = await enterQueue(client, { name, lease: held.lease, value: "" }, signal);
       if (!(await isFirst(client, name, { entry, signal }))) throw busy;
       return new Lock(new Ownership(client, entry, held).monitor(entry.revision));
@@ -101,7 +120,18 @@ class BusyError extends Error {}
  * client enters again at the end of the queue with a new lease. A lease from the caller cannot be
  * replaced.
  */
-export async function withQueueEntry<T>(
+export function withQueueEntry<T>(
+  client: KeyStore,
+  name: Bytes,
+  options: LockOptions,
+  acquire: (held: QueueLease, signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  return withTimeout(options, (wait) =>
+    enterUntilAcquired(client, name, { ...options, ...wait }, acquire),
+  );
+}
+
+async function enterUntilAcquired<T>(
   client: KeyStore,
   name: Bytes,
   { ttl = ttlDefault, lease: given, signal }: LockOptions,

@@ -13,6 +13,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { explained } from "../callError.ts";
 import { timeoutMsOf } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
+import { realTime } from "../platform.ts";
 import { parsed } from "../results.ts";
 import { UserStream } from "./authStream.ts";
 import type {
@@ -85,9 +86,9 @@ export class UserChannel implements Channel {
   async unary(path: string, message: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const kept = copyBytes(message);
     const { timeoutMs } = options;
-    const endMs = timeoutMs === undefined ? undefined : performance.now() + timeoutMsOf(timeoutMs);
+    const endMs = timeoutMs === undefined ? undefined : realTime.nowMs() + timeoutMsOf(timeoutMs);
     const left = (): CallOptions =>
-      endMs === undefined ? options : { ...options, timeoutMs: endMs - performance.now() };
+      endMs === undefined ? options : { ...options, timeoutMs: endMs - realTime.nowMs() };
     for (let triesLeft = triesMax; ; triesLeft--) {
       if (!this.#isLoggedIn) await within(this.logIn(), left());
       const login = this.#logins;
@@ -145,7 +146,7 @@ export class UserChannel implements Channel {
   }
 
   async #authenticate(): Promise<void> {
-    if (performance.now() - this.#loggedInMs > goodMs) this.#backoff.succeeded();
+    if (realTime.nowMs() - this.#loggedInMs > goodMs) this.#backoff.succeeded();
     const delayMs = this.#backoff.failed();
     if (delayMs > 0) await pause(delayMs, undefined);
     try {
@@ -159,7 +160,7 @@ export class UserChannel implements Channel {
       const isOff = error instanceof EtcdError && error.message === errAuthNotEnabled.message;
       if (!isOff) throw explained(error, { operation: "log in", isWrite: false });
     }
-    this.#loggedInMs = performance.now();
+    this.#loggedInMs = realTime.nowMs();
     this.#logins++;
     this.#isLoggedIn = true;
   }

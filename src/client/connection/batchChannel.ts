@@ -16,7 +16,7 @@ import type { Clock } from "../../base/ports.ts";
 import { CallError, callAborted, clientClosed, deadlineExceeded } from "../callError.ts";
 import { boundOf, timeoutMsOf } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
-import { afterTurn, quietTimer } from "../platform.ts";
+import { afterTurn, quietTimer, realTime } from "../platform.ts";
 import type { BatchPort } from "./batchPort.ts";
 import type { BatchStream } from "./batchStream.ts";
 import type {
@@ -146,7 +146,7 @@ export class BatchChannel implements Channel {
   constructor(options: BatchChannelOptions = {}) {
     this.retryForMs = timeoutMsOf(options.retryForMs ?? 0, "retryForMs");
     if (options.tracer !== undefined) this.tracer = options.tracer;
-    this.#clock = options.clock ?? { nowMs: () => performance.now() };
+    this.#clock = options.clock ?? { nowMs: () => realTime.nowMs() };
     this.#options = options;
     this.#limits = { ...defaultBatchChannelLimits, ...options.limits };
     for (const [name, value] of Object.entries(this.#limits)) {

@@ -1,7 +1,7 @@
 // A client's connections to members. It chooses the one for the next call, follows the leader,
 // notices silence, and says which calls have to leave a connection.
 import type { MemberId } from "../../base/brand.ts";
-import { quietTimer } from "../platform.ts";
+import { quietTimer, realTime } from "../platform.ts";
 import type { MemberConnection } from "./memberConnection.ts";
 
 /** Checks for silence within `silenceMsMax`. */
@@ -87,7 +87,7 @@ export class MemberPool {
     const isLeader = this.#leader !== undefined && connection.member === this.#leader;
     const { failedAtMs } = connection;
     const isHealthy =
-      failedAtMs === undefined || (isLeader && performance.now() - failedAtMs > leaderPenaltyMs);
+      failedAtMs === undefined || (isLeader && realTime.nowMs() - failedAtMs > leaderPenaltyMs);
     const health = isHealthy ? 1 + (isLeader ? 3 : connection.readiness) : 0;
     return 1 + health + (connection.acceptsCalls ? 8 : 0) + (connection.isSilent ? 0 : 16);
   }
@@ -95,7 +95,7 @@ export class MemberPool {
   /** Fails over from a member that is connected but cannot serve. Its pending writes remain. */
   onUnhealthy(connection: MemberConnection): void {
     const wasBest = this.best() === connection;
-    connection.failedAtMs = performance.now();
+    connection.failedAtMs = realTime.nowMs();
     if (!wasBest || this.best() === connection) return;
     connection.endStreams({ all: false });
     this.#hooks.moveReads(connection);

@@ -1,8 +1,9 @@
 // Decides which errors are temporary, and how long to wait before the next attempt.
 
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { callAborted, deadlineExceeded, isClosed } from "../callError.ts";
-import { timer } from "../platform.ts";
+import { CallError, callAborted, deadlineExceeded, isClosed } from "../callError.ts";
+import { timeoutMsOf } from "../numbers.ts";
+import { realTime, timer } from "../platform.ts";
 import type { CallOptions } from "./channel.ts";
 
 export const retryMsMin = 20;
@@ -68,21 +69,21 @@ export async function retryTransient<T>(
 export function pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {
-      clearTimeout(timeout);
+      realTime.stop(timeout);
       signal?.removeEventListener("abort", done);
       resolve();
     };
-    const timeout = setTimeout(done, delayMs);
+    const timeout = realTime.start(done, delayMs);
     signal?.addEventListener("abort", done, { once: true });
     if (signal?.aborted) done();
   });
 }
 
 /** Waits for shared work, which continues for other callers after a timeout or abort. */
-export function within(
-  work: Promise<void>,
+export function within<T>(
+  work: Promise<T>,
   { timeoutMs, signal }: Pick<CallOptions, "timeoutMs" | "signal">,
-): Promise<void> {
+): Promise<T> {
   if (timeoutMs === undefined && signal === undefined) return work;
   return new Promise((resolve, reject) => {
     const onAbort = (): void => reject(callAborted(signal));
@@ -99,3 +100,40 @@ export function within(
     work.then(resolve, reject).finally(done);
   });
 }
+
+export interface WaitOptions {
+  /** Limits the whole wait, including retries. The call then fails with the reason "deadline". */
+  readonly timeoutMs?: number;
+  /** Ends the wait. The call then fails with the reason "aborted". */
+  readonly signal?: AbortSignal;
+}
+
+/** Runs an operation of several steps with a signal that also aborts at the timeout. */
+export async function withTimeout<T>(
+  { timeoutMs, signal }: WaitOptions,
+  run: (wait: Pick<WaitOptions, "signal">) => Promise<T>,
+): Promise<T> {
+  if (timeoutMs === undefined) return await run(signal ? { signal } : {});
+  const ended = new AbortController();
+  const late = timer(() => ended.abort(), timeoutMsOf(timeoutMs));
+  const onAbort = (): void => ended.abort(signal?.reason);
+  signal?.addEventListener("abort", onAbort, { once: true });
+  if (signal?.aborted) onAbort();
+  try {
+    return await run({ signal: ended.signal });
+  } catch (error) {
+    const isAborted = error instanceof CallError && error.reason === "aborted";
+    throw isAborted && ended.signal.aborted && !signal?.aborted
+      ? deadlineExceeded(error.maybeApplied)
+      : error;
+  } finally {
+    late.stop();
+    signal?.removeEventListener("abort", onAbort);
+  }
+}
+
+/** Like `retryTransient`, with one timeout for all attempts. */
+export const retryWithin = <T>(
+  options: WaitOptions,
+  run: (wait: Pick<WaitOptions, "signal">) => Promise<T>,
+): Promise<T> => withTimeout(options, (wait) => retryTransient(() => run(wait), wait.signal));

@@ -1,6 +1,6 @@
 // A WebSocket as a connection to a member. Batches that are posted before it is open are kept.
 import { beatMs } from "../../protocol/batch/callBatch.ts";
-import { quietTimer } from "../platform.ts";
+import { quietTimer, realTime } from "../platform.ts";
 import type { BatchPort } from "./batchPort.ts";
 
 /** The connection counts as lost after this many of the member's heartbeats are missing. */
@@ -46,7 +46,7 @@ export class SocketPort implements BatchPort {
   readonly #socket: RawSocket;
   /** Batches posted before the socket was open. */
   #waiting: Uint8Array[] | undefined = [];
-  #heardMs = performance.now();
+  #heardMs = realTime.nowMs();
   #progress = 0;
   #timer: { stop(): void };
   #closed = false;
@@ -58,7 +58,7 @@ export class SocketPort implements BatchPort {
     this.#socket = dial(url, {
       onOpen: () => this.#onOpen(),
       onBytes: (bytes) => {
-        this.#heardMs = performance.now();
+        this.#heardMs = realTime.nowMs();
         if (!this.#closed) this.onBatch(bytes);
       },
       onClose: (why, code) => {
@@ -111,7 +111,7 @@ export class SocketPort implements BatchPort {
   #onOpen(): void {
     const waiting = this.#waiting ?? [];
     this.#waiting = undefined;
-    this.#heardMs = performance.now();
+    this.#heardMs = realTime.nowMs();
     for (const batch of waiting) this.post(batch);
     this.onOpen();
   }
@@ -119,9 +119,9 @@ export class SocketPort implements BatchPort {
   #onBeat(): void {
     // Parts of an incomplete batch also count as a sign of life.
     const { progress } = this;
-    if (progress !== this.#progress) this.#heardMs = performance.now();
+    if (progress !== this.#progress) this.#heardMs = realTime.nowMs();
     this.#progress = progress;
-    if (performance.now() - this.#heardMs > silentBeatsMax * beatMs) {
+    if (realTime.nowMs() - this.#heardMs > silentBeatsMax * beatMs) {
       this.#why = "the member stopped responding";
       this.close();
     } else this.#timer = quietTimer(() => this.#onBeat(), beatMs);

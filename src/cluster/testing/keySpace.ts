@@ -27,6 +27,10 @@ const keySpaceOptions: OptionsOf<KeySpaceOptions> = { seed: true, cluster: true 
 export interface KeySpace extends AsyncDisposable {
   /** Can access only this key space. */
   readonly client: Client;
+  /** host:port of each member, for another etcd client. */
+  readonly endpoints: readonly string[];
+  /** The prefix that `client` adds to every key. Another client must add it too. */
+  readonly prefix: string;
   /** Deletes all keys and writes the seed again. */
   reset(): Promise<void>;
   /** Deletes all keys and closes the client. May be called twice. */
@@ -100,7 +104,9 @@ async function open({
   const connection = await connectToTestCluster(
     cluster === undefined || !("handle" in cluster) ? cluster : cluster.handle,
   );
-  const client = connection.client.namespace(`test-${randomUUID()}/`);
+  const { log, endpoints } = connection;
+  const prefix = `test-${randomUUID()}/`;
+  const client = connection.client.namespace(prefix);
   const write = async (): Promise<void> => {
     await Promise.all(Object.entries(seed).map(([key, value]) => client.put(key, value)));
   };
@@ -123,5 +129,5 @@ async function open({
     await clear();
     await write();
   };
-  return { log: connection.log, client, reset, close, [Symbol.asyncDispose]: close };
+  return { log, endpoints, prefix, client, reset, close, [Symbol.asyncDispose]: close };
 }

@@ -35,6 +35,26 @@ const faults = {
     await awaitFailover(cluster, leader);
     return () => cluster.faults.heal();
   },
+  /** Every link has 40 to 50 ms of latency in each direction and carries 1 MB/s. */
+  slowNetwork: ({ cluster }: FaultTarget) =>
+    onEachMember(cluster, (i) => {
+      for (let peer = 0; peer < i; peer++)
+        cluster.faults.slowLink(i, peer, { latencyMs: 40, jitterMs: 10, bytesPerSecond: 1e6 });
+    }),
+  /** The links of the current leader are down for two of every four seconds. */
+  leaderFlap: async ({ cluster }: FaultTarget) => {
+    const { name } = await cluster.leader();
+    return onEachMember(cluster, (i) => {
+      if (cluster.member(i).name !== name) cluster.faults.flap(name, i);
+    });
+  },
+  /** Every write to a log takes 100 ms longer. */
+  slowDisk: ({ cluster }: FaultTarget) =>
+    onEachMember(cluster, (i) => cluster.faults.slowDisk(i, 100)),
+  /** No write to a log completes. */
+  hungDisk: ({ cluster }: FaultTarget) => onEachMember(cluster, (i) => cluster.faults.hangDisk(i)),
+  /** All members reject writes. */
+  fullDisk: ({ cluster }: FaultTarget) => onEachMember(cluster, (i) => cluster.faults.fillDisk(i)),
   /** All members crash. Acknowledged writes survive. */
   clusterCrash: async ({ cluster }: FaultTarget) => {
     const { members } = cluster;
@@ -110,6 +130,18 @@ export async function injectFault(
     return healed;
   };
   return { heal, mend: heal, [Symbol.asyncDispose]: heal };
+}
+
+async function onEachMember(
+  cluster: Cluster,
+  inject: (index: number) => void,
+): Promise<() => Promise<void>> {
+  for (const index of cluster.members.keys()) inject(index);
+  await cluster.faults.applied();
+  return () => {
+    cluster.faults.heal();
+    return cluster.faults.applied();
+  };
 }
 
 /** Waits for a new leader. With one or two members, the others cannot elect one. */

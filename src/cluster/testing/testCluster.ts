@@ -97,6 +97,7 @@ const here = new Map<string, TestCluster>();
 const own: { cluster?: Promise<TestCluster> } = {};
 
 export interface TestConnection {
+  readonly endpoints: readonly string[];
   readonly client: Client;
   /** The cluster's log from now on. */
   readonly log: LogPart;
@@ -111,7 +112,7 @@ export async function connectToTestCluster(
   const client =
     near?.client() ??
     connect(endpoints, { ...credentials, ...(ca !== undefined && { tls: { ca } }) });
-  return { client, log: { path: log, from: logEndOf(log) } };
+  return { client, endpoints, log: { path: log, from: logEndOf(log) } };
 }
 
 async function handleOfRun(): Promise<TestClusterHandle> {

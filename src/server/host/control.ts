@@ -20,8 +20,10 @@ import type { Harm, Order } from "../inspect/protocol.ts";
 import type { LogFeed } from "../logging/outputs.ts";
 import type { PeerTlsSettings } from "../tls/peerTls.ts";
 import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
+import type { LinkConditions } from "../transport/slowLink.ts";
 import type { Address } from "./address.ts";
 import type { AuthSettings } from "./authSettings.ts";
+import type { DiskFault } from "./diskFaults.ts";
 import type { StartProgress } from "./startProgress.ts";
 
 export interface MeshAddress extends Address {
@@ -183,6 +185,9 @@ export type ToMember =
   /** Advances the member's clock. It answers with "advanced". */
   | { readonly kind: "advance"; readonly ms: number }
   | { readonly kind: "ordered"; readonly ticket: number; readonly outcome: OrderOutcome }
+  /** Delay all frames to these peers, and to no others. */
+  | { readonly kind: "slowLinks"; readonly peers: ReadonlyMap<bigint, LinkConditions> }
+  | { readonly kind: "diskFault"; readonly fault: DiskFault }
   /** Drop all frames to these peers, and to no others. */
   | { readonly kind: "mute"; readonly peers: readonly bigint[] }
   /**

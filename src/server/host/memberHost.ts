@@ -3,6 +3,7 @@ import { MemberId } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
 import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
+import { DiskFaults } from "./diskFaults.ts";
 import { EventLoop } from "./eventLoop.ts";
 import { HostResources } from "./resources.ts";
 import { Shutdown } from "./shutdown.ts";
@@ -22,6 +23,7 @@ export class MemberHost {
   readonly #shutdown: Shutdown;
   /** Messages that wait until startup has finished. */
   #held: ToMember[] | undefined;
+  #diskFaults: DiskFaults | undefined;
 
   constructor(data: MemberThreadData, { post, exit }: HostThread) {
     const loop = new EventLoop(() => {
@@ -93,6 +95,13 @@ export class MemberHost {
         this.#host.clock.advance(message.ms);
         this.#host.member?.handle({ kind: "timePassed" });
         this.#host.post({ kind: "advanced", isBehind: this.#host.member?.isBehindClock === true });
+        break;
+      case "slowLinks":
+        this.#host.peers.slow(message.peers);
+        break;
+      case "diskFault":
+        this.#diskFaults ??= this.#host.raftLog && new DiskFaults(this.#host.raftLog);
+        this.#diskFaults?.set(message.fault);
         break;
       case "mute":
         this.#host.peers.mute(new Set(message.peers.map(MemberId)));

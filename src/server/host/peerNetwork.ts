@@ -17,6 +17,7 @@ import { MixedLink } from "../transport/mixed.ts";
 import { listenForPeers, type PeerAcceptor, type PeerListener } from "../transport/peerListener.ts";
 import { PortLink } from "../transport/port.ts";
 import { RejectionLog } from "../transport/rejectionLog.ts";
+import type { LinkConditions } from "../transport/slowLink.ts";
 import { refuse, SocketLink } from "../transport/socket.ts";
 import { linkUrl } from "./address.ts";
 import { bindEvery } from "./bindEvery.ts";
@@ -161,6 +162,11 @@ export class PeerNetwork {
   attach(peer: MemberId, port: MessagePort): void {
     this.#attached.add(peer);
     (this.#mixed ?? this.#ports).attach(peer, port);
+  }
+
+  /** Delays frames to these peers in this process, and to no others. */
+  slow(peers: ReadonlyMap<bigint, LinkConditions>): void {
+    this.#ports.slow(peers);
   }
 
   /** Drops frames to these peers in this process, and to no others. */

@@ -150,11 +150,32 @@ export interface Grant {
 export type Order =
   | { readonly kind: "kill" | "restart" | "pause" | "isolate" | "remove"; readonly member: Id }
   | { readonly kind: "cut" | "cutOneWay"; readonly member: Id; readonly peer: Id }
+  | { readonly kind: "hangDisk" | "fillDisk"; readonly member: Id }
+  | { readonly kind: "slowDisk"; readonly member: Id; readonly latencyMs: number }
+  // In the next two, an empty `peer` selects all other members.
+  | { readonly kind: "flap"; readonly member: Id; readonly peer: Id; readonly periodMs: number }
+  | {
+      readonly kind: "slowLink";
+      readonly member: Id;
+      readonly peer: Id;
+      readonly latencyMs: number;
+      readonly jitterMs: number;
+      readonly bytesPerSecond: number;
+    }
   | { readonly kind: "mend" | "add" };
 
 /** The faults in force. */
 export interface Harm {
   readonly down: readonly Id[];
   readonly paused: readonly Id[];
+  /** Lets `quorlet fault` select members without a quorum. */
+  readonly members?: readonly {
+    readonly id: Id;
+    readonly name: string;
+    readonly endpoint: string;
+    readonly isLeader: boolean;
+  }[];
+  /** One line of text per fault. */
+  readonly descriptions?: readonly string[];
   readonly cuts: readonly Link[];
 }

@@ -59,11 +59,31 @@ export class JsonRequest {
       case "restart":
       case "pause":
       case "isolate":
+      case "hangDisk":
+      case "fillDisk":
       case "remove":
         return { kind, member: this.latin1("member") };
       case "cut":
       case "cutOneWay":
         return { kind, member: this.latin1("member"), peer: this.latin1("peer") };
+      case "slowDisk":
+        return { kind, member: this.latin1("member"), latencyMs: this.natural("latencyMs") };
+      case "flap":
+        return {
+          kind,
+          member: this.latin1("member"),
+          peer: this.latin1("peer"),
+          periodMs: this.natural("periodMs"),
+        };
+      case "slowLink":
+        return {
+          kind,
+          member: this.latin1("member"),
+          peer: this.latin1("peer"),
+          latencyMs: this.natural("latencyMs"),
+          jitterMs: this.natural("jitterMs"),
+          bytesPerSecond: this.natural("bytesPerSecond"),
+        };
       case "mend":
       case "add":
         return { kind };

@@ -9,6 +9,7 @@ import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import type { LinkCounters, PeerLink, PeerRoute } from "../../member/peer/link.ts";
 import { postBytes } from "../../protocol/batch/postBytes.ts";
+import { type LinkConditions, SlowLink } from "./slowLink.ts";
 
 export interface PortLinkLimits {
   /**
@@ -35,6 +36,7 @@ export class PortLink implements PeerLink {
   readonly #ports = new Map<MemberId, PeerPort>();
   /** Peers to which frames are dropped: an injected fault. */
   #muted: ReadonlySet<MemberId> = new Set();
+  #slowed: ReadonlyMap<bigint, LinkConditions> = new Map();
   #attachedCount = 0;
   #droppedFrames = 0;
   #badFrames = 0;
@@ -52,6 +54,7 @@ export class PortLink implements PeerLink {
     this.detach(peer);
     const peerPort = new PeerPort(port, { number: ++this.#attachedCount, limits: this.#limits });
     this.#ports.set(peer, peerPort);
+    peerPort.slow(this.#slowed.get(peer));
     port.on("message", (message: unknown) => this.#onMessage(peer, peerPort, message));
     port.on("messageerror", () => {
       this.#badFrames++;
@@ -74,6 +77,12 @@ export class PortLink implements PeerLink {
   /** Drops frames to these peers, and to no others, from now on. */
   mute(peers: ReadonlySet<MemberId>): void {
     this.#muted = peers;
+  }
+
+  /** Delays frames to these peers, and to no others, from now on. */
+  slow(peers: ReadonlyMap<bigint, LinkConditions>): void {
+    this.#slowed = peers;
+    for (const [peer, port] of this.#ports) port.slow(peers.get(peer));
   }
 
   send(to: MemberId, frame: Uint8Array): void {
@@ -121,6 +130,7 @@ class PeerPort {
   readonly #port: MessagePort;
   readonly #limits: PortLinkLimits;
   readonly #acknowledgeEveryBytes: number;
+  #slow: SlowLink | undefined;
   #sentBytes = 0;
   #acknowledgedBytes = 0;
   #consumedBytes = 0;
@@ -155,8 +165,20 @@ class PeerPort {
   ): boolean {
     if (this.#sentBytes - this.#acknowledgedBytes > backlogBytesMax) return false;
     this.#sentBytes += costBytes(frame);
-    postBytes(this.#port, owned(frame));
+    if (this.#slow === undefined) postBytes(this.#port, owned(frame));
+    else this.#postLater(this.#slow, copyBytes(frame));
     return true;
+  }
+
+  /** Delayed frames count towards the backlog, which limits their memory. */
+  #postLater(link: SlowLink, frame: Uint8Array): void {
+    link.send(frame.length, () => postBytes(this.#port, frame));
+  }
+
+  slow(conditions: LinkConditions | undefined): void {
+    if (JSON.stringify(conditions) === JSON.stringify(this.#slow?.conditions)) return;
+    this.#slow?.flush();
+    this.#slow = conditions && new SlowLink(conditions);
   }
 
   onAcknowledged(totalBytes: number): void {
@@ -173,5 +195,6 @@ class PeerPort {
 
   close(): void {
     this.#port.close();
+    this.slow(undefined);
   }
 }

@@ -80,7 +80,10 @@ test("a registry that was not prepared says so, and a signal ends the waiting", 
     signal: leaving.signal,
     onWaiting: () => leaving.abort(),
   });
-  await assert.rejects(waiting, { name: "EtcdError", message: "etcdserver: request canceled" });
+  await assert.rejects(waiting, {
+    name: "EtcdError",
+    message: "request canceled by the caller's signal",
+  });
 });
 
 /** Starts three members that know nothing but the registry; each must see a put of the first one. */

@@ -1,0 +1,47 @@
+// biome-ignore-all lint/performance/noBarrelFile: this is an entry point of the package.
+// The package's exports for programs that only connect: no server and no native code.
+export { EtcdError, StatusCode } from "./base/errors.ts";
+export { CallError, type FailureReason } from "./client/callError.ts";
+export { Client } from "./client/client.ts";
+export type { ClusterMember, MemberListResult, StatusResult } from "./client/clusterResponses.ts";
+export { type Codec, json, type StandardSchema } from "./client/codec.ts";
+export type { Election, Leadership } from "./client/concurrency/election.ts";
+export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
+export type { Lock, LockOptions, LockOptions as HoldOptions } from "./client/concurrency/lock.ts";
+export { type ConnectOptions, connect } from "./client/connect.ts";
+export type {
+  CallOptions,
+  ClientOptions,
+  ConnectionEvent,
+  Credentials,
+} from "./client/connection/channel.ts";
+export type { WaitOptions } from "./client/connection/retry.ts";
+export type { TlsOptions } from "./client/connection/tlsOptions.ts";
+export type { FollowBatch, FollowOptions, PageOptions } from "./client/follow.ts";
+export type { HistoryOptions } from "./client/history.ts";
+export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
+export type { ObservedCall, Span, Tracer } from "./client/observe.ts";
+export type {
+  Bytes,
+  DeleteOptions,
+  KeyRange,
+  PutOptions,
+  RangeOptions,
+  WriteOptions,
+} from "./client/requests.ts";
+export {
+  type DeleteResult,
+  type Header,
+  KeyValue,
+  Pair,
+  type PutResult,
+  type RangeResult,
+  type TxnOpResult,
+  type TxnResult,
+} from "./client/results.ts";
+export type { RevertChange, RevertOptions, RevertResult } from "./client/revert.ts";
+export type { ScanOptions } from "./client/scan.ts";
+export { type Comparison, compare, op, type Txn } from "./client/txn.ts";
+export type { Watch, WatchOptions } from "./client/watch.ts";
+export { CompactedError, type WatchBatch, type WatchEvent } from "./client/watchEvent.ts";
+export type { Compare as Condition, RequestOp as Operation } from "./protocol/proto/kv.ts";
