@@ -21,7 +21,6 @@ const serverWords: ReadonlySet<string> = new Set([
   "token",
   "credentials",
 ]);
-const memberCommands: ReadonlySet<string> = new Set(["add", "list", "promote", "remove", "update"]);
 /**
  * Client flags that may precede a command. `--discovery-srv` is not included, since servers have it as
  * well.
@@ -39,7 +38,11 @@ export function clientLine(argv: readonly string[]): ClientLine | undefined {
   if (first === undefined) return undefined;
   if (first === "ctl") return { tool: "etcdctl", args: args.slice(1) };
   if (first === "utl") return { tool: "etcdutl", args: args.slice(1) };
-  if (first === "member" && !memberCommands.has(second ?? "")) return undefined;
+  const hasSecondWord = second !== undefined && !second.startsWith("-");
+  if (first === "member" && !hasSecondWord) return undefined;
+  if (first === "help" && hasSecondWord && !serverWords.has(second)) {
+    return { tool: "quorlet", args: [...args.slice(1), "--help"] };
+  }
   const isForServer = first.startsWith("-") ? !clientFlag.test(first) : serverWords.has(first);
   return isForServer ? undefined : { tool: "quorlet", args };
 }

@@ -6,14 +6,17 @@ import type { CommandTable } from "./command.ts";
 import { del, get, put } from "./commands/kv.ts";
 
 const auth = () => import("./commands/auth.ts");
+const browse = () => import("./commands/browse.ts");
 const check = () => import("./commands/check.ts");
 const downgrade = () => import("./commands/downgrade.ts");
 const endpoint = () => import("./commands/endpoint.ts");
+const fault = () => import("./commands/fault.ts");
 const lease = () => import("./commands/lease.ts");
 const maintenance = () => import("./commands/maintenance.ts");
 const member = () => import("./commands/member.ts");
 const role = () => import("./commands/role.ts");
 const snapshot = () => import("./commands/snapshot.ts");
+const transfer = () => import("./commands/transfer.ts");
 const user = () => import("./commands/user.ts");
 
 export const commands: CommandTable = {
@@ -128,12 +131,97 @@ export const commands: CommandTable = {
     example: "endpoint status --cluster -w table",
     load: async () => (await endpoint()).status,
   },
+  export: {
+    usage: "",
+    summary: "Write keys to standard output as JSON Lines",
+    example: "export --prefix web/ > keys.jsonl",
+    load: async () => (await transfer()).exportKeys,
+  },
+  "fault flap": {
+    usage: "<member> [peer]",
+    summary: "Repeatedly disconnect and reconnect a member",
+    example: "fault flap m1 --period 4s",
+    load: async () => (await fault()).flap,
+  },
+  "fault fill-disk": {
+    usage: "<member>",
+    summary: "Simulate a full disk",
+    example: "fault fill-disk m1",
+    load: async () => (await fault()).fillDisk,
+  },
+  "fault hang-disk": {
+    usage: "<member>",
+    summary: "Simulate a disk that stops responding",
+    example: "fault hang-disk m1",
+    load: async () => (await fault()).hangDisk,
+  },
+  "fault heal": {
+    usage: "",
+    summary: "End all faults; killed members stay down",
+    example: "fault heal",
+    load: async () => (await fault()).heal,
+  },
+  "fault kill": {
+    usage: "<member>",
+    summary: "Crash a member",
+    example: "fault kill leader",
+    load: async () => (await fault()).kill,
+  },
+  "fault list": {
+    usage: "",
+    summary: "List the active faults",
+    example: "fault list",
+    load: async () => (await fault()).list,
+  },
+  "fault partition": {
+    usage: "<member> [peer]",
+    summary: "Disconnect a member from one peer or from all",
+    example: "fault partition m1 m2 --one-way",
+    load: async () => (await fault()).partition,
+  },
+  "fault pause": {
+    usage: "<member>",
+    summary: "Suspend a member for five seconds",
+    example: "fault pause leader",
+    load: async () => (await fault()).pause,
+  },
+  "fault restart": {
+    usage: "<member>",
+    summary: "Restart a killed member",
+    example: "fault restart m1",
+    load: async () => (await fault()).restart,
+  },
+  "fault slow-disk": {
+    usage: "<member>",
+    summary: "Simulate a slow disk",
+    example: "fault slow-disk m1 --latency 50ms",
+    load: async () => (await fault()).slowDisk,
+  },
+  "fault slow-link": {
+    usage: "<member> [peer]",
+    summary: "Add latency, jitter or a bandwidth limit",
+    example: "fault slow-link m1 --latency 40ms --jitter 10ms",
+    load: async () => (await fault()).slowLink,
+  },
   get: {
     usage: "<key> [range_end]",
     summary: "Read a key or a range of keys",
     example: "get --prefix web/ --limit=10",
     binaryFrom: 0,
     load: async () => get,
+  },
+  history: {
+    usage: "<key>",
+    summary: "Show the changes of a key since the last compaction",
+    example: "history web/1",
+    binaryFrom: 0,
+    load: async () => (await browse()).history,
+  },
+  import: {
+    usage: "<file>",
+    summary: "Write the keys of a JSON Lines, JSON or YAML file",
+    example: "import keys.jsonl --dry-run",
+    load: async () => (await transfer()).importKeys,
   },
   "lease grant": {
     usage: "<ttl>",
@@ -171,6 +259,13 @@ export const commands: CommandTable = {
     example: "lock backup -- ./backup.sh --all",
     binaryFrom: 0,
     load: async () => (await import("./commands/lock.ts")).lock,
+  },
+  ls: {
+    usage: "[prefix]",
+    summary: "List one level of keys, like a directory",
+    example: "ls web/",
+    binaryFrom: 0,
+    load: async () => (await browse()).ls,
   },
   "make-mirror": {
     usage: "<destination>",

@@ -5,7 +5,11 @@ export interface CommandIo {
   readonly input: AsyncIterable<Uint8Array>;
   /** Whether the output goes to a terminal, which supports colours and progress lines. */
   readonly isTerminal: boolean;
+  /** The width of the terminal, if known. */
+  readonly columns?: number | undefined;
   write(output: string | Uint8Array): void;
+  /** Resolves when the reader of the output has caught up. */
+  drained?(): Promise<void>;
   /** Writes errors and warnings. */
   writeError(text: string): void;
   /** @returns the next line of the input with its line break; undefined at the end. */

@@ -1,6 +1,6 @@
 // Runs a program for the user. Its output goes to the output of this command.
 
-import { spawn } from "node:child_process";
+import spawn from "cross-spawn";
 import { bytesOf, isUtf8 } from "./byteStrings.ts";
 import { Failure } from "./failure.ts";
 import { quoted } from "./goText.ts";

@@ -38,7 +38,11 @@ export function processIo(stdout: StandardOutput): CommandIo {
     get isTerminal() {
       return stdout.isTerminal;
     },
+    get columns() {
+      return process.stdout.columns;
+    },
     write: (output) => stdout.write(output),
+    drained: () => new Promise((resolve) => stdout.flush(resolve)),
     writeError: (text) => void process.stderr.write(`${text}\n`),
     readLine: async () => await (await reader()).next(),
     askSecret: async (prompt) => {

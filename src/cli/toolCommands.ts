@@ -14,6 +14,7 @@ export const groups: Readonly<Record<string, string>> = {
   check: "Check a cluster under load",
   downgrade: "Manage a cluster downgrade",
   endpoint: "Inspect individual endpoints",
+  fault: "Inject faults into a cluster started with quorlet dev --ui write",
   lease: "Manage leases",
   member: "Manage cluster membership",
   role: "Manage roles and permissions",

@@ -32,6 +32,7 @@ test("a verb, or a flag that only clients have, is for a cluster", () => {
   for (const line of [
     "put a b",
     "member list",
+    "member lst",
     "member add m4 --peer-urls=http://h:1",
     "--endpoints=h:1 get a",
     "--endpoints h:1 get a",
@@ -55,6 +56,7 @@ test("only a line whose verb is surely put, get or del runs the short script", (
 });
 
 test("ctl, utl and the names of links are etcd's tools", () => {
+  assert.equal(typed("help put"), "quorlet put --help");
   assert.equal(typed("ctl dev"), "etcdctl dev");
   assert.equal(typed("utl snapshot status f"), "etcdutl snapshot status f");
   assert.equal(typed("get a", "/usr/local/bin/etcdctl"), "etcdctl get a");

@@ -30,6 +30,7 @@ import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
 import { leaseIdOf } from "../leaseId.ts";
 import { deletedReport, type KeyValueStyle, putReport, rangeReport } from "../output/keyValues.ts";
+import { withTtlLease } from "../ttlLease.ts";
 
 export const getFlags = {
   consistency: {
@@ -107,10 +108,18 @@ async function readRange(
   return await cluster.call("/etcdserverpb.KV/Range", message);
 }
 
-export const put = command(putFlags, async ({ flags, words, io, ...call }) => {
+const putCommandFlags = {
+  ...putFlags,
+  ttl: { kind: "text", help: "delete the key after this many seconds, or a duration such as 5m" },
+} as const satisfies FlagTable;
+
+export const put = command(putCommandFlags, async ({ flags, words, io, ...call }) => {
   const request = await putRequest(flags, words, io.input);
   const cluster = await call.cluster();
-  const message = encodePutRequest(new Writer(), request);
+  const leased = call.line.said.has("ttl")
+    ? await withTtlLease(cluster, request, flags.ttl)
+    : request;
+  const message = encodePutRequest(new Writer(), leased);
   const bytes = await cluster.call("/etcdserverpb.KV/Put", message);
   await call.print({
     ...putReport(parsed(decodePutResponse(bytes)), call.globals()),

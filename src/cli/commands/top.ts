@@ -6,7 +6,7 @@ import { callMethod } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { command } from "../command.ts";
 import { endpointsOf } from "../eachEndpoint.ts";
-import { badArguments } from "../failure.ts";
+import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { hexId } from "../goText.ts";
 import { HotPrefixes } from "../top/hotPrefixes.ts";
@@ -49,7 +49,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
   let view: View | undefined;
   const draw = (): void => {
     if (view === undefined) return;
-    const lines = screenLines(view, sortBy);
+    const lines = screenLines(view, sortBy, io.columns || undefined);
     if (!io.isTerminal) io.write(`${lines.join("\n")}\n\n`);
     else {
       const keys = `s sort${sortBy && ` (${sortBy})`}   p prefixes   q quit`;
@@ -80,6 +80,9 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
     if (io.isTerminal) io.write(leave);
     stopKeys?.();
     hot?.close();
+  }
+  if (view?.rows.every(({ status }) => status === undefined)) {
+    throw new Failure(`no member is reachable at ${cluster.endpoints.join(", ")}`);
   }
 });
 

@@ -21,12 +21,17 @@ export class StandardOutput {
   /** Calls `done` when a pipe has accepted everything. */
   flush(done: () => void): void {
     if (this.#stream === undefined) done();
-    else this.#stream.write("", done);
+    // After a failure, the error listener sets the exit code.
+    else this.#stream.write("", () => setImmediate(done));
   }
 
   #opened(): NodeJS.WriteStream {
     // Exit if the reader of the output has exited, as `head` does.
-    this.#stream ??= process.stdout.on("error", () => process.exit(0));
+    this.#stream ??= process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code === "EPIPE") process.exit(0);
+      process.stderr.write(`Error: cannot write the output: ${error.message}\n`);
+      process.exit(1);
+    });
     return this.#stream;
   }
 }

@@ -49,6 +49,7 @@ export function asksVersion(args: readonly string[]): boolean {
 /** Whether the line asks for the help of the server or of `dev`. */
 export function asksHelp(args: readonly string[]): boolean {
   const [first = ""] = args;
-  const isAsked = args.some((arg) => /^--?(h|help)$/.test(arg));
+  const own = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
+  const isAsked = own.some((arg) => /^--?(h|help)$/.test(arg));
   return first === "help" || (isAsked && /^(-|serve$|member$|dev$)/.test(first));
 }

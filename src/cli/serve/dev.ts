@@ -1,4 +1,6 @@
 // Converts the flags of `quorlet dev` to the options of a cluster.
+
+import { parseDuration } from "../../base/duration.ts";
 import { isLoopback } from "../../base/loopback.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import { parseLine } from "../flags/serverSyntax.ts";
@@ -7,18 +9,33 @@ import { devFlags } from "./flags.ts";
 import { readLine, Settings } from "./settings.ts";
 import { corsOf, sharedOptions } from "./sharedOptions.ts";
 
+/** What to do with the cluster once it has started. */
+export interface DevScenario {
+  /** The words after `--`. */
+  readonly command: readonly string[];
+  readonly seedFile: string | undefined;
+  readonly rttMs: number;
+  readonly chaosSeed: number | undefined;
+}
+
 export interface DevConfig extends ClusterOptions {
+  readonly scenario: DevScenario;
   readonly warnings: readonly string[];
 }
 
 /** @throws {ConfigError} */
 export function devConfig(args: readonly string[]): DevConfig {
-  const line = parseLine(args, devFlags);
+  const end = args.includes("--") ? args.indexOf("--") : args.length;
+  const command = args.slice(end + 1);
+  const line = parseLine(args.slice(0, end), devFlags);
   // An unset variable in a script must not select the data in the default directory.
-  if (line.get("data-dir") === "") throw new ConfigError("--data-dir must not be empty");
+  const empty = ["data-dir", "seed", "chaos"].find((name) => line.get(name) === "");
+  if (empty) throw new ConfigError(`--${empty} must not be empty`);
   const settings = new Settings(devFlags);
   readLine(settings, line);
-  const inMemory = settings.bool("memory");
+  const isTemporary = command.length > 0;
+  const hasStorageFlag = ["memory", "data-dir", "wal-dir"].some((name) => settings.isSet(name));
+  const inMemory = hasStorageFlag ? settings.bool("memory") : isTemporary;
   const conflict = ["data-dir", "wal-dir"].find((name) => inMemory && settings.isSet(name));
   if (conflict) throw new ConfigError(`--memory cannot be used with --${conflict}`);
   const [members, host] = [settings.integer("members"), settings.text("host")];
@@ -31,19 +48,39 @@ export function devConfig(args: readonly string[]): DevConfig {
     ...((settings.isSet("members") || settings.isSet("client-ports")) && { members }),
     ...(!inMemory && { dataDir: settings.text("data-dir") }),
     host,
-    clientPorts: clientPorts(settings, members),
+    clientPorts: clientPorts(settings, members, isTemporary ? [] : defaultPorts),
+    scenario: scenarioOf(settings, command),
     ui: settings.isSet("ui") ? settings.choice("ui") : defaultUi,
     logFormat: "text",
     warnings: settings.warnings,
   };
 }
 
+/** Half of the election timeout. */
+const rttMsMax = 500;
+
+function scenarioOf(settings: Settings, command: readonly string[]): DevScenario {
+  const rttMs = parseDuration(settings.text("rtt")) ?? -1;
+  if (rttMs < 0 || rttMs > rttMsMax)
+    throw settings.invalid("rtt", `a duration from 0ms to ${rttMsMax}ms`);
+  return {
+    command,
+    rttMs,
+    seedFile: settings.text("seed") || undefined,
+    chaosSeed: settings.isSet("chaos") ? settings.integer("chaos") : undefined,
+  };
+}
+
 /** As in etcd's local cluster. Further members get any free port. */
 const defaultPorts = [2379, 22379, 32379, 42379, 52379, 62379];
 
-function clientPorts(settings: Settings, members: number): readonly number[] {
+function clientPorts(
+  settings: Settings,
+  members: number,
+  defaults: readonly number[],
+): readonly number[] {
   const flag = "client-ports";
-  if (!settings.isSet(flag)) return Array.from({ length: members }, (_, i) => defaultPorts[i] ?? 0);
+  if (!settings.isSet(flag)) return Array.from({ length: members }, (_, i) => defaults[i] ?? 0);
   const text = settings.text(flag);
   const ports = text.split(",").map(Number);
   const isValid = (port: number, i: number): boolean =>

@@ -40,7 +40,7 @@ ${sections.join("\n")}`;
 }
 
 export const devHelpText = (): string =>
-  `${serverCommands.dev}.\n\nUsage: quorlet dev [flags]\n\n${flagSection("Flags", devFlags)}`;
+  `${serverCommands.dev}.\n\nUsage: quorlet dev [flags] [-- COMMAND]\n\nWith a command, the cluster runs in memory on free ports until the command\nexits. The command finds it through ETCDCTL_ENDPOINTS.\n\n${flagSection("Flags", devFlags)}`;
 
 /** The command that the user must type: npm does not add it to the shell's path. */
 export const ownName = (environment: NodeJS.ProcessEnv): string =>

@@ -9,7 +9,7 @@ import { etcdVersion } from "../../base/etcdVersion.ts";
 import { silentLog } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
 import { tuneThreads } from "../../base/system.ts";
-import { Cluster } from "../../cluster/cluster.ts";
+import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { isWhole } from "../../cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
@@ -35,20 +35,30 @@ import {
 } from "./command.ts";
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
+import { startDevCluster } from "./devCluster.ts";
 import { devHelpText, firstSteps, helpText, ownName } from "./help.ts";
 import { printError, say, table } from "./print.ts";
 import { type ServeConfig, serveConfig } from "./serve.ts";
 import type { ServerUrl } from "./urls.ts";
 
-async function runDev({ warnings, ...config }: DevConfig): Promise<void> {
+async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<void> {
   for (const warning of warnings) printError(warning);
+  if (scenario.command.length > 0) {
+    const { runWithCluster } = await import("./devCommand.ts");
+    process.exitCode = await runWithCluster(config, scenario, printError);
+    return;
+  }
   const { manager, shutdown } = asServer();
-  const starting = Cluster.start({
-    ...config,
-    onMember: report,
-    onWaiting: (awaited) => manager?.starting(awaited),
-    signal: shutdown.signal,
-  });
+  const starting = startDevCluster(
+    {
+      ...config,
+      onMember: report,
+      onWaiting: (awaited) => manager?.starting(awaited),
+      signal: shutdown.signal,
+    },
+    scenario,
+    say,
+  );
   shutdown.closes(async () => {
     const cluster = await starting.catch(() => undefined);
     await cluster?.drain();
@@ -309,6 +319,8 @@ function printVersions(): void {
 
 /** @param args arguments after the name of the command. */
 export async function runServer(args: readonly string[]): Promise<void> {
+  if (args[0] === "help" && /^[a-z]/.test(args[1] ?? ""))
+    return runServer([...args.slice(1), "--help"]);
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
   tuneThreads();

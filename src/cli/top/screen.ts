@@ -92,7 +92,11 @@ export const sortNames: readonly string[] = [
   ...columns.flatMap(({ title, order }) => (order ? [title.toLowerCase()] : [])),
 ];
 
-export function screenLines({ rows, alarms, prefixes }: View, sortBy: string): readonly string[] {
+export function screenLines(
+  { rows, alarms, prefixes }: View,
+  sortBy: string,
+  width = Number.POSITIVE_INFINITY,
+): readonly string[] {
   const order = columns.find(({ title }) => title.toLowerCase() === sortBy)?.order;
   const reachable = rows.filter((row) => row.status !== undefined);
   if (order !== undefined) reachable.sort((a, b) => order(a) - order(b));
@@ -102,12 +106,38 @@ export function screenLines({ rows, alarms, prefixes }: View, sortBy: string): r
     status.errors.map((error) => `${endpoint}: ${error}`),
   );
   return [
-    ...tableLines(columns, reachable),
+    ...fittedTable(columns, reachable, width),
     ...silent.map(({ endpoint, reason }) => `${endpoint}  unreachable: ${reason}`),
-    ...(own.length > 0 ? ["", ...tableLines(ownColumns, own)] : []),
+    ...(own.length > 0 ? ["", ...fittedTable(ownColumns, own, width)] : []),
     ...(alarms.length + errors.length > 0 ? ["", ...alarms, ...errors] : []),
     ...(prefixes ? ["", "WRITES/S  PREFIX", ...prefixes.map(prefixLine)] : []),
   ];
+}
+
+/** Columns that a narrow terminal omits, least important first. */
+const optionalTitles = [
+  "VERSION",
+  "ID",
+  "USED",
+  "INDEX",
+  "TERM",
+  "UNFLUSHED",
+  "BATCH",
+  "LOOP",
+  "SLOW WATCHERS",
+];
+
+function fittedTable(
+  all: readonly Column[],
+  rows: readonly ReachableRow[],
+  width: number,
+): readonly string[] {
+  let shown = all;
+  for (const optional of optionalTitles) {
+    if (tableLines(shown, rows).every(({ length }) => length <= width)) break;
+    shown = shown.filter(({ title }) => title !== optional);
+  }
+  return tableLines(shown, rows).map((line) => line.slice(0, width));
 }
 
 function tableLines(shown: readonly Column[], rows: readonly ReachableRow[]): readonly string[] {

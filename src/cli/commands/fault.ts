@@ -1,0 +1,177 @@
+// The fault commands. They use the dashboard's connection, so its access rules apply.
+import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { CallError } from "../../client/callError.ts";
+import { asUser } from "../../client/connection/authChannel.ts";
+import { dialNode } from "../../client/connection/nodeSocket.ts";
+import { SocketChannel } from "../../client/connection/socketChannel.ts";
+import { type Harm, inspectPath, type Order } from "../../server/inspect/protocol.ts";
+import { settingsOf } from "../clusterSettings.ts";
+import { type Call, type Command, command } from "../command.ts";
+import { parseEndpoint } from "../endpoints.ts";
+import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
+
+const memberOf = (words: readonly string[]): string =>
+  onlyArgument(words, 'expected one member: a name, an ID or "leader"');
+
+function linkOf([member, peer, ...more]: readonly string[]): { member: string; peer: string } {
+  if (member === undefined || peer === "" || more.length > 0)
+    throw badArguments("expected a member and an optional peer");
+  return { member, peer: peer ?? "" };
+}
+
+const onMember = (kind: "kill" | "restart" | "pause" | "hangDisk" | "fillDisk"): Command =>
+  command({}, (call) => send(call, { kind, member: memberOf(call.words) }));
+
+export const kill = onMember("kill");
+export const restart = onMember("restart");
+export const pause = onMember("pause");
+export const hangDisk = onMember("hangDisk");
+export const fillDisk = onMember("fillDisk");
+export const list = command({}, (call) => send(call, undefined));
+
+export const heal = command({}, (call) => {
+  if (call.words.length > 0)
+    throw badArguments("fault heal takes no arguments; it ends all faults");
+  return send(call, { kind: "mend" });
+});
+
+const partitionFlags = {
+  "one-way": { kind: "bool", help: "drop only the messages from the member to the peer" },
+} as const satisfies FlagTable;
+
+export const partition = command(partitionFlags, ({ flags, ...call }) => {
+  const link = linkOf(call.words);
+  if (link.peer !== "")
+    return send(call, { kind: flags["one-way"] ? "cutOneWay" : "cut", ...link });
+  if (flags["one-way"]) throw badArguments("--one-way requires a peer");
+  return send(call, { kind: "isolate", member: link.member });
+});
+
+const flapFlags = {
+  period: {
+    kind: "duration",
+    fallback: "4s",
+    help: "duration of one cycle; the link is down for half of it",
+  },
+} as const satisfies FlagTable;
+
+export const flap = command(flapFlags, ({ flags, ...call }) =>
+  send(call, { kind: "flap", ...linkOf(call.words), periodMs: Math.ceil(flags.period) }),
+);
+
+const slowDiskFlags = {
+  latency: { kind: "duration", fallback: "100ms", help: "delay of each write to the log" },
+} as const satisfies FlagTable;
+
+export const slowDisk = command(slowDiskFlags, ({ flags, ...call }) =>
+  send(call, {
+    kind: "slowDisk",
+    member: memberOf(call.words),
+    latencyMs: Math.ceil(flags.latency),
+  }),
+);
+
+const slowLinkFlags = {
+  bandwidth: { kind: "integer", help: "bytes per second in each direction (0: no limit)" },
+  jitter: { kind: "duration", fallback: "0s", help: "maximum additional random delay" },
+  latency: { kind: "duration", fallback: "0s", help: "delay in each direction" },
+} as const satisfies FlagTable;
+
+export const slowLink = command(slowLinkFlags, ({ flags, ...call }) => {
+  if (!Object.keys(slowLinkFlags).some((name) => call.line.said.has(name)))
+    throw badArguments("fault slow-link requires --latency, --jitter or --bandwidth");
+  return send(call, {
+    kind: "slowLink",
+    ...linkOf(call.words),
+    latencyMs: Math.ceil(flags.latency),
+    jitterMs: Math.ceil(flags.jitter),
+    bytesPerSecond: flags.bandwidth,
+  });
+});
+
+/** Sends the action, if there is one, and prints the active faults. */
+async function send(call: Omit<Call, "flags">, order: Order | undefined): Promise<void> {
+  const { endpoints, isSecure, tls, credentials, commandTimeoutMs } = await settingsOf(
+    call.globals(),
+    call,
+  );
+  const urlsOf = (addresses: readonly string[]): string[] =>
+    addresses.map((text) => {
+      const endpoint = parseEndpoint(text, isSecure);
+      if (endpoint === undefined || endpoint.socketPath)
+        throw badArguments(`an endpoint must be host:port or an HTTP URL, got "${text}"`);
+      return `${endpoint.origin.replace(/^http/, "ws")}/ui/ws`;
+    });
+  async function request(addresses: readonly string[], body?: Order): Promise<Harm> {
+    const channel = asUser(
+      new SocketChannel(urlsOf(addresses), dialNode(tls), {}),
+      credentials ?? {},
+    );
+    try {
+      const message = utf8Bytes(JSON.stringify(body ?? {}));
+      return JSON.parse(
+        utf8Text(
+          await channel.unary(inspectPath(body ? "Order" : "Harm"), message, {
+            timeoutMs: commandTimeoutMs,
+          }),
+        ),
+      );
+    } catch (cause) {
+      if (!(cause instanceof CallError) || cause.reason !== "unavailable") throw cause;
+      throw new Failure(
+        `${cause.message}\nFaults require a running member of 'quorlet dev --ui write' in --endpoints.`,
+        ExitCode.badConnection,
+        { cause },
+      );
+    } finally {
+      channel.close();
+    }
+  }
+  const isDefault = !call.line.said.has("endpoints") && !call.io.environment.ETCDCTL_ENDPOINTS;
+  const known = isDefault ? [...endpoints, ...otherDevEndpoints] : endpoints;
+  let active = await request(known);
+  if (order !== undefined) {
+    const resolved = withIds(order, active);
+    active = await request(
+      endpointsFor(resolved, active, urlsOf(known)[0] ?? "") ?? known,
+      resolved,
+    );
+  }
+  const { descriptions = [] } = active;
+  call.io.write(`${descriptions.join("\n") || "No active faults."}\n`);
+}
+
+/** The member at the default endpoint may be the one that was killed. */
+const otherDevEndpoints = ["127.0.0.1:22379", "127.0.0.1:32379"];
+
+function withIds(order: Order, { members = [] }: Harm): Order {
+  function idOf(text: string): string {
+    const [found, other] = members.filter(({ id, name, isLeader }) =>
+      text === "leader" ? isLeader : text === id || text === name,
+    );
+    if (found !== undefined && other === undefined) return found.id;
+    const problem =
+      text === "leader" ? "there is no single leader" : `unknown member ${JSON.stringify(text)}`;
+    throw badArguments(`${problem}; expected one of ${members.map(({ name }) => name).join(", ")}`);
+  }
+  if (!("member" in order)) return order;
+  return {
+    ...order,
+    member: idOf(order.member),
+    ...("peer" in order && order.peer !== "" && { peer: idOf(order.peer) }),
+  };
+}
+
+/** A killed or paused member cannot respond, so those actions go to the others on the same host. */
+function endpointsFor(
+  order: Order,
+  { members = [], down, paused }: Harm,
+  url: string,
+): readonly string[] | undefined {
+  if (order.kind !== "kill" && order.kind !== "pause") return undefined;
+  const { protocol, hostname } = new URL(url.replace(/^ws/, "http"));
+  const others = members.filter(({ id }) => ![order.member, ...down, ...paused].includes(id));
+  if (others.length === 0) throw new Failure(`fault ${order.kind} requires another running member`);
+  return others.map(({ endpoint }) => `${protocol}//${hostname}:${endpoint.split(":").at(-1)}`);
+}

@@ -1,0 +1,54 @@
+// The commands export and import.
+import { rangeOf } from "../../client/requests.ts";
+import { exportLines } from "../../client/transfer.ts";
+import { bytesOf } from "../byteStrings.ts";
+import { callMethod } from "../callMethod.ts";
+import { command } from "../command.ts";
+import { badArguments, onlyArgument } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
+import { importKeyFile, readKeyFile } from "../import/keyFile.ts";
+
+const outputCharactersMax = 1 << 16;
+
+const exportFlags = {
+  prefix: { kind: "text", help: "export only the keys that start with this prefix" },
+} as const satisfies FlagTable;
+
+export const exportKeys = command(exportFlags, async ({ flags, words, io, ...call }) => {
+  if (words.length > 0)
+    throw badArguments("export takes no arguments; use export --prefix PREFIX > FILE");
+  const prefix = bytesOf(flags.prefix);
+  // A scan would wait indefinitely for an unavailable cluster.
+  const { key, rangeEnd } = rangeOf({ prefix });
+  await callMethod(await call.cluster(), "/etcdserverpb.KV/Range", {
+    key,
+    range_end: rangeEnd,
+    count_only: true,
+  });
+  let output = "";
+  for await (const line of exportLines(await call.client(), prefix)) {
+    output += line;
+    if (output.length < outputCharactersMax) continue;
+    io.write(output);
+    output = "";
+    await io.drained?.();
+  }
+  io.write(output);
+});
+
+const importFlags = {
+  "dry-run": { kind: "bool", help: "validate the file and count the keys without writing them" },
+  overwrite: { kind: "bool", help: "replace existing keys instead of skipping them" },
+} as const satisfies FlagTable;
+
+export const importKeys = command(importFlags, async ({ flags, words, io, ...call }) => {
+  const path = onlyArgument(words, "import needs one file, or - for standard input");
+  const { overwrite: overwrites, "dry-run": dryRun } = flags;
+  const file = await readKeyFile(path === "-" ? io.input : path);
+  await (await call.cluster()).connect(call.globals()["command-timeout"]);
+  const { written, kept } = await importKeyFile(await call.client(), file, { overwrites, dryRun });
+  io.write(
+    `${written} written, ${kept} skipped${dryRun ? " (dry run: nothing was written)" : ""}\n`,
+  );
+  if (kept > 0) io.writeError("Existing keys are skipped unless you pass --overwrite.");
+});

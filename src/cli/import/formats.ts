@@ -1,0 +1,90 @@
+// Recognizes and parses the file formats that can be imported.
+import { isAlias, isMap, isScalar, parseDocument } from "yaml";
+import { describe } from "../../client/numbers.ts";
+import { type FilePair, pairOf } from "../../client/transfer.ts";
+import { checkBuffered } from "./textFile.ts";
+
+const recordField = /^((key|value)(Base64)?|(create|mod)Revision|version|lease)$/;
+
+/** The result can be iterated repeatedly. An export is parsed again each time, to save memory. */
+export function parsePairs(lines: () => Iterable<string>): Iterable<FilePair> {
+  if (isExport(lines())) return { [Symbol.iterator]: () => exportedPairs(lines()) };
+  let text = "";
+  for (const line of lines()) {
+    text += line;
+    checkBuffered(text.length);
+  }
+  const { header, kvs = [], ...others } = jsonFields(text);
+  const isResponse =
+    "revision" in Object(header) &&
+    Object.keys(others).every((name) => name === "count" || name === "more");
+  if (!isResponse || !Array.isArray(kvs)) return mapPairs(text);
+  return kvs.map((kv, i) =>
+    located(`kvs[${i}]`, () => pairOf({ keyBase64: kv?.key, valueBase64: kv?.value ?? "" })),
+  );
+}
+
+function jsonFields(text: string): Readonly<Record<string, unknown>> {
+  try {
+    const value = JSON.parse(text);
+    return value?.constructor === Object ? value : {};
+  } catch {
+    return {};
+  }
+}
+
+function isExport(lines: Iterable<string>): boolean {
+  for (const line of lines) {
+    if (line.trim() === "") continue;
+    const names = Object.keys(jsonFields(line));
+    return (
+      names.some((name) => name.startsWith("key")) && names.every((name) => recordField.test(name))
+    );
+  }
+  return true;
+}
+
+function* exportedPairs(lines: Iterable<string>): Generator<FilePair, void> {
+  let number = 0;
+  for (const line of lines) {
+    number++;
+    if (line.trim() !== "") yield located(`line ${number}`, () => pairOf(JSON.parse(line)));
+  }
+}
+
+/** YAML includes JSON, and its failsafe schema keeps the spelling of every value. */
+function mapPairs(text: string): readonly FilePair[] {
+  // The parser's own check for duplicate keys takes quadratic time.
+  const document = parseDocument(text, { schema: "failsafe", uniqueKeys: false });
+  const [problem] = [...document.errors, ...document.warnings];
+  if (problem !== undefined) throw new SyntaxError(problem.message.replace(/:\n.*/s, ""));
+  const { contents } = document;
+  if (contents === null || (isScalar(contents) && contents.value === "")) return [];
+  if (!isMap(contents))
+    throw new SyntaxError(
+      "the file must contain a JSON or YAML map, an export, or the output of etcdctl get -w json",
+    );
+  const anchors = new Map<string, unknown>();
+  function scalar(node: unknown): unknown {
+    if (isAlias(node)) return anchors.get(node.source);
+    if (!isScalar(node))
+      throw new SyntaxError("expected a single value; put maps and lists in quotes");
+    if (node.anchor) anchors.set(node.anchor, node.value);
+    return node.value;
+  }
+  return contents.items.map(({ key, value }) =>
+    located(`key ${describe(String(key))}`, () =>
+      pairOf({ key: scalar(key), value: scalar(value) }),
+    ),
+  );
+}
+
+function located(location: string, parse: () => FilePair): FilePair {
+  try {
+    return parse();
+  } catch (cause) {
+    throw new SyntaxError(`${location}: ${cause instanceof Error ? cause.message : cause}`, {
+      cause,
+    });
+  }
+}

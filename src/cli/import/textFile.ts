@@ -1,0 +1,58 @@
+// Reads a text file line by line, as often as needed, in UTF-8 or in UTF-16 with a byte order mark.
+import { closeSync, createReadStream, openSync, readSync, statSync } from "node:fs";
+
+const chunkBytes = 1 << 16;
+/** Limits what is held in memory: one line, one JSON or YAML document, or the contents of a pipe. */
+const bufferedMiBMax = 256;
+
+export function checkBuffered(length: number): void {
+  if (length > bufferedMiBMax << 20)
+    throw new RangeError(
+      `input larger than ${bufferedMiBMax} MiB must be a regular file in the format of quorlet export`,
+    );
+}
+
+/** @returns a function that starts at the first line. Lines include their line breaks. */
+export async function openLines(
+  source: string | AsyncIterable<Uint8Array>,
+): Promise<() => Generator<string, void>> {
+  if (typeof source === "string" && statSync(source).isFile())
+    return () => linesOf(chunksOf(source));
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of typeof source === "string" ? createReadStream(source) : source) {
+    length += chunk.length;
+    checkBuffered(length);
+    chunks.push(chunk);
+  }
+  return () => linesOf(chunks);
+}
+
+function* chunksOf(path: string): Generator<Uint8Array, void> {
+  const fd = openSync(path, "r");
+  const buffer = new Uint8Array(chunkBytes);
+  try {
+    for (let count = readSync(fd, buffer); count > 0; count = readSync(fd, buffer))
+      yield buffer.subarray(0, count);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+const encodingsByFirstByte: Readonly<Record<number, string>> = { 255: "utf-16le", 254: "utf-16be" };
+
+function* linesOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
+  let decoder: InstanceType<typeof TextDecoder> | undefined;
+  let line = "";
+  for (const chunk of chunks) {
+    decoder ??= new TextDecoder(encodingsByFirstByte[chunk[0] ?? 0], { fatal: true });
+    const [first = "", ...others] = decoder.decode(chunk, { stream: true }).split("\n");
+    line += first;
+    checkBuffered(line.length);
+    for (const next of others) {
+      yield `${line}\n`;
+      line = next;
+    }
+  }
+  yield line + (decoder?.decode() ?? "");
+}

@@ -1,0 +1,45 @@
+// Starts the cluster of `quorlet dev` with its seed data and its faults.
+import { StartError } from "../../base/startError.ts";
+import { Client } from "../../client/client.ts";
+import { runChaos } from "../../cluster/chaos.ts";
+import { Cluster } from "../../cluster/cluster.ts";
+import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
+import { Failure } from "../failure.ts";
+import type { DevScenario } from "./dev.ts";
+
+type Print = (line: string) => void;
+
+/** Abort the signal before closing the cluster, to end the fault schedule. */
+export async function startDevCluster(
+  options: ClusterOptions & { readonly signal: AbortSignal },
+  { seedFile, rttMs, chaosSeed }: DevScenario,
+  print: Print,
+): Promise<Cluster> {
+  const cluster = await (seedFile === undefined
+    ? Cluster.start(options)
+    : startSeeded(options, seedFile, print));
+  if (rttMs > 0) {
+    cluster.faults.setRegions(rttMs);
+    await cluster.faults.applied();
+    print(`Simulating three regions with a round-trip time of ${rttMs} ms.`);
+  }
+  if (chaosSeed !== undefined) void runChaos(cluster, chaosSeed, options.signal, print);
+  return cluster;
+}
+
+async function startSeeded(options: ClusterOptions, path: string, print: Print): Promise<Cluster> {
+  const { readKeyFile, importKeyFile } = await import("../import/keyFile.ts");
+  let cluster: Cluster | undefined;
+  try {
+    const file = await readKeyFile(path);
+    cluster = await Cluster.start(options);
+    const { written, kept } = await cluster.asOwner((channel) =>
+      importKeyFile(new Client(channel), file, { overwrites: false }),
+    );
+    print(`Seeded from ${path}: ${written} written, ${kept} skipped.`);
+    return cluster;
+  } catch (cause) {
+    await cluster?.close();
+    throw cause instanceof Failure ? new StartError(cause.message, { cause }) : cause;
+  }
+}

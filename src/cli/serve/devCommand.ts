@@ -1,0 +1,54 @@
+// `quorlet dev -- COMMAND`: runs a program against a temporary cluster.
+import { constants } from "node:os";
+import { isatty } from "node:tty";
+import spawn from "cross-spawn";
+import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
+import type { DevScenario } from "./dev.ts";
+import { startDevCluster } from "./devCluster.ts";
+
+/** The exit codes of a POSIX shell. */
+const exitCodes = { notExecutable: 126, notFound: 127, signalBase: 128 };
+
+/** @returns the exit code of the program. */
+export async function runWithCluster(
+  options: ClusterOptions,
+  scenario: DevScenario,
+  print: (line: string) => void,
+): Promise<number> {
+  const finished = new AbortController();
+  const cluster = await startDevCluster({ ...options, signal: finished.signal }, scenario, print);
+  try {
+    return await runProgram(scenario.command, cluster.endpoints.join());
+  } catch (error) {
+    const { code } = Object(error);
+    print(
+      `cannot run ${JSON.stringify(scenario.command[0])}: ${code === "ENOENT" ? "command not found" : code}`,
+    );
+    return code === "ENOENT" ? exitCodes.notFound : exitCodes.notExecutable;
+  } finally {
+    finished.abort();
+    await cluster.close();
+  }
+}
+
+function runProgram(
+  [program = "", ...args]: readonly string[],
+  endpoints: string,
+): Promise<number> {
+  // etcdctl would prefer discovery, which leads to another cluster.
+  const env = { ...process.env, ETCDCTL_ENDPOINTS: endpoints, ETCDCTL_DISCOVERY_SRV: undefined };
+  const child = spawn(program, args, { env, stdio: "inherit" });
+  // The cluster keeps running while the program cleans up.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+    process.on(signal, () => {
+      // A terminal sends Ctrl-C to the program too.
+      if (signal !== "SIGINT" || !isatty(0)) child.kill(signal);
+    });
+  }
+  return new Promise((resolve, reject) => {
+    child.on("error", reject);
+    child.on("exit", (code, signal) =>
+      resolve(signal ? exitCodes.signalBase + constants.signals[signal] : (code ?? 1)),
+    );
+  });
+}

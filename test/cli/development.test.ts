@@ -1,0 +1,122 @@
+// The commands for local development: import, export, ls, history, fault and dev -- COMMAND.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { Cluster } from "../../src/quorlet.ts";
+import { projectRoot } from "../support/paths.ts";
+import { ownCtl } from "./testEnvironment.ts";
+
+const file = join(tempDir(), "keys");
+
+test("commands against a cluster", async (t) => {
+  await using cluster = await Cluster.start({ members: 3, ui: "write" });
+  const client = cluster.client();
+  async function quorlet(line: string, input = ""): Promise<string> {
+    const args = [...line.split(" "), `--endpoints=${cluster.endpoints}`, "--command-timeout=60s"];
+    const { stdout, stderr, code } = await ownCtl({ tool: "quorlet", args, input });
+    return code === 0 ? stdout : stderr;
+  }
+
+  await t.test("an invalid file or a dry run writes nothing", async () => {
+    const record = '{"key":"a","value":"1"}\n';
+    const invalid = [
+      `${record}{"key":"b"`,
+      record + record,
+      `${record}{"key":"b","valueBase64":"!"}`,
+      `${record}{"key":"b","value":"${"x".repeat(1_600_000)}"}`,
+      "a: 1\nb:\n  c: 2",
+      "a: 1\na: 2",
+      "a: 1\n---\nb: 2",
+      "a: \udcfc",
+      '{"a":1,"":2}',
+      "[1]",
+    ];
+    for (const text of invalid)
+      assert.match(await quorlet("import -", text), /^Error: cannot import/);
+    assert.match(await quorlet("import - --dry-run", record), /^1 written.*dry run/);
+    assert.equal(await quorlet("export"), "");
+  });
+
+  await t.test("values keep their spelling in every encoding", async () => {
+    const texts = [
+      "\ufeffa: 007\r\nb: no\r\nc: 1.10 # note\r\nd:\r\n",
+      '\ufeff{\r\n\t"a":"007",\r\n\t"b":"no","c":1.10,"d":""\r\n}',
+    ];
+    for (const bytes of texts.flatMap((text) => [
+      Buffer.from(text),
+      Buffer.from(text, "utf16le"),
+    ])) {
+      writeFileSync(file, bytes);
+      assert.equal(await quorlet(`import ${file} --overwrite`), "4 written, 0 skipped\n");
+      assert.deepEqual(
+        (await client.getAll({ all: true })).pairs.map((pair) => pair.text()),
+        ["007", "no", "1.10", ""],
+      );
+    }
+    assert.equal(await quorlet(`import ${file}`), "0 written, 4 skipped\n");
+  });
+
+  await t.test("binary keys survive both export formats", async () => {
+    await client.put(Uint8Array.of(255, 0), Uint8Array.of(254, 10));
+    const exported = await quorlet("export");
+    for (const text of [exported, await quorlet("get --from-key a -w json")]) {
+      await client.delete({ all: true });
+      await quorlet("import -", text);
+      assert.equal(await quorlet("export"), exported);
+    }
+  });
+
+  await t.test("ls, history and put --ttl", async () => {
+    await Promise.all(Array.from({ length: 1_100 }, (_, i) => client.put(`w/many/${i}`, "")));
+    assert.equal(await quorlet("put w/z 1 --ttl 5m"), "OK\n");
+    assert.equal((await client.timeToLive((await client.get("w/z"))?.lease ?? 0n)).grantedTtl, 300);
+    assert.match(await quorlet("put w/z 2 --ttl="), /--ttl must be/);
+    assert.equal(await quorlet("ls w/"), "w/many/\nw/z\n");
+    assert.match(await quorlet("history w/z"), /^\d+ put "1"\n$/);
+  });
+
+  await t.test("faults are injected, listed and healed", async () => {
+    assert.match(await quorlet("fault kill m9"), /unknown member "m9"; expected one of m1, m2, m3/);
+    assert.equal(await quorlet("fault kill m1"), "m1: down\n");
+    for (const line of [
+      "restart m1",
+      "slow-link m1 m2 --latency 9ms",
+      "flap m2 m3",
+      "hang-disk m3",
+    ])
+      await quorlet(`fault ${line}`);
+    assert.equal(
+      await quorlet("fault list"),
+      "m3: disk hung\nm1 <-> m2: latency 9 ms\nm2 <-> m3: flapping every 4000 ms\n",
+    );
+    assert.equal(await quorlet("fault heal"), "No active faults.\n");
+  });
+});
+
+test("dev runs a command on a seeded, read-only dashboard and returns its exit code", () => {
+  writeFileSync(file, "a: 007");
+  const main = join(projectRoot, ".build/bundle/main.js");
+  const script = '"$0" "$1" get a; "$0" "$1" fault fill-disk m1; exit 7';
+  const args = [
+    "dev",
+    "--members=1",
+    "--no-warm-up",
+    "--seed",
+    file,
+    "--",
+    "sh",
+    "-c",
+    script,
+    process.execPath,
+    main,
+    "--help",
+  ];
+  const { status, stdout, stderr } = spawnSync(process.execPath, [main, ...args], {
+    encoding: "utf8",
+  });
+  assert.deepEqual([status, stdout], [7, "a\n007\n"]);
+  assert.match(stderr, /read-only; start the server with --ui write/);
+});
