@@ -47,6 +47,28 @@ test("the data of a cluster", { skip }, async (t) => {
     await tab.field("Search").fill("");
   });
 
+  await t.test(
+    "a link scrolls to its key, JSON is formatted, and a prefix is deleted",
+    async () => {
+      await client.put("many/102500", '{"a":1.10}');
+      await page.goto(`${url}/keys/many/102500`);
+      await row("102500").waitFor();
+      await tab.button("Edit").click();
+      await tab.button("Format JSON").click();
+      assert.equal(await tab.field("New value").inputValue(), '{\n  "a": 1.10\n}');
+      await page.goto(`${url}/keys/`);
+      await tab.field("Prefix to delete").fill("many/10000");
+      await tab.button("Count keys").click();
+      await tab.button("Delete 10 keys").click();
+      await client.put("many/10000x", "");
+      await tab.button("Really delete 10 keys?").click();
+      await tab.sees("Nothing was deleted");
+      for (const label of ["Count keys", "Delete 11 keys", "Really delete 11 keys?"])
+        await tab.button(label).click();
+      await tab.sees("Deleted 11 keys.");
+    },
+  );
+
   await t.test("an edit overwrites nothing unseen, and keeps the lease", async () => {
     await using lease = await client.lease({ ttl: 600 });
     await client.put("config", "first");
@@ -122,7 +144,7 @@ test("the data of a cluster", { skip }, async (t) => {
       await client.election("chief").campaign("node-a");
       await tab.visit("Locks");
       await tab.sees("lock · 1 waiting", "job");
-      await tab.sees(/leader\s*node-a/, "chief");
+      await tab.sees(/oldest\s*node-a/, "chief");
       await tab.visit("Leases");
       await page
         .getByRole("row", { name: /\d:\d\d of 5:00 job\// })

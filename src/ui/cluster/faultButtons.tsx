@@ -7,6 +7,12 @@ import { Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 
+const linkPresets = [
+  { label: "40 ms latency", latencyMs: 40, jitterMs: 0, bytesPerSecond: 0 },
+  { label: "100 to 300 ms latency", latencyMs: 100, jitterMs: 200, bytesPerSecond: 0 },
+  { label: "100 kB/s", latencyMs: 0, jitterMs: 0, bytesPerSecond: 100_000 },
+] as const;
+
 interface FaultProps {
   readonly session: Session;
   readonly scene: Scene;
@@ -22,6 +28,7 @@ export function FaultButtons({
 }: FaultProps) {
   const action = useAction();
   const [chosenPeer, choosePeer] = useState<Id>();
+  const [preset, choosePreset] = useState<(typeof linkPresets)[number]>(linkPresets[0]);
   const peers = scene.members.map(({ id }) => id).filter((id) => id !== member);
   const peer = peers.find((id) => id === chosenPeer) ?? peers[0];
   const nameOf = (id: Id): string => scene.members.find((each) => each.id === id)?.name ?? id;
@@ -58,12 +65,36 @@ export function FaultButtons({
           />
           {button("Partition one way", { kind: "cutOneWay", member, peer })}
           {button("Partition", { kind: "cut", member, peer })}
+          {button("Flap", { kind: "flap", member, peer, periodMs: 4_000 })}
         </div>
       )}
+      {peer !== undefined && (
+        <div class="row">
+          <Select
+            label="Link conditions"
+            value={preset}
+            options={linkPresets}
+            textOf={({ label }) => label}
+            onInput={choosePreset}
+          />
+          {button("Slow link", { kind: "slowLink", member, peer, ...preset })}
+        </div>
+      )}
+      <div class="row">
+        {button("Slow disk", { kind: "slowDisk", member, latencyMs: 100 })}
+        {button("Hang disk", { kind: "hangDisk", member })}
+        {button("Fill disk", { kind: "fillDisk", member })}
+      </div>
       <div class="row">
         {button("Heal all", { kind: "mend" })}
         {button("Add member", { kind: "add" })}
       </div>
+      {!isPast &&
+        session.faultDescriptions.map((text) => (
+          <small key={text} class="muted">
+            {text}
+          </small>
+        ))}
       <Problem text={action.problem} />
     </fieldset>
   );

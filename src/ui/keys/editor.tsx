@@ -5,7 +5,7 @@ import type { Client } from "../../client/client.ts";
 import { Form } from "../kit/inputs.tsx";
 import { Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";
-import { bytesOfDraft, draftOf, isJson } from "../text/valueText.ts";
+import { bytesOfDraft, draftOf, indented, isJson } from "../text/valueText.ts";
 import { Difference } from "./difference.tsx";
 import { type Seen, writeIfUnchanged } from "./guardedWrite.ts";
 
@@ -76,6 +76,15 @@ export function Editor({ client, seen, onDone }: EditorProps) {
         <button type="button" onClick={onDone}>
           Cancel
         </button>
+        {!draft.isEscaped && isJson(draft.text) && (
+          <button
+            type="button"
+            class="apart"
+            onClick={() => setDraft({ ...draft, text: indented(draft.text) })}
+          >
+            Format JSON
+          </button>
+        )}
       </div>
     </Form>
   );

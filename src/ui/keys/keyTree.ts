@@ -22,6 +22,7 @@ export interface Row extends Place {
 }
 
 const unread: Listing = { items: [], next: "" };
+const revealedRowsMax = 20_000;
 const revealedDepthMax = 32;
 
 export class KeyTree {
@@ -47,6 +48,17 @@ export class KeyTree {
     for (const name of key.split(separator, revealedDepthMax).slice(0, -1)) {
       prefix += name + separator;
       if (!this.#folders.value.has(prefix)) this.toggle(prefix);
+    }
+  }
+
+  /** Loads the open folders up to a key, unless that would take more than `revealedRowsMax` rows. */
+  async loadUpTo(key: string, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && this.rows.value.length < revealedRowsMax) {
+      const rest = this.rows.value.find(
+        ({ entry, prefix, from }) => entry === undefined && key.startsWith(prefix) && from <= key,
+      );
+      if (rest === undefined) return;
+      await this.load(rest, signal);
     }
   }
 

@@ -3,9 +3,11 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Check, Field, Form } from "../kit/inputs.tsx";
 import { Card } from "../kit/parts.tsx";
 import { hrefOf } from "../kit/route.ts";
+import { useLoaded } from "../kit/tasks.ts";
 import { gather } from "../live/inspect.ts";
 import type { Session, ViewProps } from "../live/session.ts";
 import { typed } from "../text/byteText.ts";
+import { DeleteCard } from "./deleteCard.tsx";
 import { KeyPanel } from "./keyPanel.tsx";
 import { KeyTree, type ReadFolder } from "./keyTree.ts";
 import { ExportCard, ImportCard } from "./transferCards.tsx";
@@ -31,7 +33,13 @@ export function KeysView({ session, subject }: ViewProps) {
   });
   const change = (part: Partial<Query>): void => setQuery((old) => ({ ...old, ...part }));
   const tree = useMemo(() => new KeyTree(readerOf(session, query)), [session, query]);
-  useEffect(() => tree.reveal(subject, typed(query.separator)), [tree, subject]);
+  useLoaded(
+    async (signal) => {
+      tree.reveal(subject, typed(query.separator));
+      if (subject !== "" && query.text === "") await tree.loadUpTo(subject, signal);
+    },
+    [tree, subject],
+  );
   // On a phone the key lies below the tree.
   const detail = useRef<HTMLDivElement>(null);
   useEffect(() => {
@@ -90,6 +98,7 @@ export function KeysView({ session, subject }: ViewProps) {
             <OpenCard title={session.mayWrite ? "Open or create a key" : "Open a key"} />
             <ExportCard session={session} />
             {session.mayWrite && <ImportCard session={session} />}
+            {session.mayWrite && <DeleteCard client={session.client} />}
           </>
         ) : (
           <KeyPanel key={subject} session={session} name={subject} />

@@ -1,12 +1,13 @@
 // Export of a prefix to a file, and import of such a file.
 import { useState } from "preact/hooks";
+import { exportLines, type FilePair, importPairs } from "../../client/transfer.ts";
 import { Check, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
 import { useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { bytesOf, typed } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
-import { exportLines, type FilePair, importPairs, parseLines } from "./transfer.ts";
+import { parseLines } from "./transfer.ts";
 
 /** A file is held in the browser's memory. */
 const fileMiBMax = 500;

@@ -36,6 +36,13 @@ export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
     rows.findIndex(({ id }) => id === cursorId),
   );
 
+  const chosenRow = rows.findIndex(
+    ({ entry }) => entry?.kind !== "folder" && entry?.key === chosenKey,
+  );
+  useLayoutEffect(() => {
+    if (chosenRow >= 0) moveTo(chosenRow);
+  }, [tree, chosenKey, chosenRow >= 0]);
+
   function choose({ id, entry }: Row): void {
     setCursorId(id);
     if (entry?.kind === "folder") tree.toggle(entry.key);

@@ -58,15 +58,18 @@ export function LocksView({ session }: ViewProps) {
 }
 
 function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue }) {
-  // Only candidates have values.
-  const isElection = pairs.some(({ value }) => value.length > 0);
-  const [kind, deed] = isElection ? ["election", "leader"] : ["lock", "holder"];
+  // Service registrations can have the same keys and values as candidates, so neither is assumed.
+  const isLock = pairs.every(({ value }) => value.length === 0);
+  const [first, other] = isLock ? ["holder", "waiting"] : ["oldest", "registered"];
+  const summary = isLock
+    ? `lock · ${numberText(count - 1)} waiting`
+    : `service or election · ${numberText(count)} registered`;
   return (
-    <Card title={shownKey(name)} aside={`${kind} · ${numberText(count - 1)} waiting`}>
+    <Card title={shownKey(name)} aside={summary}>
       <ol class="stack">
         {pairs.map(({ key, value, lease, createRevision }, i) => (
           <li key={latin1Of(key)} class="row">
-            <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? deed : "waiting"}</span>
+            <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? first : other}</span>
             <a class="code" href={hrefOf("keys", latin1Of(key))}>
               {shownValue(value) || lease.toString(16)}
             </a>

@@ -81,6 +81,10 @@ export class Session {
     this.#harm = await inspect(this.links.best(avoided).channel, "Order", order);
   }
 
+  get faultDescriptions(): readonly string[] {
+    return this.#harm.descriptions ?? [];
+  }
+
   close(): void {
     clearInterval(this.#timer);
     this.#closing.abort();

@@ -47,7 +47,7 @@ export function isJson(text: string): boolean {
 }
 
 /** Moves only white space: parsing would round long numbers and drop repeated names. */
-function indented(json: string): string {
+export function indented(json: string): string {
   let depth = 0;
   const newLine = (by: number): string => {
     depth += by;
