@@ -74,10 +74,23 @@ test("an interrupted join resumes, with authentication enabled", async () => {
   assert.equal(await voters(b), "ab");
 });
 
+test("a read replica joins and serves reads", async () => {
+  await ready(start(d, `join ${token} --read-replica`));
+  assert.equal(await ctl(d, "get greeting"), "greeting\nhello");
+});
+
 test("a new join from the same address removes an abandoned one", async () => {
   await interrupt(c, `join ${token}`);
   rmSync(c.dataDir, { recursive: true });
   await ready(start(c, "join", { QUORLET_JOIN_TOKEN: token }));
+  assert.match(await ctl(c, "member list"), /started, c,.*false/);
+});
+
+test("the read replica is still a learner after a later join, and can leave", async () => {
+  assert.match(await ctl(c, "member list"), /started, d,.*true/);
+  await succeeds(d.quorlet(["leave"]));
+  await d.kill();
+  rmSync(d.dataDir, { recursive: true });
   assert.equal(await voters(c), "abc");
 });
 
