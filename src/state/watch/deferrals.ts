@@ -8,11 +8,16 @@ import type { Watcher } from "./watcher.ts";
 /** Most queued progress requests of a stream. Further ones share these responses. */
 const progressRequestsMax = 1_024;
 
+/** A client that reads nothing for this multiple of the limit delays no later compaction. */
+const unreadFactor = 6;
+
 interface Deferral {
   readonly watchers: Set<Watcher>;
   progressRequests: number;
   /** Ticks in which a compaction waited for this stream while its client was not reading. */
   stalledTicks: number;
+  /** Ticks since the stream last accepted messages. */
+  unreadTicks: number;
 }
 
 export class Deferrals {
@@ -36,7 +41,12 @@ export class Deferrals {
    */
   begin(stream: WatchStream): void {
     if (this.#streams.has(stream)) return;
-    this.#streams.set(stream, { watchers: new Set(), progressRequests: 0, stalledTicks: 0 });
+    this.#streams.set(stream, {
+      watchers: new Set(),
+      progressRequests: 0,
+      stalledTicks: 0,
+      unreadTicks: 0,
+    });
   }
 
   /** Called when a live watcher falls behind. The revision before its next one has its prev_kv. */
@@ -62,13 +72,20 @@ export class Deferrals {
     deferral.progressRequests = Math.min(deferral.progressRequests + 1, progressRequestsMax);
   }
 
-  /** Ends the protection of clients that have delayed a compaction for too long. */
+  onDrained(stream: WatchStream): void {
+    const deferral = this.#streams.get(stream);
+    if (deferral !== undefined) deferral.unreadTicks = 0;
+  }
+
+  /** Ends the protection of clients that have stopped reading, or delayed a compaction too long. */
   tick(store: Store): void {
     if (this.#streams.size === 0) return;
     for (const [stream, deferral] of this.#streams) {
       const isBlocking = stream.stalled && oldestNeeded(deferral) < store.compactedRevision;
-      if (isBlocking && ++deferral.stalledTicks > this.#stalledTicksMax)
-        this.#streams.delete(stream);
+      if (isBlocking) deferral.stalledTicks++;
+      if (stream.stalled) deferral.unreadTicks++;
+      const ticks = Math.max(deferral.stalledTicks, deferral.unreadTicks / unreadFactor);
+      if (ticks > this.#stalledTicksMax) this.#streams.delete(stream);
     }
     this.update(store);
   }

@@ -44,6 +44,8 @@ export const defaultWatchLimits: WatchLimits = {
 };
 
 const stalledTicksDefault = 50;
+/** So many bytes in one delivery can fill the stream of a client that keeps up. */
+const burstBytesMin = 64 << 10;
 
 export interface WatchHubOptions {
   readonly store: Store;
@@ -56,7 +58,7 @@ export interface WatchHubOptions {
   readonly limits?: Partial<WatchLimits>;
   /** Most rows of history read in one turn. Default: the hub's own limit. */
   readonly roundRowsMax?: number;
-  /** Most bytes of previous key-values read for one delivery. Default: the hub's own limit. */
+  /** Size of a large delivery, in previous key-values read or bytes sent. Default: the hub's limits. */
   readonly bytesAtOnceMax?: number;
   /** How long a client that does not read its deferred events may delay a compaction. */
   readonly stalledTicksMax?: number;
@@ -300,6 +302,7 @@ export class WatchHub implements WatchStreamHost {
   drained(stream: WatchStream): void {
     stream.stalled = false;
     stream.waitingEvents = 0;
+    this.#deferrals.onDrained(stream);
     if (stream.parked.size === 0) return;
     for (const watcher of stream.parked) {
       watcher.pace = Pace.behind;
@@ -381,10 +384,22 @@ export class WatchHub implements WatchStreamHost {
       const isShort =
         (watcher.wants & Want.prevKv) === 0 ||
         backlog.readPrevious(watcher, this.#coding, this.#mayReadPrevious);
-      if (isShort) this.#send(watcher, backlog.messages(watcher, this.#coding, undefined));
+      if (isShort) this.#sendLive(watcher, backlog.messages(watcher, this.#coding, undefined));
       else this.#defer(watcher, this.#delivered + 1);
       if (span.live[i] === watcher) i++;
     }
+  }
+
+  /** Events that have to wait behind a burst count as deferred. */
+  #sendLive(watcher: Watcher, messages: readonly EventMessage[]): void {
+    const { stream } = watcher;
+    const bytes = this.#send(watcher, messages);
+    stream.burstBytes = bytes + (stream.burstRevision === this.#heard ? stream.burstBytes : 0);
+    stream.burstRevision = this.#heard;
+    if (!stream.stalled) return;
+    if (stream.burstBytes < (this.#options.bytesAtOnceMax ?? burstBytesMin)) return;
+    this.#deferrals.begin(stream);
+    if (watcher.pace !== Pace.live) this.#deferrals.add(watcher, this.#store);
   }
 
   /**

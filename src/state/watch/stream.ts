@@ -72,6 +72,9 @@ export class WatchStream {
   waitingEvents = 0;
   /** The client accepts nothing at the moment. */
   stalled = false;
+  /** Bytes of the latest delivery to live watchers, and the revision at which it took place. */
+  burstBytes = 0;
+  burstRevision = 0;
   /** No watcher starts after this revision. May be too high after a watcher was removed. */
   latestStart = 0;
   /** Tick of the next progress messages. */

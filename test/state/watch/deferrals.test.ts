@@ -71,3 +71,35 @@ test("closing the stream releases the history", () => {
   harness.hub.tick();
   assert.ok(isSwept());
 });
+
+test("a client that stopped reading long ago does not delay a compaction", () => {
+  const { harness, sink, writeAndCompact, isSwept } = afterLargeDeletion();
+  sink.open = false;
+  harness.settle();
+  for (let i = 0; i <= 300; i++) harness.hub.tick();
+  writeAndCompact();
+  assert.ok(isSwept());
+});
+
+test("events and progress requests behind one large delivery survive a compaction", () => {
+  // With the larger value, the next revision is a second message of the same delivery.
+  for (const bytes of [100_000, 1_100_000]) {
+    const harness = new WatchHarness();
+    const { sink, stream } = harness.open();
+    const eventsBefore: number[] = [];
+    sink.onProgressHeard = () => void eventsBefore.push(sink.events(0).length);
+    stream.create(spec("a.."));
+    sink.open = false;
+    harness.put("a", "v".repeat(bytes));
+    for (const key of "bcd") {
+      harness.put(key, key);
+      harness.hub.deliver();
+    }
+    stream.requestProgress();
+    harness.compact(harness.store.revision);
+    sink.open = true;
+    stream.drained();
+    harness.settle();
+    assert.deepEqual(eventsBefore, [4], `${bytes} bytes`);
+  }
+});
