@@ -1,6 +1,6 @@
 // The simulator's command line: runs many seeds, or traces one.
 //   npm run sim -- --seeds 1000 --from 1 --jobs 2
-//   npm run sim -- --seeds 2000 --budget 120    as many of them as fit into so many seconds
+//   npm run sim -- --seeds 2000 --budget 120    as many as fit into 120 seconds, but at least 200
 //   npm run sim -- --seed 17 --trace
 //   npm run sim -- --mutants [--only "part of a name"] [--seeds 200]
 import { execFileSync } from "node:child_process";
@@ -69,7 +69,11 @@ function runOne(seed: number, trace: boolean): number {
 async function runMany({ from, count, jobs, budgetSec }: Range): Promise<number> {
   const summary = new Summary();
   const startedMs = performance.now();
-  const isOver = (): boolean => budgetSec > 0 && performance.now() - startedMs >= budgetSec * 1000;
+  // A slow machine must not skip the check of the coverage marks.
+  const isOver = (): boolean =>
+    budgetSec > 0 &&
+    summary.seeds >= standardSeeds &&
+    performance.now() - startedMs >= budgetSec * 1000;
   await runPool({ from, count, jobs, isOver }, (verdict) => {
     summary.add(verdict);
     if (verdict.violation !== undefined) report(verdict);
