@@ -17,6 +17,7 @@ import { type LogStore, MemoryStore, SegmentStore } from "./logStore.ts";
 import type { DiskOdds } from "./odds.ts";
 import { backendWith } from "./simBackend.ts";
 import type { CrashSite, Sites } from "./sites.ts";
+import { check } from "./violation.ts";
 
 export interface DiskParts {
   readonly id: MemberId;
@@ -313,6 +314,12 @@ class WatchedLog implements RaftLog {
   }
 
   restart(base: SnapshotMeta, floor: RepairFloor): void {
+    // A repair would hide that the member itself lost data in a crash.
+    check(
+      this.#parts.odds.damage > 0,
+      "durability",
+      () => `m${this.#parts.id} discards its log although its disk is undamaged`,
+    );
     this.#inner.restart(base, floor);
     this.#allSynced();
     this.#parts.sites.count("log.restart");

@@ -1,6 +1,6 @@
 // Corners of what seeds draw, in which certain bugs are met sooner.
 import type { Focus } from "../../../src/simulator/focus.ts";
-import { type FaultKind, faultKinds } from "../../../src/simulator/odds.ts";
+import { type FaultKind, type FaultOdds, faultKinds } from "../../../src/simulator/odds.ts";
 
 /** No other faults than these. */
 export const only = (weights: Partial<Record<FaultKind, number>>): Record<FaultKind, number> => ({
@@ -88,22 +88,6 @@ export const ownTails: Focus = {
   },
 };
 
-/** Four members: two leaders that each drop one share no majority. */
-export const rivals: Focus = {
-  members: 4,
-  faultsUs: 10_000_000,
-  network: { delayUsMax: 20_000, loss: 0 },
-  operator: { gapUs: 1_500_000, spares: 1, strict: 0, promote: 0, removes: 40, asksLeaders: 1 },
-  disk: { ...quickDisk, syncUsMax: 10_000 },
-  load: { clients: 1, watchClients: 0, leaseClients: 0 },
-  faults: {
-    gapUs: 3_000_000,
-    cutUsMax: 60_000_000,
-    splitAtElection: 1,
-    weights: only({ isolateLeader: 1 }),
-  },
-};
-
 /** An operator who is never done, and who is refused nothing. */
 export const restless: Focus = {
   operator: { gapUs: 300_000, spares: 3, strict: 0 },
@@ -117,9 +101,6 @@ export const lagging = {
   load: { thinkUsMax: 50_000, watchClients: 2 },
   faults: { gapUs: 300_000 },
 } as const;
-
-/** Disks that are harmed with nearly every crash. */
-export const harmed: Focus = { disk: { log: "pooled", damage: 1 }, faults: { gapUs: 300_000 } };
 
 /** Batches of several sectors that a crash leaves in pieces, while others hold their entries. */
 export const torn: Focus = {
@@ -153,7 +134,7 @@ export const held = {
 } as const;
 
 /** Leases, and leaders that others have replaced, for as long as such a leader can go on. */
-export const replaced: Focus = {
+const replaced: Focus = {
   ...noChanges,
   ...held,
   members: 3,
@@ -175,18 +156,6 @@ export const slowEnds: Focus = {
   disk: { syncUsMax: 60_000, stall: 50 },
 };
 
-/** Many who want one lock, and members that hear late of what became of it. */
-export const lined: Focus = {
-  ...noChanges,
-  members: 3,
-  load: { lockClients: 6, clients: 1, watchClients: 0 },
-  faults: {
-    gapUs: 1_000_000,
-    cutUsMax: 3_000_000,
-    weights: only({ slowLink: 4, isolate: 2, cutOneWay: 1, heal: 1 }),
-  },
-};
-
 /** All heals at the end of a cut, and nobody asks for anything more. */
 export const hushed: Focus = {
   ...noChanges,
@@ -195,22 +164,135 @@ export const hushed: Focus = {
   faults: { gapUs: 1_000_000, cutUsMax: 10_000_000, weights: only({ isolate: 1 }) },
 };
 
-/** Members that come back at once, and news that comes late: answers to questions of an earlier life. */
-export const reborn: Focus = {
+/** Three members without other faults or load, so that a focus depends little on the seed. */
+const plain = {
   ...noChanges,
   members: 3,
-  faultsUs: 8_000_000,
-  turnUsMax: 50,
-  preVoteFromUs: 0,
+  faultsUs: 15_000_000,
+  driftMax: 0,
   leaseReads: 0,
-  network: { delayUsMax: 20_000, reorder: 0, loss: 0 },
+  preVoteFromUs: 0,
+  compactEntries: 0,
+  relay: 0,
+  network: { delayUsMax: 2_000, loss: 0, double: 0, reorder: 0 },
   disk: quickDisk,
-  load: { ...oldNews.load, watchClients: 0, leaseClients: 0, lockClients: 0 },
+  load: { clients: 1, thinkUsMax: 1_000_000, watchClients: 0, leaseClients: 0, lockClients: 0 },
+} as const;
+
+const faultsEvery = (gapUs: number, weights: Parameters<typeof only>[0]): FaultOdds => ({
+  gapUs,
+  downUsMax: 5_000,
+  pauseUsMax: 4_000_000,
+  cutUsMax: 6_000_000,
+  splitAtElection: 0,
+  weights: only(weights),
+});
+
+/** Membership changes at leaders that are new or partitioned. */
+export const changesAtFailover: Focus = {
+  ...plain,
+  members: 5,
+  network: { ...plain.network, delayUsMax: 80_000 },
+  operator: { gapUs: 200_000, spares: 3, strict: 0, promote: 0, removes: 1, asksLeaders: 1 },
   faults: {
-    gapUs: 150_000,
-    downUsMax: 5_000,
-    cutUsMax: 1_000_000,
-    splitAtElection: 0,
-    weights: only({ slowLink: 3, crash: 4 }),
+    ...faultsEvery(700_000, { isolateLeader: 2, transfer: 1 }),
+    cutUsMax: 3_000_000,
+    splitAtElection: 2,
   },
+};
+
+/** Many renewals at a leader that does not know that it was replaced. */
+export const renewalsAtOldLeader: Focus = {
+  ...plain,
+  faultsUs: 25_000_000,
+  leaseCheckpointSec: 300,
+  load: { ...plain.load, leaseClients: 40 },
+  faults: faultsEvery(2_000_000, { sideline: 2, pause: 3, isolateLeader: 1 }),
+};
+
+/** Many renewals of checkpointed leases, shortly before a leadership transfer. */
+export const renewalsAtTransfer: Focus = {
+  ...plain,
+  leaseCheckpointSec: 1,
+  load: { ...plain.load, leaseClients: 60 },
+  faults: faultsEvery(2_500_000, { transfer: 1 }),
+};
+
+/** Many waiters for one lock, at members that receive the log late. */
+export const lockContention: Focus = {
+  ...plain,
+  faultsUs: 25_000_000,
+  load: { ...plain.load, lockClients: 8 },
+  faults: faultsEvery(1_500_000, { slowLink: 1 }),
+};
+
+/** Members that restart at once, and receive responses to requests from before the restart. */
+export const quickRestarts: Focus = {
+  ...plain,
+  faultsUs: 8_000_000,
+  network: { ...plain.network, delayUsMax: 80_000, reorder: 5, double: 3 },
+  load: { ...plain.load, clients: 16, keys: 2, thinkUsMax: 20_000, serializable: 20 },
+  faults: faultsEvery(400_000, { crashLoop: 3, slowLink: 1 }),
+};
+
+/** Reads that take many turns, during which keys are overwritten and compacted. */
+export const readsDuringCompaction: Focus = {
+  ...plain,
+  members: 1,
+  faultsUs: 1_000_000,
+  turnUsMax: 1_000,
+  recentBytesMax: 0,
+  load: { ...plain.load, clients: 8, keys: 40, thinkUsMax: 2_000, afterUs: 0 },
+  faults: { gapUs: 0 },
+  features: { physicalCompactUs: 5_000 },
+};
+
+/** Repeated crashes while several small batches wait for their sync. */
+export const unsyncedBatches: Focus = {
+  ...plain,
+  faultsUs: 8_000_000,
+  appendBytesMax: 100,
+  disk: { ...quickDisk, log: "pooled", syncUsMax: 30_000, stall: 30 },
+  load: { ...plain.load, clients: 8, thinkUsMax: 50_000, large: 0 },
+  faults: faultsEvery(400_000, { crashLoop: 1, crash: 1 }),
+};
+
+/** Reads at new leaders, whose first commit takes longer than a round of heartbeats. */
+export const readsAtNewLeader: Focus = {
+  ...plain,
+  faultsUs: 8_000_000,
+  disk: { ...quickDisk, syncUsMax: 60_000 },
+  network: { ...plain.network, delayUsMax: 20_000, loss: 10 },
+  load: { ...plain.load, clients: 30, keys: 10, thinkUsMax: 300_000, serializable: 20 },
+  faults: faultsEvery(700_000, { crashLeader: 3, crashAll: 1 }),
+};
+
+/** Reads at a leader that still receives responses from before its successor was elected. */
+export const readsAtOldLeader: Focus = {
+  ...plain,
+  load: { ...plain.load, clients: 60, keys: 40, serializable: 20 },
+  faults: faultsEvery(400_000, { transfer: 3, slowLink: 2, heal: 1 }),
+};
+
+/** Elections after a log was damaged, while another member lags. */
+export const damagedLogs: Focus = {
+  ...plain,
+  faultsUs: 25_000_000,
+  appendBytesMax: 100,
+  network: { ...plain.network, delayUsMax: 20_000 },
+  disk: { ...quickDisk, log: "pooled", damage: 1 },
+  load: { ...plain.load, clients: 5, thinkUsMax: 200_000 },
+  faults: {
+    ...faultsEvery(700_000, { crashLeader: 3, crashAll: 1, isolate: 3 }),
+    cutUsMax: 2_000_000,
+  },
+};
+
+/** Crashes between the steps of installing a snapshot. */
+export const crashesDuringSnapshot: Focus = {
+  ...plain,
+  faultsUs: 25_000_000,
+  compactEntries: 2,
+  load: { ...plain.load, clients: 5, thinkUsMax: 200_000 },
+  faults: faultsEvery(700_000, { crashAtSite: 1 }),
 };

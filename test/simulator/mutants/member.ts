@@ -1,5 +1,5 @@
 // Bugs between consensus and callers: repeats, answers, the order of writing and telling.
-import { lined } from "./corners.ts";
+import { lockContention, quickRestarts } from "./corners.ts";
 import type { Mutant } from "./mutant.ts";
 
 export const memberMutants: readonly Mutant[] = [
@@ -64,6 +64,7 @@ export const memberMutants: readonly Mutant[] = [
     file: "src/member/turn/pending.ts",
     find: `if (origin.member !== this.#self || origin.incarnation !== this.#incarnation) return undefined;`,
     replace: `if (origin.member !== this.#self) return undefined;`,
+    focus: quickRestarts,
   },
   {
     name: "a batch of another member is answered",
@@ -85,6 +86,6 @@ export const memberMutants: readonly Mutant[] = [
     file: "src/server/api/waitQueue.ts",
     find: `    else if (this.#hasWaited) this.#confirm(place);\n`,
     replace: ``,
-    focus: lined,
+    focus: lockContention,
   },
 ];

@@ -1,5 +1,5 @@
 // Bugs of changing the membership: when a change counts, for whom, and who knows of it.
-import { restless, rivals } from "./corners.ts";
+import { changesAtFailover, restless } from "./corners.ts";
 import type { Mutant } from "./mutant.ts";
 
 const early = "membership change before the leader committed in its term";
@@ -15,7 +15,7 @@ export const membershipMutants: readonly Mutant[] = [
     file: "src/raft/leader.ts",
     find: `    membershipIndex: barrierIndex,`,
     replace: `    membershipIndex: core.configurations.latestIndex,`,
-    focus: rivals,
+    focus: changesAtFailover,
   },
   {
     name: "a change does not wait for the one before it",
@@ -23,7 +23,7 @@ export const membershipMutants: readonly Mutant[] = [
     file: "src/raft/leader.ts",
     find: `  leadership.membershipIndex = entry.index;`,
     replace: `  leadership.membershipIndex = core.log.applied;`,
-    focus: restless,
+    focus: changesAtFailover,
   },
   {
     name: "a change counts from its commit on",
@@ -39,7 +39,7 @@ export const membershipMutants: readonly Mutant[] = [
     file: "src/raft/configurations.ts",
     find: `    while (this.#history.length > 1 && this.#last.index > last) this.#history.pop();`,
     replace: `    while (this.#history.length > 1 && this.#last.index > last * 1e9) this.#history.pop();`,
-    focus: restless,
+    focus: changesAtFailover,
   },
   {
     name: "only who knows that it is a voter votes",

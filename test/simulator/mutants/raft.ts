@@ -6,7 +6,9 @@ import {
   oldNews,
   oldNewsOfTwo,
   ownTails,
-  reborn,
+  quickRestarts,
+  readsAtNewLeader,
+  readsAtOldLeader,
   turnedOn,
 } from "./corners.ts";
 import type { Mutant } from "./mutant.ts";
@@ -236,6 +238,7 @@ const reads: readonly Mutant[] = [
     file: "src/raft/readIndex.ts",
     find: `  if (log.commit < leadership.barrierIndex) return false;\n`,
     replace: ``,
+    focus: readsAtNewLeader,
   },
   {
     name: "reads ask nobody",
@@ -276,7 +279,7 @@ const reads: readonly Mutant[] = [
     file: "src/raft/readIndex.ts",
     find: `  leadership.readAcked.set(from, readId);`,
     replace: `  leadership.readAcked.set(from, core.rounds.lastId);`,
-    focus: oldNews,
+    focus: readsAtOldLeader,
   },
   {
     name: "every life asks for reads under the same ids",
@@ -284,7 +287,7 @@ const reads: readonly Mutant[] = [
     file: "src/member/turn/reads.ts",
     find: `(options.incarnation % livesApart) * idsPerLife;`,
     replace: `(options.incarnation * 0) % livesApart;`,
-    focus: reborn,
+    focus: quickRestarts,
   },
   {
     name: "a read is served before its index is applied",

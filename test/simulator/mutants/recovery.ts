@@ -1,5 +1,14 @@
 // Bugs of what replaces a state or a log, and of the time of leases.
-import { harmed, held, lagging, refilling, replaced, slowEnds } from "./corners.ts";
+import {
+  crashesDuringSnapshot,
+  damagedLogs,
+  held,
+  lagging,
+  refilling,
+  renewalsAtOldLeader,
+  renewalsAtTransfer,
+  slowEnds,
+} from "./corners.ts";
 import type { Mutant } from "./mutant.ts";
 
 const twoSnapshots = "two snapshots close together";
@@ -28,7 +37,7 @@ const snapshots: readonly Mutant[] = [
     file: "src/storage/storeBackend.ts",
     find: `  return isOurs && logBase.index > 0 ? "take" : "remove";`,
     replace: `  return isOurs && logBase.index < 0 ? "take" : "remove";`,
-    focus: lagging,
+    focus: crashesDuringSnapshot,
   },
   {
     name: "a finished store is taken although the log does not begin behind it",
@@ -56,7 +65,7 @@ const refills: readonly Mutant[] = [
     file: "src/raft/election.ts",
     find: `  const hasWholeLog = core.refill === undefined;`,
     replace: `  const hasWholeLog = core.now >= 0;`,
-    focus: harmed,
+    focus: damagedLogs,
   },
   {
     name: "a refill ends with the first commit",
@@ -64,7 +73,7 @@ const refills: readonly Mutant[] = [
     file: "src/raft/logRepair.ts",
     find: `  return log.commit >= refill.index || (log.term(log.commit) ?? 0) > refill.term;`,
     replace: `  return log.commit > 0;`,
-    focus: harmed,
+    focus: damagedLogs,
   },
   {
     name: "a member serves while its state may be older than its promises",
@@ -83,7 +92,7 @@ const leases: readonly Mutant[] = [
     file: "src/state/apply/leases.ts",
     find: `  const inTerm = expiry.term === state.appliedTerm;`,
     replace: `  const inTerm = expiry.term <= state.appliedTerm;`,
-    focus: replaced,
+    focus: renewalsAtOldLeader,
   },
   {
     name: "a new leader counts leases from zero",
@@ -99,7 +108,7 @@ const leases: readonly Mutant[] = [
     file: "src/member/leases/leaderProof.ts",
     find: `    return ageMs <= graceMs;`,
     replace: `    return ageMs >= 0;`,
-    focus: replaced,
+    focus: renewalsAtOldLeader,
   },
   {
     name: "a lease that expires can be renewed",
@@ -115,7 +124,7 @@ const leases: readonly Mutant[] = [
     file: "src/member/leases/leaseTerm.ts",
     find: `    if (this.#expiring.has(id) || !this.#checkpoints.mayRenew(lease)) return "wait";`,
     replace: `    if (this.#expiring.has(id)) return "wait";`,
-    focus: replaced,
+    focus: renewalsAtTransfer,
   },
 ];
 

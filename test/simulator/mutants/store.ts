@@ -1,5 +1,5 @@
 // Bugs of what is applied and of what is kept: store, log, recovery.
-import { torn } from "./corners.ts";
+import { readsDuringCompaction, torn, unsyncedBatches } from "./corners.ts";
 import type { Mutant } from "./mutant.ts";
 
 const outside = "consistent index saved outside the apply transaction";
@@ -124,7 +124,7 @@ const state: readonly Mutant[] = [
     file: "src/state/mvcc/compaction.ts",
     find: `Math.min(this.#state.compacted, this.#state.holds.lowest)`,
     replace: `this.#state.compacted`,
-    focus: { load: { compact: 20 } },
+    focus: readsDuringCompaction,
   },
   {
     name: "a long read sees writes that came after its start",
@@ -215,7 +215,7 @@ const log: readonly Mutant[] = [
     file: "src/storage/wal/logFile.ts",
     find: `    this.#wait(done);\n    this.#startSync();\n    return false;`,
     replace: `    this.#startSync();\n    return true;`,
-    focus: { disk: { log: "pooled" } },
+    focus: unsyncedBatches,
   },
   {
     name: "a torn end of the log is accepted",
@@ -237,7 +237,7 @@ const log: readonly Mutant[] = [
       find: `  if (active.isNew !== true) zeroRest(active.file, recovered.tailOffset);\n`,
       replace: ``,
     },
-    focus: torn,
+    focus: unsyncedBatches,
   },
   {
     name: "a vote is kept like a commit, without a sync",
@@ -259,7 +259,7 @@ const log: readonly Mutant[] = [
     file: "src/storage/wal/logFile.ts",
     find: `    if (!this.syncNow()) return false;\n    const sequence`,
     replace: `    const sequence`,
-    focus: { disk: { log: "pooled", syncUsMax: 60_000 } },
+    focus: torn,
   },
 ];
 
