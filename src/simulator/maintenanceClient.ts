@@ -100,7 +100,8 @@ export class MaintenanceClient {
       },
       onRefused: (error) => {
         end();
-        const isExpected = error === errStopped || error === errTooManyRequests;
+        const isStalled = error.message.endsWith("the disk is stalled");
+        const isExpected = isStalled || error === errStopped || error === errTooManyRequests;
         check(isExpected, name, () => `m${member.id} fails to defragment: ${error.message}`);
       },
     });
