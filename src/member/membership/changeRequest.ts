@@ -91,7 +91,10 @@ function addRefusal(request: Adding, view: ClusterView): EtcdError | undefined {
   const isLearner = request.kind === "addLearner";
   if (policy.strict && !(isLearner && policy.addsLearnersWhileDegraded)) {
     if (!isLearner && !mayGrow(votersOf(members))) return errNotEnoughStarted;
-    if (!votersOf(members).every(({ id }) => view.isActive(id))) return errUnhealthy;
+    // The active voters must be a quorum of the enlarged cluster, unless there is only one voter.
+    const voters = votersOf(members);
+    const active = voters.filter(({ id }) => view.isActive(id)).length;
+    if (active < voters.length && 2 * active <= voters.length + 1) return errUnhealthy;
   }
   if (view.isRemoved(request.id)) return errMemberNotFound;
   if (members.some(({ id }) => id === request.id)) return errMemberExists;
