@@ -246,7 +246,7 @@ export function numbersOf(parts: {
     nowMs: parts.nowMs,
     quota: parts.quota,
     authRevision: applier.auth.revision,
-    keys: store.keyCount,
+    keys: store.liveKeyCount,
     compactedRevision: store.compactedRevision,
     unflushedBytes: applier.unflushedBytes,
     store: store.counters,

@@ -233,7 +233,7 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
   const inUse = `${mvcc}_db_total_size_in_use_in_bytes`;
   text.gauge(inUse, "Size of the store in bytes without its free pages.", status.dbSizeInUseBytes);
   const debugging = "etcd_debugging_mvcc";
-  text.gauge(`${debugging}_keys_total`, "Keys in the index.", numbers.keys);
+  text.gauge(`${debugging}_keys_total`, "Keys at the current revision.", numbers.keys);
   text.gauge(`${debugging}_current_revision`, "Current revision.", status.revision);
   text.gauge(`${debugging}_compact_revision`, "Compacted revision.", numbers.compactedRevision);
   text.gauge(

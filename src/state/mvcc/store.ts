@@ -154,6 +154,11 @@ export class Store {
     return this.#state.index.size;
   }
 
+  /** Number of keys that exist at the current revision. */
+  get liveKeyCount(): number {
+    return this.#state.index.countAlive({ from: new Uint8Array(0), to: undefined });
+  }
+
   /** Bytes that are applied but not in the engine yet: the measure for back pressure. */
   get pendingBytes(): number {
     return this.#state.rows.recent.pendingBytes + this.#stagedBytes;
