@@ -7,6 +7,8 @@ export interface ClientLine {
   /** "quorlet" is the short form, with more detailed messages than etcd's. */
   readonly tool: "quorlet" | (typeof toolNames)[number];
   readonly args: readonly string[];
+  /** Whether the program was started under the name of the tool. */
+  readonly isLinked?: boolean;
 }
 
 /** First words of commands that run or measure a cluster. */
@@ -28,12 +30,16 @@ const serverWords: ReadonlySet<string> = new Set([
 const clientFlag =
   /^(-w.*|--(cacert|cert|command-timeout|dial-timeout|endpoints|hex|insecure-.*|keepalive-.*|key|password|user|write-out)(=.*)?)$/s;
 
+/** The name of the started file or link, without its extension. */
+export const programName = ([, started = ""]: readonly string[]): string | undefined =>
+  /([^/\\]*?)(\.\w+)?$/.exec(started)?.[1];
+
 /** @param argv as passed by Node: the program, the started file or link, and the arguments. */
 export function clientLine(argv: readonly string[]): ClientLine | undefined {
-  const [, started = "", ...args] = argv;
-  const link = /([^/\\]*?)(\.\w+)?$/.exec(started)?.[1];
+  const args = argv.slice(2);
+  const link = programName(argv);
   const named = toolNames.find((name) => name === link);
-  if (named !== undefined) return { tool: named, args };
+  if (named !== undefined) return { tool: named, args, isLinked: true };
   const [first, second] = args;
   if (first === undefined) return undefined;
   if (first === "ctl") return { tool: "etcdctl", args: args.slice(1) };

@@ -34,6 +34,9 @@ export interface ClusterSettings {
   /** Timeout of the first login. */
   readonly dialTimeoutMs: number;
   readonly commandTimeoutMs: number;
+  /** Limits of `call`; 0 or missing for none. */
+  readonly requestBytesMax?: number;
+  readonly responseBytesMax?: number;
   /** Whether timeout errors name the endpoints and the last failure, unlike etcdctl's. */
   readonly explains: boolean;
 }
@@ -114,6 +117,13 @@ export class Cluster {
    * @throws {EtcdError | Failure}
    */
   async call(path: string, message: Uint8Array): Promise<Uint8Array> {
+    checkSize("trying to send", message, this.#settings.requestBytesMax);
+    const response = await this.#callWithRetries(path, message);
+    checkSize("grpc: received", response, this.#settings.responseBytesMax);
+    return response;
+  }
+
+  async #callWithRetries(path: string, message: Uint8Array): Promise<Uint8Array> {
     const timeoutMs = this.#settings.commandTimeoutMs;
     const endMs = performance.now() + timeoutMs;
     const channel = await this.connect(timeoutMs);
@@ -212,4 +222,10 @@ export class Cluster {
 function asInEtcdctl(error: unknown): unknown {
   const isLost = error instanceof CallError && error.message === errTimeoutConnectionLost.message;
   return isLost ? new EtcdError(error.code, "error reading from server: EOF") : error;
+}
+
+function checkSize(action: string, { length }: Uint8Array, bytesMax = 0): void {
+  if (bytesMax <= 0 || length <= bytesMax) return;
+  const message = `${action} message larger than max (${length} vs. ${bytesMax})`;
+  throw new EtcdError(StatusCode.resourceExhausted, message);
 }

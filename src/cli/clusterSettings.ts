@@ -31,6 +31,8 @@ export async function settingsOf(
     token: globals["auth-jwt-token"],
     dialTimeoutMs: globals["dial-timeout"],
     commandTimeoutMs: globals["command-timeout"],
+    requestBytesMax: globals["max-request-bytes"],
+    responseBytesMax: globals["max-recv-bytes"],
     explains: tool === "quorlet",
   };
 }

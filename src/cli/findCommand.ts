@@ -2,6 +2,7 @@
 // precede them.
 
 import type { CommandRow, CommandTable } from "./command.ts";
+import type { FlagTable } from "./flags/clientSyntax.ts";
 import { globalFlags } from "./globals.ts";
 
 export interface FoundCommand {
@@ -22,14 +23,34 @@ export interface NoCommand {
   readonly unknown: string | undefined;
 }
 
+/**
+ * Also allows the command's own flags, with their values, before it. A word counts as a value only
+ * if the resulting command confirms it, so `--prefix get del` remains a get.
+ */
+export async function resolveCommand(
+  table: CommandTable,
+  args: readonly string[],
+): Promise<FoundCommand | NoCommand> {
+  const assumed = new Set<string>();
+  const found = findCommand(table, args, assumed);
+  if (assumed.size === 0) return found;
+  if (found.kind === "command") {
+    const { flags } = await found.row.load();
+    if ([...assumed].every((arg) => takesValue(flags, arg))) return found;
+  }
+  return findCommand(table, args);
+}
+
+/** @param assumed if given, unknown flags are assumed to take a value, and are added to it. */
 export function findCommand(
   table: CommandTable,
   args: readonly string[],
+  assumed?: Set<string>,
 ): FoundCommand | NoCommand {
   let group = "";
   let left = args;
   for (;;) {
-    const at = firstWord(left);
+    const at = firstWord(left, assumed);
     const word = left[at];
     if (word === undefined) return { kind: "none", group, unknown: undefined };
     const name = match(table, group, word);
@@ -45,22 +66,25 @@ export function findCommand(
  * @returns the position of the first word that is not a flag; the length of the line if there is
  * none.
  */
-function firstWord(args: readonly string[]): number {
+function firstWord(args: readonly string[], assumed: Set<string> | undefined): number {
   for (let i = 0; i < args.length; i++) {
     const arg = args[i] ?? "";
     if (arg === "--") return args.length;
     if (!arg.startsWith("-") || arg === "-") return i;
-    if (takesNext(arg)) i++;
+    if (arg.includes("=") || (!arg.startsWith("--") && arg.length > 2)) continue;
+    const hasValue = takesValue(globalFlags, arg);
+    if (hasValue === undefined) assumed?.add(arg);
+    if (hasValue ?? assumed !== undefined) i++;
   }
   return args.length;
 }
 
-function takesNext(arg: string): boolean {
-  if (arg.includes("=")) return false;
-  const row = Object.entries(globalFlags).find(
+/** @returns undefined if the flag is not in the table. */
+function takesValue(flags: FlagTable, arg: string): boolean | undefined {
+  const row = Object.entries(flags).find(
     ([name, flag]) => arg === `--${name}` || ("short" in flag && arg === `-${flag.short}`),
   );
-  return row !== undefined && row[1].kind !== "bool";
+  return row && row[1].kind !== "bool";
 }
 
 /** @returns the name of the command, or the common first words of several. */

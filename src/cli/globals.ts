@@ -27,6 +27,8 @@ export const globalFlags = {
   "dial-timeout": { kind: "duration", fallback: "2s", help: "timeout for connecting and login" },
   "keepalive-time": { kind: "duration", fallback: "2s", help: "idle time before a ping is sent" },
   "keepalive-timeout": { kind: "duration", fallback: "6s", help: "timeout for a ping response" },
+  "max-request-bytes": { kind: "integer", help: "maximum request size; 0 for no limit" },
+  "max-recv-bytes": { kind: "integer", help: "maximum response size; 0 for no limit" },
   "discovery-srv": { kind: "text", short: "d", help: "domain whose SRV records list endpoints" },
   "discovery-srv-name": { kind: "text", help: "suffix of the service name in the SRV records" },
   "insecure-discovery": { kind: "bool", fallback: "true", help: "accept non-TLS SRV endpoints" },

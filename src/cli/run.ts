@@ -7,7 +7,7 @@ import { settingsOf } from "./clusterSettings.ts";
 import type { Call } from "./command.ts";
 import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
-import { findCommand } from "./findCommand.ts";
+import { resolveCommand } from "./findCommand.ts";
 import { type FlagTable, type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
 import { type Globals, globalFlags, globalsOf, variableOf } from "./globals.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
@@ -24,7 +24,7 @@ export const helpFlag = {
  * @returns the exit code.
  */
 export async function run(
-  { tool, args }: ClientLine,
+  { tool, args, isLinked = false }: ClientLine,
   io: CommandIo,
   { exitsProcess = false } = {},
 ): Promise<number> {
@@ -33,7 +33,7 @@ export async function run(
     for (const word of await completions(tool, args.slice(1))) io.write(`${word}\n`);
     return ExitCode.success;
   }
-  const found = findCommand(commandsOf(tool), args);
+  const found = await resolveCommand(commandsOf(tool), args);
   if (found.kind === "none") {
     const { helpFor } = await import("./help.ts");
     return helpFor(found, { tool, args, io });
@@ -47,7 +47,7 @@ export async function run(
       io.write(commandHelp(found, { tool, flags }));
     } else {
       validateEncoding(line, found.row.binaryFrom);
-      await runCommand(callOf(line, { tool, io, open }));
+      await runCommand(callOf(line, { tool, io, open, isLinked }));
     }
     return ExitCode.success;
   } catch (error) {
@@ -82,13 +82,14 @@ interface Open {
 }
 
 interface Context {
+  readonly isLinked: boolean;
   readonly tool: ClientLine["tool"];
   readonly io: CommandIo;
   /** Clusters that are closed at the end. */
   readonly open: Open[];
 }
 
-function callOf(line: ParsedLine, { tool, io, open }: Context): Omit<Call, "flags"> {
+function callOf(line: ParsedLine, { tool, io, open, isLinked }: Context): Omit<Call, "flags"> {
   let typed: Globals | undefined;
   let cluster: Promise<Cluster> | undefined;
   let printer: Promise<Printer> | undefined;
@@ -132,7 +133,7 @@ function callOf(line: ParsedLine, { tool, io, open }: Context): Omit<Call, "flag
       return client;
     },
     print: async (report) => {
-      printer ??= printerFor(format());
+      printer ??= printerFor(format(), { isAscii: isLinked });
       const output = (await printer)(report);
       if (output === undefined) throw unsupported(format());
       io.write(output);

@@ -1,5 +1,5 @@
 // The commands endpoint health, status and hashkv, which call each member separately.
-import { EtcdError, errPermissionDenied } from "../../base/errors.ts";
+import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
 import { callMethod, headerOf, type MethodResult } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { command } from "../command.ts";
@@ -24,7 +24,7 @@ export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
   // In the order of the responses.
   await Promise.all(
     (await endpointsOf(cluster, flags)).map(async (endpoint) => {
-      found.push(await healthOf(cluster, endpoint));
+      found.push(await healthOf(cluster, endpoint, call.tool === "quorlet"));
     }),
   );
   for (const { endpoint, error } of found) {
@@ -65,8 +65,10 @@ export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
 /**
  * Makes a linearizable read, which needs a quorum. A refusal for missing permission also proves the
  * quorum.
+ *
+ * @param allowsAnonymous whether /health decides if the read requires a user and none was given.
  */
-async function healthOf(all: Cluster, endpoint: string): Promise<Health> {
+async function healthOf(all: Cluster, endpoint: string, allowsAnonymous: boolean): Promise<Health> {
   const member = all.at(endpoint);
   const startMs = performance.now();
   const took = (): string => durationText(performance.now() - startMs);
@@ -85,6 +87,10 @@ async function healthOf(all: Cluster, endpoint: string): Promise<Health> {
     return { endpoint, took: tookText, error };
   } catch (error) {
     if (!(error instanceof EtcdError || error instanceof Failure)) throw error;
+    if (allowsAnonymous && error.message === errUserEmpty.message) {
+      const page = await member.page("/health");
+      return { endpoint, took: took(), error: page ? "" : `${error.message}, and /health failed` };
+    }
     return { endpoint, took: took(), error: error.message };
   } finally {
     member.close();

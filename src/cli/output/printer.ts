@@ -6,7 +6,10 @@ import { printSimple } from "./simple.ts";
 /** @returns undefined if the report does not support the format. */
 export type Printer = (report: Report) => string | Uint8Array | undefined;
 
-export async function printerFor(format: Format): Promise<Printer> {
+export async function printerFor(
+  format: Format,
+  { isAscii }: { readonly isAscii: boolean },
+): Promise<Printer> {
   switch (format) {
     case "simple":
       return printSimple;
@@ -14,8 +17,10 @@ export async function printerFor(format: Format): Promise<Printer> {
       return (await import("./jsonPrinter.ts")).printJson;
     case "fields":
       return (await import("./fields.ts")).printFields;
-    case "table":
-      return (await import("./table.ts")).printTable;
+    case "table": {
+      const { printTable } = await import("./table.ts");
+      return (report) => printTable(report, isAscii);
+    }
     case "protobuf":
       return ({ encoded }) => encoded?.bytes;
   }

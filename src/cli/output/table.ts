@@ -1,10 +1,10 @@
-// The format "table", drawn as by etcdctl 3.5.
+// The format "table", drawn in ASCII as by the official etcdctl 3.5, or with boxes as by Debian's.
 import type { Report } from "./report.ts";
 
 /** Width in a terminal if every character takes one column. */
 const widthOf = (text: string): number => Array.from(text).length;
 
-export function printTable({ table }: Report): string | undefined {
+export function printTable({ table }: Report, isAscii: boolean): string | undefined {
   if (table === undefined) return undefined;
   const { head, rows } = table();
   const titles = head.map((title) => title.toUpperCase());
@@ -12,13 +12,16 @@ export function printTable({ table }: Report): string | undefined {
     Math.max(widthOf(title), ...rows.map((row) => widthOf(row[i] ?? ""))),
   );
   const rule = (left: string, cross: string, right: string): string =>
-    left + widths.map((width) => "─".repeat(width + 2)).join(cross) + right;
+    isAscii
+      ? `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`
+      : left + widths.map((width) => "─".repeat(width + 2)).join(cross) + right;
+  const bar = isAscii ? "|" : "│";
   const lineOf = (cells: readonly string[]): string =>
-    `│${cells.map((cell) => ` ${cell} `).join("│")}│`;
+    bar + cells.map((cell) => ` ${cell} `).join(bar) + bar;
   const lines = [
     rule("┌", "┬", "┐"),
     lineOf(titles.map((title, i) => centred(title, widths[i] ?? 0))),
-    ...(rows.length > 0 ? [rule("├", "┼", "┤")] : []),
+    ...(isAscii || rows.length > 0 ? [rule("├", "┼", "┤")] : []),
     ...rows.map((row) =>
       lineOf(widths.map((width, i) => " ".repeat(width - widthOf(row[i] ?? "")) + (row[i] ?? ""))),
     ),
