@@ -194,7 +194,9 @@ export class SoloMember {
     const { endpoint } = this.#supervisor;
     const urls = this.#options.clientUrls ?? [`http://${endpoint}`];
     // Replace port 0 by the port that was chosen.
-    return urls.map((url) => url.replace(/:0$/, endpoint.slice(endpoint.lastIndexOf(":"))));
+    return urls.map((url) =>
+      url.replace(/(?<!^unix.*):0$/, endpoint.slice(endpoint.lastIndexOf(":"))),
+    );
   }
 
   /** True after `onMember` reported a permanent failure. */
@@ -237,6 +239,12 @@ export class SoloMember {
     );
   }
 
+  /** Logs the messages that launchers for etcd wait for. */
+  logReady(): void {
+    this.#log.info("ready to serve client requests");
+    this.#log.info("grpc service status changed", { service: "", status: "SERVING" });
+  }
+
   /**
    * Stops the member in order; everything that was answered is on disk. May be called repeatedly.
    */
@@ -259,6 +267,7 @@ export class SoloMember {
     this.#home = openDataLocation({ clusterId, members: [self], peers }, dataDir, {
       ...(storeEngine && { storeEngine }),
       ...(walDir && { logDirectoryOf: () => walDir }),
+      layout: "nested",
       patience: { ms: directoryWaitMsMax, signal: this.#leaving.signal },
       log: this.#log,
     });

@@ -53,7 +53,7 @@ export class Supervisor {
   readonly id: MemberId;
   readonly name: string;
   readonly #data: Omit<MemberThreadData, "listen" | "sharedFiles" | "gate" | "logFeed">;
-  readonly #host: string;
+  readonly #listen: MemberThreadData["listen"];
   readonly #log: Log;
   readonly #hooks: SupervisorHooks;
   readonly #newLogFeed: (() => LogFeed) | undefined;
@@ -91,7 +91,7 @@ export class Supervisor {
     this.id = parts.id;
     this.name = data.name;
     this.#data = rest;
-    this.#host = listen.host;
+    this.#listen = listen;
     this.#port = listen.port;
     this.#log = parts.log;
     this.#hooks = parts.hooks;
@@ -109,7 +109,7 @@ export class Supervisor {
 
   /** host:port for clients. The port is known once it is bound, and kept over restarts. */
   get endpoint(): string {
-    return addressText({ host: this.#host, port: this.#port });
+    return addressText({ host: this.#listen.host, port: this.#port });
   }
 
   /** Starts a thread. It first binds its port, and does nothing else before `boot`. */
@@ -122,7 +122,7 @@ export class Supervisor {
     const thread = new MemberThread(
       {
         ...this.#data,
-        listen: { host: this.#host, port: this.#port },
+        listen: { ...this.#listen, port: this.#port },
         sharedFiles: this.#sharedFiles,
         ...(this.#newLogFeed && { logFeed: this.#newLogFeed() }),
       },

@@ -316,3 +316,40 @@ test("of many who find a stale lock file one takes it", async () => {
     assert.deepEqual(fs.readdirSync(directory), [], `round ${round}`);
   }
 });
+
+const nested = { layout: "nested" } as const;
+
+test("the nested layout keeps all state in member/ and ignores other files", async () => {
+  const [directory, other] = [freshPath(), freshPath()];
+  fs.mkdirSync(path.join(directory, "config"), { recursive: true });
+  fs.chmodSync(directory, 0o755);
+  const claimed = await claimDataDir(directory, marker, nested);
+  for (const locked of [directory, path.join(directory, "member")]) {
+    assert.equal((await refusal(lockDirectory(locked))).trouble.kind, "inUse");
+  }
+  await claimed.release();
+  assert.equal(fs.statSync(directory).mode & 0o777, 0o755);
+  fs.mkdirSync(other);
+  fs.renameSync(path.join(directory, "member"), path.join(other, "member"));
+  assert.deepEqual(await inspectDataDir(directory), { kind: "empty" });
+  assert.deepEqual(await inspectDataDir(other), { kind: "ours", marker, complete: true });
+});
+
+test("a flat directory stays flat, and is rejected if it also has nested data", async () => {
+  const directory = await claimedOnce();
+  const claimed = await claimDataDir(directory, marker, nested);
+  await claimed.release();
+  assert.deepEqual([claimed.path, claimed.isNew], [directory, false]);
+  fs.renameSync(await claimedOnce(), path.join(directory, "member"));
+  assert.match((await refusal(inspectDataDir(directory))).message, /two sets of data/);
+});
+
+test("data without its marker is not initialized again", async () => {
+  for (const layout of ["flat", "nested"] as const) {
+    const directory = freshPath();
+    const claimed = await claimDataDir(directory, marker, { layout });
+    await claimed.release();
+    fs.rmSync(path.join(claimed.path, "quorlet.json"));
+    assert.match((await refusal(claimDataDir(directory, marker, nested))).message, /but no .*json/);
+  }
+});

@@ -4,7 +4,11 @@ import { join } from "node:path";
 import { MemberId } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { systemClock } from "../../src/base/system.ts";
-import { inspectDataDir, memberDirectory } from "../../src/storage/directory/dataDir.ts";
+import {
+  inspectDataDir,
+  memberDirectory,
+  stateDirectory,
+} from "../../src/storage/directory/dataDir.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { openRaftLog } from "../../src/storage/wal/raftLog.ts";
 
@@ -13,7 +17,7 @@ export async function logBase(dataDir: string, id: bigint): Promise<number> {
   const state = await inspectDataDir(dataDir);
   assert.ok(state.kind === "ours", `${dataDir} holds no member`);
   const log = openRaftLog({
-    disk: new FsLogDisk(join(memberDirectory(dataDir, MemberId(id)), "log")),
+    disk: new FsLogDisk(join(memberDirectory(stateDirectory(dataDir), MemberId(id)), "log")),
     clock: systemClock,
     log: silentLog,
     owner: { clusterId: state.marker.clusterId, memberId: MemberId(id) },

@@ -43,7 +43,7 @@ export async function defragmentDataDir(
     return members
       .filter(({ removed }) => !removed)
       .map(({ name, id }) => {
-        const file = path.join(storeIn(memberDirectory(directory, id)), dataName);
+        const file = path.join(storeIn(memberDirectory(claimed.path, id)), dataName);
         const bytesBefore = statSync(file).size;
         rewrite(file, { clusterId, memberId: id }, onProgress);
         return { name, bytesBefore, bytesAfter: statSync(file).size };

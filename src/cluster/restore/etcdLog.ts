@@ -106,7 +106,7 @@ interface RecordFields {
   readonly data: Uint8Array;
 }
 
-function fieldsOf(message: Uint8Array): RecordFields {
+export function fieldsOf(message: Uint8Array): RecordFields {
   const reader = new Reader(message);
   const numbers: [number, number, number] = [0, 0, 0];
   let data = emptyBytes;

@@ -9,7 +9,13 @@ import { Reader } from "../../protocol/proto/reader.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 
 /** A file begins with `checksum`, which carries the sum of the files before it. */
-export const EtcdRecordType = { entry: 2, state: 3, checksum: 4, snapshot: 5 } as const;
+export const EtcdRecordType = {
+  metadata: 1,
+  entry: 2,
+  state: 3,
+  checksum: 4,
+  snapshot: 5,
+} as const;
 
 export interface EtcdRecord {
   readonly type: number;

@@ -2,7 +2,7 @@
 // members begin with the same file: their logs start after the same moment, which no log reaches
 // back to, so a member without this state gets it from the others.
 //
-//   <directory>/.restoring/    built here; its files move up when all are durable, quorlet.json last
+//   <directory>/.restoring/    built here; becomes <directory>/member when all files are durable
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
@@ -13,7 +13,12 @@ import { type OnProgress, silentLog } from "../../base/ports.ts";
 import type { MemberFolders } from "../../server/host/control.ts";
 import { EtcdRows, firstApplied, type NewCluster } from "../../state/apply/etcdRows.ts";
 import { BoltFile } from "../../storage/bolt/fileReader.ts";
-import { inspectDataDir, markerName, restoringName } from "../../storage/directory/dataDir.ts";
+import {
+  inspectDataDir,
+  markerName,
+  nestedName,
+  restoringName,
+} from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { lockDirectory, lockName } from "../../storage/directory/dataDirLock.ts";
 import type { TableRow } from "../../storage/engine.ts";
@@ -128,7 +133,14 @@ async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number
   for (const file of [staging, path.join(dataDir, lockName), walDir]) {
     if (file !== undefined && existsSync(file)) giveToOwner({ file, like: dataDir });
   }
-  await moveUp(staging, dataDir);
+  const target = path.join(dataDir, nestedName);
+  if (existsSync(target)) {
+    // It is a mount point, or contains the log directory.
+    giveToOwner({ file: target, like: dataDir });
+    await moveFiles(staging, target);
+  } else await fs.rename(staging, target);
+  await syncDirectoryAside(dataDir);
+  await syncDirectoryAside(path.dirname(path.resolve(dataDir)));
   return revision;
 }
 
@@ -196,13 +208,12 @@ async function writeLog(cluster: NewCluster, { folders, owner }: Target): Promis
 }
 
 /** The marker comes last: a crash before leaves a directory that no member starts with. */
-async function moveUp(staging: string, directory: string): Promise<void> {
+async function moveFiles(staging: string, directory: string): Promise<void> {
   const names = (await fs.readdir(staging)).filter((name) => !name.startsWith(lockName));
   const others = names.filter((name) => name !== markerName);
   for (const name of others) await fs.rename(path.join(staging, name), path.join(directory, name));
   await syncDirectoryAside(directory);
   await fs.rename(path.join(staging, markerName), path.join(directory, markerName));
-  await remove(staging);
   await syncDirectoryAside(directory);
-  await syncDirectoryAside(path.dirname(path.resolve(directory)));
+  await remove(staging);
 }

@@ -8,6 +8,9 @@
 //       identity.json            incarnation and birth; rewritten at each boot
 //       births.json              log IDs of peers; see logIdsFile.ts
 //       log/  store/             see raftLog.ts and lmdbEngine.ts; the log may be elsewhere: logPlace.ts
+//
+// That is the flat layout. In the nested layout, all of it is in <directory>/member, which scripts
+// for etcd move and delete, and both directories are locked.
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import os from "node:os";
@@ -16,6 +19,7 @@ import { MemberId } from "../../base/brand.ts";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { readJson, writeJsonFile } from "../jsonFile.ts";
 import { isStoreOpen } from "../lmdb/storeUsers.ts";
+import { syncDirectoryAside } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 import { type DataDirLock, lockDirectory } from "./dataDirLock.ts";
 import { type LockTimeout, lockWithRetry } from "./dataDirWait.ts";
@@ -34,8 +38,12 @@ export const identityName = "identity.json";
 export const pkiName = "quorlet-pki";
 /** Here a restore builds the files of a member. It is removed once they are complete. */
 export const restoringName = ".restoring";
+/** Here the output of etcdutl is converted. */
+export const importingName = ".importing";
+/** Holds all state in the nested layout. */
+export const nestedName = "member";
 /**
- * Names that may exist in an unused directory: files of a volume's root, of shells and of git,
+ * Names that may exist where a marker is created: files of a volume's root, of shells and of git,
  * files that charts for etcd leave, and remains of an interrupted claim.
  */
 const isIgnored = (name: string): boolean =>
@@ -82,6 +90,7 @@ export type DataDirState =
   | { readonly kind: "ours"; readonly marker: DataMarker; readonly complete: boolean };
 
 export interface ClaimedDataDir {
+  /** See `stateDirectory`. */
   readonly path: string;
   readonly marker: DataMarker;
   /** Whether this claim created it. */
@@ -152,7 +161,15 @@ interface Identity {
 const unborn: Identity = { incarnation: 0, birth: 0, started: false, locked: false };
 
 /** Whether a process has claimed it for its members. */
-export const isInUse = (directory: string): boolean => existsSync(path.join(directory, markerName));
+export const isInUse = (directory: string): boolean => hasMarker(stateDirectory(directory));
+
+const hasMarker = (directory: string): boolean => existsSync(path.join(directory, markerName));
+
+/** The directory that holds the marker and the members' directories, in either layout. */
+export function stateDirectory(directory: string): string {
+  const nested = path.join(directory, nestedName);
+  return hasMarker(nested) ? nested : directory;
+}
 
 /**
  * Reads the state of a directory without changing anything.
@@ -161,24 +178,33 @@ export const isInUse = (directory: string): boolean => existsSync(path.join(dire
  */
 export async function inspectDataDir(directory: string): Promise<DataDirState> {
   const names = await namesIn(directory);
-  if (names.includes(markerName)) {
-    return { kind: "ours", ...(await readMarker(directory)) };
+  const foreign = (found: string): DataDirError =>
+    new DataDirError({ kind: "foreign", directory, found });
+  const root = stateDirectory(directory);
+  if (root !== directory && names.includes(markerName)) {
+    const why = `it holds two sets of data: remove either ${nestedName}, or ${markerName} and member-*`;
+    throw new DataDirError({ kind: "io", directory, why });
   }
-  // A member that started here would begin empty, although somebody wanted to restore its data.
-  if (names.includes(restoringName)) {
-    const found = "an unfinished restore; run the restore again";
-    throw new DataDirError({ kind: "foreign", directory, found });
+  if (root !== directory || names.includes(markerName))
+    return { kind: "ours", ...(await readMarker(root)) };
+  // A member must not start empty where data was being restored, or where only the marker is lost.
+  if (names.includes(restoringName) || names.includes(importingName)) {
+    throw foreign("an unfinished restore; run the restore again");
   }
-  const foreign = names.find((name) => !isIgnored(name));
-  if (foreign === undefined) return { kind: "empty" };
-  const found =
-    foreign === "member"
+  const orphan = names.find((name) => /^member-[0-9a-f]{16}$/.test(name));
+  if (orphan !== undefined) throw foreign(`${orphan}, but no ${markerName}`);
+  const inner = (await namesIn(path.join(directory, nestedName))).find((name) => !isIgnored(name));
+  if (inner === undefined) return { kind: "empty" };
+  throw foreign(
+    ["snap", "wal"].includes(inner)
       ? "member, which holds etcd data; use --from-etcd to import it into another directory"
-      : foreign;
-  throw new DataDirError({ kind: "foreign", directory, found });
+      : `${nestedName}/${inner}, but no ${nestedName}/${markerName}`,
+  );
 }
 
 export interface ClaimOptions {
+  /** Applies only to a new directory. Default: flat. */
+  readonly layout?: "flat" | "nested";
   /** The wall clock. */
   readonly epochMs?: () => number;
   /** How long to wait for another process to release the directory. Missing: fail at once. */
@@ -195,34 +221,52 @@ export interface ClaimOptions {
 export async function claimDataDir(
   directory: string,
   marker: DataMarker,
-  { epochMs = Date.now, patience, log = silentLog }: ClaimOptions = {},
+  { epochMs = Date.now, patience, log = silentLog, layout = "flat" }: ClaimOptions = {},
 ): Promise<ClaimedDataDir> {
   const absolute = path.resolve(directory);
-  checkMarker(absolute, await inspectDataDir(absolute), marker);
+  const found = (await namesIn(absolute)).find((name) => !isIgnored(name));
+  const before = await inspectDataDir(absolute);
+  checkMarker(absolute, before, marker);
+  if (before.kind === "empty" && layout === "flat" && found !== undefined) {
+    throw new DataDirError({ kind: "foreign", directory: absolute, found });
+  }
   await makeDirectory(absolute);
   const names = marker.members.map(({ name }) => name).join(", ");
   const who = `${names}, process ${process.pid} on ${os.hostname()}`;
-  const lock = await lockWithRetry(absolute, {
-    who,
-    isOpen: (taken) => isOpenUnseen(absolute, taken),
-    patience,
-    log,
-  });
+  const acquire = (at: string): Promise<DataDirLock> =>
+    lockWithRetry(at, { who, isOpen: (taken) => isOpenUnseen(at, taken), patience, log });
+  let lock = await acquire(absolute);
   try {
+    const isNewNested = layout === "nested" && !isInUse(absolute);
+    const root = isNewNested ? path.join(absolute, nestedName) : stateDirectory(absolute);
+    if (isNewNested) {
+      await makeDirectory(root);
+      await syncDirectoryAside(absolute);
+    }
+    // After a rollback, an earlier release uses the inner directory as its data directory.
+    if (root !== absolute) lock = bothLocks(lock, await acquire(root));
     // Another process may have claimed it between the check and the lock.
     const state = await inspectDataDir(absolute);
     checkMarker(absolute, state, marker);
-    await restrict(absolute);
+    await restrict(root);
+    // A directory with other files keeps its permissions.
+    if (found === undefined) await restrict(absolute);
+    const parts = { top: absolute, lock, epochMs };
     if (state.kind === "ours" && state.complete) {
-      return new DataDir(absolute, { marker: state.marker, isNew: false, lock, epochMs });
+      return new DataDir(root, { ...parts, marker: state.marker, isNew: false });
     }
-    await lay(absolute, marker);
-    return new DataDir(absolute, { marker, isNew: true, lock, epochMs });
+    await lay(root, marker);
+    return new DataDir(root, { ...parts, marker, isNew: true });
   } catch (error) {
     await lock.release();
     throw DataDirError.from(absolute, error);
   }
 }
+
+const bothLocks = (outer: DataDirLock, inner: DataDirLock): DataDirLock => ({
+  isSeenByAll: inner.isSeenByAll,
+  release: () => inner.release().finally(() => outer.release()),
+});
 
 /**
  * An earlier release in another container neither sees this lock nor holds one that we see, but its
@@ -232,7 +276,7 @@ async function isOpenUnseen(directory: string, { isSeenByAll }: DataDirLock): Pr
   const state = await inspectDataDir(directory);
   if (state.kind === "empty" || !state.complete) return false;
   for (const { id } of state.marker.members) {
-    const member = memberDirectory(directory, id);
+    const member = memberDirectory(stateDirectory(directory), id);
     // A member without its identity is refused later, in `boot`.
     const { locked } = await readIdentity(member).catch(() => unborn);
     const isExcluded = isSeenByAll && locked;
@@ -245,6 +289,8 @@ class DataDir implements ClaimedDataDir {
   readonly path: string;
   readonly isNew: boolean;
   #marker: DataMarker;
+  /** The directory that the user named: `path` or its parent. */
+  readonly #top: string;
   readonly #lock: DataDirLock;
   readonly #epochMs: () => number;
   /** Locks of logs outside the data directory, by folder. */
@@ -256,9 +302,16 @@ class DataDir implements ClaimedDataDir {
 
   constructor(
     directory: string,
-    parts: { marker: DataMarker; isNew: boolean; lock: DataDirLock; epochMs: () => number },
+    parts: {
+      top: string;
+      marker: DataMarker;
+      isNew: boolean;
+      lock: DataDirLock;
+      epochMs: () => number;
+    },
   ) {
     this.path = directory;
+    this.#top = parts.top;
     this.#marker = parts.marker;
     this.isNew = parts.isNew;
     this.#lock = parts.lock;
@@ -317,12 +370,14 @@ class DataDir implements ClaimedDataDir {
 
   /** Relative for folders inside the data directory, so that it can be moved as a whole. */
   #shortened(directory: string): string {
-    const within = path.relative(this.path, directory);
-    return within.startsWith("..") || path.isAbsolute(within) ? directory : within;
+    const within = path.relative(this.#top, directory);
+    return within.startsWith("..") || path.isAbsolute(within)
+      ? directory
+      : path.relative(this.path, directory);
   }
 
   async #lockLog(directory: string): Promise<void> {
-    if (directory === this.path || this.#logLocks.has(directory)) return;
+    if ([this.path, this.#top].includes(directory) || this.#logLocks.has(directory)) return;
     this.#logLocks.set(directory, await lockDirectory(directory));
   }
 

@@ -1,8 +1,10 @@
 // defrag --data-dir on a member that runs, is stopped, or is damaged.
+
 import assert from "node:assert/strict";
 import { chownSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { stateDirectory } from "../../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { engines } from "../../storage/storeFixture.ts";
 import { MemberProcesses } from "../../support/memberProcesses.ts";
@@ -18,8 +20,9 @@ for (const engine of engines) {
       assert.equal(stdout, "");
       return `${code} ${stderr}`;
     };
-    const member = readdirSync(dataDir).find((name) => name.startsWith("member-")) ?? "";
-    const file = join(dataDir, member, "store/data.mdb");
+    const root = stateDirectory(dataDir);
+    const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
+    const file = join(root, member, "store/data.mdb");
     using before = new UserSession(processes.member("m1").endpoint);
     for (let i = 0; i < 8; i++) await before.put("a", { value: Buffer.alloc(500_000, i) });
     // The first compaction waits until the rows are in the store.

@@ -1,4 +1,5 @@
 // What a file says is what the store of a new member holds; what cannot be used leaves nothing behind.
+
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +10,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { encodeUser } from "../../../src/protocol/proto/authCodec.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { Applier } from "../../../src/state/apply/applier.ts";
-import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
+import { inspectDataDir, stateDirectory } from "../../../src/storage/directory/dataDir.ts";
 import { defaultMapBytes, LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { rangeOf } from "../../state/apply/support.ts";
@@ -79,8 +80,9 @@ async function restore({
 
 /** The state with which the member of a directory will start. */
 async function opened(dataDir: string, look: (applier: Applier) => void): Promise<void> {
-  const member = readdirSync(dataDir).find((name) => name.startsWith("member-")) ?? "";
-  const directory = join(dataDir, member, "store");
+  const root = stateDirectory(dataDir);
+  const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
+  const directory = join(root, member, "store");
   const engine = new LmdbEngine({ directory, mapBytes: defaultMapBytes });
   try {
     look(Applier.open(engine));
@@ -253,5 +255,8 @@ test("an empty folder is filled, and what a crash left there is replaced", async
   const { code, stderr } = await restore({ dataDir });
   assert.equal(code, 0, stderr);
   assert.equal(existsSync(join(dataDir, ".restoring")), false);
-  assert.equal(JSON.parse(readFileSync(join(dataDir, "quorlet.json"), "utf8")).complete, true);
+  assert.equal(
+    JSON.parse(readFileSync(join(dataDir, "member/quorlet.json"), "utf8")).complete,
+    true,
+  );
 });

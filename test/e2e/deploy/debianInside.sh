@@ -60,6 +60,6 @@ stop
 
 echo "== purge"
 apt-get -qq purge -y quorlet
-[[ ! -e /usr/lib/quorlet && ! -e /etc/default/quorlet && -f /var/lib/quorlet/quorlet.json ]]
+[[ ! -e /usr/lib/quorlet && ! -e /etc/default/quorlet && -f /var/lib/quorlet/member/quorlet.json ]]
 [[ ! -L /etc/systemd/system/multi-user.target.wants/quorlet.service ]]
 echo "the package works"

@@ -1,5 +1,6 @@
 // One member's disk is torn, damaged or full, in a cluster of three processes: it says so or repairs
 // itself, the others serve, and nothing that was acknowledged is lost.
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import {
@@ -15,6 +16,7 @@ import {
 import { dirname, join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { stateDirectory } from "../../../src/storage/directory/dataDir.ts";
 import { engines, onEachEngine } from "../../storage/storeFixture.ts";
 import { AckedLoad } from "../../support/ackedLoad.ts";
 import { KvClient } from "../../support/kvClient.ts";
@@ -46,8 +48,9 @@ function running(): { readonly cluster: MemberProcesses; readonly load: AckedLoa
 /** The segments of the victim's log, the newest last. */
 function logFilesOf(cluster: MemberProcesses): readonly string[] {
   const dataDir = cluster.dataDir(victim);
-  const member = readdirSync(dataDir).find((name) => name.startsWith("member-")) ?? "";
-  const folder = join(dataDir, member, "log");
+  const root = stateDirectory(dataDir);
+  const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
+  const folder = join(root, member, "log");
   const segments = readdirSync(folder).filter((name) => name.endsWith(".log"));
   return segments.sort().map((name) => join(folder, name));
 }

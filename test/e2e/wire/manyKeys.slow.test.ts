@@ -1,4 +1,5 @@
 // A real member with enough keys for its store to be surveyed, and for a deletion to be long.
+
 import assert from "node:assert/strict";
 import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,6 +10,7 @@ import { putOf } from "../../../bench/load/manyKeys.ts";
 import { callAll } from "../../../bench/scale/callers.ts";
 import { fillKeys } from "../../../bench/scale/fill.ts";
 import { surveyedBytesMin } from "../../../src/server/host/storeSurvey.ts";
+import { stateDirectory } from "../../../src/storage/directory/dataDir.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Server } from "../../support/server.ts";
 import { WatchClient } from "../../support/watchClient.ts";
@@ -27,8 +29,9 @@ test("a start surveys the store, and a watcher gets a long deletion whole", asyn
     filler.close();
     await first.stop();
   }
-  const member = readdirSync(dataDir).find((name) => name.startsWith("member-")) ?? "";
-  const store = join(dataDir, member, "store");
+  const root = stateDirectory(dataDir);
+  const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
+  const store = join(root, member, "store");
   assert.ok(statSync(join(store, "data.mdb")).size >= surveyedBytesMin);
   writeFileSync(join(store, "keys.cache"), "of an earlier release");
   await using server = await Server.start({ members: 1, dataDir });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { Cluster, type ClusterOptions, type MemberHandle } from "../../../src/quorlet.ts";
-import { memberDirectory } from "../../../src/storage/directory/dataDir.ts";
+import { memberDirectory, stateDirectory } from "../../../src/storage/directory/dataDir.ts";
 import { onEachEngine } from "../../storage/storeFixture.ts";
 import { AckedLoad } from "../../support/ackedLoad.ts";
 import { KvClient } from "../../support/kvClient.ts";
@@ -44,7 +44,8 @@ async function untilCut(
   const endMs = performance.now() + patienceMs;
   for (let count = 60; ; count = Math.min(2 * count, 1_000)) {
     const id = await live(count);
-    if ((await logBase(dataDir, id)) > 0) return memberDirectory(dataDir, MemberId(id));
+    if ((await logBase(dataDir, id)) > 0)
+      return memberDirectory(stateDirectory(dataDir), MemberId(id));
     assert.ok(performance.now() < endMs, "the log is never cut");
   }
 }

@@ -1,0 +1,47 @@
+// Imports directories that the real etcdutl has restored.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import fs from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { memberId } from "../../../src/cluster/identity.ts";
+import { importEtcdutlOutput } from "../../../src/cluster/restore/etcdutlOutput.ts";
+import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
+import { ownCtl } from "../../cli/testEnvironment.ts";
+import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+
+const binary = findEtcd();
+const skip = binary === undefined && noEtcdReason;
+
+test("an import keeps the IDs and the original, and resumes after a crash", { skip }, async () => {
+  assert.ok(binary);
+  const [dataDir, file] = [join(tempDir(), "data"), join(tempDir(), "snapshot.db")];
+  const at = (name: string): string => join(dataDir, name);
+  await using etcd = await Etcd.start({ binary });
+  await ownCtl({ args: [`--endpoints=${etcd.endpoints}`, "snapshot", "save", file] });
+  const url = "http://127.0.0.1:2";
+  const flags = `--name=b --initial-cluster=a=http://127.0.0.1:1,b=${url} --initial-advertise-peer-urls=${url} --initial-cluster-token=t`;
+  const args = ["snapshot", "restore", file, "--data-dir", dataDir, ...flags.split(" ")];
+  execFileSync(etcdutlOf(binary), args, { stdio: "pipe" });
+  const original = fs.readFileSync(at("member/snap/db"));
+  const importAndCheck = async (): Promise<void> => {
+    assert.equal(await importEtcdutlOutput({ dataDir }), true);
+    const state = await inspectDataDir(dataDir);
+    assert.ok(state.kind === "ours");
+    assert.deepEqual(state.marker.members, [{ name: "b", id: memberId([url], "t") }]);
+    assert.equal(state.marker.peers?.length, 2);
+    assert.ok(original.equals(fs.readFileSync(at("member.etcd/snap/db"))));
+  };
+  await importAndCheck();
+  for (const isOriginalRenamed of [true, false]) {
+    fs.mkdirSync(at(".importing"));
+    fs.renameSync(at("member"), at(".importing/member"));
+    if (!isOriginalRenamed) fs.renameSync(at("member.etcd"), at("member"));
+    await assert.rejects(inspectDataDir(dataDir), /unfinished restore/);
+    await importAndCheck();
+  }
+
+  await using used = await Etcd.start({ binary, snapshot: file });
+  assert.equal(await importEtcdutlOutput({ dataDir: used.dataDir(0) }), false);
+});
