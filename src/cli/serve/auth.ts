@@ -13,13 +13,21 @@ export function authSettings(settings: Settings): AuthSettings {
   const [kind = "", ...options] = settings.text("auth-token").split(",");
   const tokenTtlSec = settings.integer("auth-token-ttl");
   const common = {
-    bcryptCost: settings.integer("bcrypt-cost"),
+    bcryptCost: bcryptCost(settings),
     // 0 means etcd's default.
     ...(tokenTtlSec > 0 && { tokenTtlSec }),
   };
   if (kind === "jwt") return { ...common, jwt: jwtSettings(options) };
   if (kind === "simple" || kind === "") return common;
   throw settings.invalid("auth-token", "simple, or jwt with its options");
+}
+
+/** As in etcd, a cost that bcrypt does not support selects the default. */
+function bcryptCost(settings: Settings): number {
+  const cost = settings.integer("bcrypt-cost");
+  if (cost >= 4 && cost <= 31) return cost;
+  settings.warnings.push(`--bcrypt-cost must be from 4 to 31, got ${cost}: using 10`);
+  return 10;
 }
 
 function jwtSettings(options: readonly string[]): JwtSettings {

@@ -38,10 +38,9 @@ export function clientListeners(settings: Settings): ClientSettings {
       .map((text) => listeningAt("listen-metrics-urls", text, "metrics")),
   ];
   const tls = tlsOf(settings, listening);
-  const main = listening.find(({ at, serves: what }) => !("path" in at) && what !== "metrics");
-  if (main === undefined || "path" in main.at) {
-    throw new ConfigError("--listen-client-urls must contain a URL with host and port");
-  }
+  const forClients = listening.filter((one) => one.serves !== "metrics");
+  const main = forClients.find(({ at }) => at.path === undefined) ?? forClients[0];
+  if (main === undefined) throw new ConfigError("--listen-client-urls must contain a URL");
   return {
     listen: main.at,
     urls: grpcUrls,
@@ -72,7 +71,8 @@ function checkReusePort(settings: Settings): boolean {
 
 function streamsOf(settings: Settings): Pick<ClientListeners, "streamsMax"> {
   const flag = "max-concurrent-streams";
-  if (!settings.isChanged(flag)) return {};
+  // As in etcd, 0 means no limit.
+  if (!settings.isChanged(flag) || settings.integer(flag) === 0) return {};
   return { streamsMax: settings.integer(flag) };
 }
 
@@ -88,8 +88,6 @@ function keepAliveOf(settings: Settings): Pick<ClientListeners, "keepAlive"> {
 }
 
 function listeningAt(flag: string, text: string, serves: Listening["serves"]): Listening {
-  const [, scheme, path] = /^(unixs?):\/\/(.+)$/.exec(text) ?? [];
-  if (path !== undefined) return { text, at: { path }, secure: scheme === "unixs", serves };
   const url: ServerUrl = parseServerUrl(flag, text);
   return { text, at: url.address, secure: url.isTls, serves };
 }

@@ -1,5 +1,5 @@
 // etcd's configuration file: YAML whose keys are the names of the flags, some of them in groups.
-import { type Document, parseDocument, YAMLError } from "yaml";
+import { parseDocument, YAMLError } from "yaml";
 import { decodeText } from "../../base/text.ts";
 import { nearestFlag } from "../flags/flag.ts";
 import { resolveFlag } from "../flags/serverFlag.ts";
@@ -54,6 +54,23 @@ const groups: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     token: "discovery-token",
     endpoints: "discovery-endpoints",
   },
+  "discovery-config.client": {
+    endpoints: "discovery-endpoints",
+    "request-timeout": "discovery-request-timeout",
+    "dial-timeout": "discovery-dial-timeout",
+    "keepalive-time": "discovery-keepalive-time",
+    "keepalive-timeout": "discovery-keepalive-timeout",
+    "keep-alive-time": "discovery-keepalive-time",
+    "keep-alive-timeout": "discovery-keepalive-timeout",
+  },
+  "discovery-config.client.secure": {
+    cert: "discovery-cert",
+    key: "discovery-key",
+    cacert: "discovery-cacert",
+    "insecure-transport": "discovery-insecure-transport",
+    "insecure-skip-tls-verify": "discovery-insecure-skip-tls-verify",
+  },
+  "discovery-config.client.auth": { username: "discovery-user", password: "discovery-password" },
 };
 
 /** Keys that differ from the names of their flags. */
@@ -71,25 +88,28 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
       given.push({ flag, key, text: textOf({ path, key, flag, value }) });
     } else warnings.push(`${path}: ${key} is not a setting and is ignored${hintFor(key)}`);
   };
-  const document = parseYaml(path, readFile);
-  for (const error of document.errors) {
+  const { errors, root } = parseYaml(path, readFile);
+  for (const error of errors) {
     warnings.push(`${path}: line ${lineOf(error)}: ${tolerated[error.code]}`);
   }
-  const root: unknown = document.toJS();
   if (isNothing(root)) {
     warnings.push(`${path} is empty, so every setting has its default`);
     return { given, warnings };
   }
   if (!isRecord(root)) throw new ConfigError(`${path}: it must be a map of settings`);
-  for (const [written, value] of Object.entries(root)) {
+  const visit = (written: string, name: string, value: unknown): void => {
     const key = written.toLowerCase();
     const group = own(groups, key);
-    if (group === undefined) add(written, own(otherKeys, key) ?? key, value);
+    if (group === undefined) add(written, name, value);
     else if (isRecord(value)) {
       for (const [inner, innerValue] of Object.entries(value)) {
-        add(`${key}.${inner}`, own(group, inner.toLowerCase()) ?? "", innerValue);
+        visit(`${key}.${inner}`, own(group, inner.toLowerCase()) ?? "", innerValue);
       }
     } else if (!isNothing(value)) throw new ConfigError(`${path}: ${key} must be a map`);
+  };
+  for (const [written, value] of Object.entries(root)) {
+    const key = written.toLowerCase();
+    visit(written, own(otherKeys, key) ?? key, value);
   }
   return { given, warnings };
 }
@@ -101,13 +121,16 @@ const tolerated: Partial<Record<YAMLError["code"], string>> = {
 };
 
 /** Reads all values as strings, so that a member named 007 or 1.10 keeps its name. */
-function parseYaml(path: string, readFile: (path: string) => Uint8Array): Document {
+function parseYaml(
+  path: string,
+  readFile: (path: string) => Uint8Array,
+): { readonly errors: readonly YAMLError[]; readonly root: unknown } {
   try {
     const text = plainText(decodeText(readFile(path)));
     const document = parseDocument(text, { schema: "failsafe", merge: true });
     const error = document.errors.find(({ code }) => tolerated[code] === undefined);
     if (error !== undefined) throw error;
-    return document;
+    return { errors: document.errors, root: document.toJS() };
   } catch (error) {
     if (error instanceof YAMLError) {
       const [why] = error.message.split(/ at line \d/);
@@ -135,7 +158,7 @@ interface Entry {
 
 function textOf({ path, key, flag, value }: Entry): string {
   if (isNothing(value)) return "";
-  if (Array.isArray(value)) return value.map(String).join(",");
+  if (Array.isArray(value) && !value.some(isRecord)) return value.map(String).join(",");
   if (typeof value !== "string") throw new ConfigError(`${path}: ${key} must be one value`);
   // A duration without a unit is in nanoseconds, as in Go.
   const nanoseconds = serverFlags[flag]?.kind === "duration" ? parseInteger(value) : undefined;

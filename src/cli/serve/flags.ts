@@ -54,7 +54,7 @@ const discovery = {
 const requests = {
   "max-txn-ops": flag(txnOpsMax, "maximum number of operations in a transaction", uint64),
   "max-request-bytes": flag(requestBytesMax, "maximum request size in bytes", uint64),
-  "max-concurrent-streams": flag(2 ** 32 - 1, "maximum streams per connection", [1, 2 ** 32 - 1]),
+  "max-concurrent-streams": flag(2 ** 32 - 1, "maximum streams per connection", [0, 2 ** 32 - 1]),
   "enable-grpc-gateway": flag(true, "serve the JSON API at /v3/"),
   "grpc-keepalive-interval": flag("2h", "interval between pings to a client; 0 disables them"),
   "grpc-keepalive-timeout": flag("20s", "how long to wait for the response to a ping"),
@@ -117,7 +117,7 @@ const access = {
   "host-whitelist": list("*", "Host headers accepted on HTTP without TLS, or * for all"),
   "auth-token": flag("simple", "token type: simple, or jwt,sign-method=METHOD,priv-key=FILE"),
   "auth-token-ttl": flag(300, "seconds until an unused simple token expires", [0, 2 ** 31]),
-  "bcrypt-cost": flag(10, "bcrypt cost factor for password hashes", [4, 31]),
+  "bcrypt-cost": flag(10, "bcrypt cost factor for password hashes", [0, 2 ** 31]),
 };
 
 const monitoring = {

@@ -1,4 +1,5 @@
 // etcd's --peer-… flags for TLS between members.
+import { addressText } from "../../server/host/address.ts";
 import type { MeshEndpoint } from "../../server/host/control.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
@@ -20,9 +21,8 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
     return { auto: true, ...ownValidity(settings), ...limits };
   }
   if (pair.certFile === undefined && secure !== undefined) {
-    const { host, port } = secure.address;
     throw new ConfigError(
-      `cannot listen on TLS for ${host}:${port}: KeyFile and CertFile are not presented`,
+      `cannot listen on TLS for ${addressText(secure.address)}: KeyFile and CertFile are not presented`,
     );
   }
   const client = bothOrNone(text("peer-client-cert-file"), text("peer-client-key-file"));
@@ -44,7 +44,8 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
   const given = Object.entries(found).filter(([, value]) => value !== undefined);
   // A member that listens without TLS may still call others with TLS, for example if they are
   // behind proxies.
-  const isNeeded = given.length > 0 || /\b(https|wss):/.test(settings.text("initial-cluster"));
+  const isNeeded =
+    given.length > 0 || /\b(https|wss|unixs):/.test(settings.text("initial-cluster"));
   if (!isNeeded) return undefined;
   const fromAnywhere = settings.bool("peer-skip-client-san-verification");
   return { ...Object.fromEntries(given), ...(fromAnywhere && { fromAnywhere }), ...limits };

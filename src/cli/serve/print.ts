@@ -1,5 +1,5 @@
 // Prints the messages of the server commands.
-import { escapeControls } from "../../base/controlCharacters.ts";
+import { escapeControls, escapeLine } from "../../base/controlCharacters.ts";
 
 export function table(rows: readonly (readonly string[])[]): string {
   const widths = (rows[0] ?? []).map((_, column) =>
@@ -18,10 +18,29 @@ export function table(rows: readonly (readonly string[])[]): string {
 /** Member names and error texts may come from other hosts. */
 const printable = (text: string): string => text.split("\n").map(escapeControls).join("\n");
 
-export function say(text: string): void {
-  process.stdout.write(`${printable(text)}\n`);
+let isJsonWanted = false;
+
+/** From now on, messages that do not go to a terminal are JSON log records. */
+export function printAsJson(): void {
+  isJsonWanted = true;
 }
 
-export function printError(text: string): void {
-  process.stderr.write(`quorlet: ${printable(text)}\n`);
+function print(stream: NodeJS.WriteStream, level: string, text: string): void {
+  if (!isJsonWanted || stream.isTTY) {
+    stream.write(`${level === "info" ? "" : "quorlet: "}${printable(text)}\n`);
+    return;
+  }
+  const ts = new Date().toISOString();
+  for (const msg of text.split("\n").filter((line) => line !== "")) {
+    stream.write(escapeLine(`${JSON.stringify({ level, ts, caller: "quorlet", msg })}\n`));
+  }
+}
+
+export const say = (text: string): void => print(process.stdout, "info", text);
+export const printWarning = (text: string): void => print(process.stderr, "warn", text);
+export const printError = (text: string): void => print(process.stderr, "error", text);
+
+/** Scripts wait for this line, so it is never JSON. */
+export function printReady(endpoints: string): void {
+  process.stdout.write(`ready ETCDCTL_ENDPOINTS=${printable(endpoints)}\n`);
 }

@@ -14,6 +14,7 @@ import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.
 import { isWhole } from "../../cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
 import { membersByRegistry } from "../../cluster/registry.ts";
+import { importEtcdutlOutput } from "../../cluster/restore/etcdutlOutput.ts";
 import { importEtcd } from "../../cluster/restore/fromEtcd.ts";
 import { findServiceManager, type ServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
@@ -25,7 +26,9 @@ import { requestLogReopen } from "../../server/logging/reopen.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { programName } from "../clientLine.ts";
 import { isSetupName } from "../setup/commandTable.ts";
+import { withStoredCertificates } from "./autoTls.ts";
 import {
   asksHelp,
   asksVersion,
@@ -37,7 +40,7 @@ import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
 import { startDevCluster } from "./devCluster.ts";
 import { devHelpText, firstSteps, helpText, ownName } from "./help.ts";
-import { printError, say, table } from "./print.ts";
+import { printAsJson, printError, printReady, printWarning, say, table } from "./print.ts";
 import { type ServeConfig, serveConfig } from "./serve.ts";
 import type { ServerUrl } from "./urls.ts";
 
@@ -75,7 +78,9 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
 
 async function runServe(command: ServerCommand): Promise<void> {
   const config = serveConfig({ ...command, readFile: (path) => readFileSync(path), isInUse });
-  for (const warning of config.warnings) printError(warning);
+  // init and join print commands for the user to copy.
+  if (config.log.format === "json" && command.setup === undefined) printAsJson();
+  for (const warning of config.warnings) printWarning(warning);
   const server = asServer();
   const token = config.discovery.registry?.token ?? config.token;
   const peerUrls = texts(config.advertisePeerUrls);
@@ -93,26 +98,32 @@ async function runServe(command: ServerCommand): Promise<void> {
       clientUrls: config.advertiseClientUrls,
       listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
       listenClient: clients.listen,
-      door: clients.door,
+      ...(await withStoredCertificates(config)),
       ...command.setup?.options,
     },
   );
 }
 
-/** Fills an unused data directory with the data of an etcd, if one is named. */
+/** Fills an unused data directory with the data of an etcd: the one that is named, or one restored there. */
 async function takeOver(
   { name, dataDir, walDir, storeEngine, fromEtcd: source }: ServeConfig,
   { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
 ): Promise<void> {
-  if (source === undefined || isInUse(dataDir)) return;
+  if (isInUse(dataDir)) return;
   let toldMs = performance.now();
   const onProgress = (done: number, total: number): void => {
     if (performance.now() - toldMs < progressMs) return;
     toldMs = performance.now();
-    const awaited = `importing ${source}: ${Math.floor((100 * done) / total)} %`;
+    const awaited = `importing ${source ?? dataDir}: ${Math.floor((100 * done) / total)} %`;
     say(awaited);
     manager?.starting(awaited);
   };
+  if (source === undefined) {
+    if (await importEtcdutlOutput({ dataDir, storeEngine, onProgress })) {
+      say(`imported the restored etcd data in ${dataDir}; the original is kept in member.etcd*`);
+    }
+    return;
+  }
   const place = { name, dataDir, walDir, storeEngine };
   const revision = await importEtcd({ ...place, source, members, token, onProgress, say });
   say(`imported ${source} at revision ${revision}`);
@@ -165,7 +176,7 @@ function logFeeds({ log, logLevel }: ServeConfig): Pick<SoloOptions, "newLogFeed
 
 async function plan(wanted: WantedMember): Promise<PlannedMember> {
   const planned = await planMember(wanted);
-  if (planned.warning !== undefined) printError(planned.warning);
+  if (planned.warning !== undefined) printWarning(planned.warning);
   return planned;
 }
 
@@ -243,7 +254,8 @@ async function runSolo({ manager, shutdown, setup }: Server, options: SoloOption
       .leaderKnown()
       .then(setup?.beforeReady)
       .finally(() => clearTimeout(timer));
-    say(`ready ETCDCTL_ENDPOINTS=${member.clientUrls.join().replaceAll("http://", "")}`);
+    member.logReady();
+    printReady(member.clientUrls.join().replaceAll("http://", ""));
     manager?.ready(`serving clients at ${member.clientUrls.join()}`);
   } catch (error) {
     if (!shutdown.signal.aborted && !member.failed) throw error;
@@ -297,7 +309,7 @@ function printCluster(cluster: Cluster, { dataDir, ui }: ClusterOptions): void {
   if (ui !== "off") say(`Live page: http://${cluster.endpoints[0]}/ui/`);
   say(`Try: ${ownName(process.env)} put greeting hello --endpoints ${endpoints}`);
   say("");
-  say(`ready ETCDCTL_ENDPOINTS=${cluster.endpoints.join(",")}`);
+  printReady(endpoints);
 }
 
 function report({ name, kind, why }: MemberNotice): void {
@@ -309,12 +321,13 @@ function report({ name, kind, why }: MemberNotice): void {
     );
 }
 
-/** Scripts read the second line. */
+/** Scripts that call the program `etcd` read the first line. */
 function printVersions(): void {
   const { version }: { readonly version: string } = createRequire(import.meta.url)(
     "quorlet/package.json",
   );
-  console.log(`quorlet Version: ${version}\netcd Version: ${etcdVersion}`);
+  const lines = [`quorlet Version: ${version}`, `etcd Version: ${etcdVersion}`];
+  console.log((programName(process.argv) === "etcd" ? lines.toReversed() : lines).join("\n"));
 }
 
 /** @param args arguments after the name of the command. */

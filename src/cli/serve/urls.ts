@@ -2,10 +2,11 @@
 
 import { withoutPath } from "../../server/api/peerUrls.ts";
 import { type Address, parseAddress } from "../../server/host/address.ts";
+import { parseUnixUrl } from "../../server/transport/unixSocket.ts";
 import { ConfigError } from "./configError.ts";
 
 const schemes = ["http", "https", "ws", "wss"] as const;
-export type Scheme = (typeof schemes)[number];
+export type Scheme = (typeof schemes)[number] | "unix" | "unixs";
 
 export interface ServerUrl {
   /** As the user wrote it, since ids are computed from this text. */
@@ -20,6 +21,11 @@ const flagsWithPaths = ["initial-advertise-peer-urls", "initial-cluster"];
 
 /** @throws {ConfigError} with the name of the flag. */
 export function parseServerUrl(flag: string, text: string): ServerUrl {
+  const socket = parseUnixUrl(text);
+  if (socket !== undefined) {
+    const { host, path, isTls } = socket;
+    return { text, scheme: isTls ? "unixs" : "unix", address: { host, port: 0, path }, isTls };
+  }
   const origin = flagsWithPaths.includes(flag) ? withoutPath(text) : text;
   const [, scheme = "", rest = ""] = /^([a-z]+):\/\/([^/]*)\/?$/i.exec(origin) ?? [];
   const known = schemes.find((one) => one === scheme.toLowerCase());
@@ -27,7 +33,7 @@ export function parseServerUrl(flag: string, text: string): ServerUrl {
     throw new ConfigError(
       scheme === ""
         ? `--${flag}: "${text}" must be http://host:port`
-        : `--${flag}: URL scheme must be http, https, ws or wss: ${text}`,
+        : `--${flag}: URL scheme must be http, https, ws, wss, unix or unixs: ${text}`,
     );
   }
   const address = parseAddress(rest);

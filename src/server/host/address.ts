@@ -4,11 +4,13 @@ export interface Address {
   readonly host: string;
   /** For listening, 0 means any free port. */
   readonly port: number;
+  /** A Unix socket. The host is then only a name for certificates, and the port is 0. */
+  readonly path?: string;
 }
 
 /** Puts IPv6 addresses in brackets, as in URLs. */
-export function addressText({ host, port }: Address): string {
-  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+export function addressText({ host, port, path }: Address): string {
+  return path ?? `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
 /** @returns undefined if `text` is not host:port. */

@@ -24,7 +24,7 @@ export async function binding<T>(address: Address, bound: Promise<T>, name?: str
 /** Lower ports need root, unless the system is configured differently. */
 const freePortMin = 1_024;
 
-function describe(text: string, error: unknown, { port }: Address): string {
+function describe(text: string, error: unknown, { port, path }: Address): string {
   if (!(error instanceof Error)) return `${text} cannot be used: ${error}`;
   if (error instanceof CertificateFileError) {
     return `the certificates of the client listener cannot be used: ${error.message}`;
@@ -33,7 +33,7 @@ function describe(text: string, error: unknown, { port }: Address): string {
     case "EADDRINUSE":
       return `${text} is in use by another process: stop that process or choose another port`;
     case "EACCES":
-      return port < freePortMin
+      return path === undefined && port < freePortMin
         ? `${text} cannot be used: ports below ${freePortMin} need root or CAP_NET_BIND_SERVICE`
         : `${text} cannot be used: permission denied`;
     case "EADDRNOTAVAIL":

@@ -1,7 +1,9 @@
 // Binds all addresses of a name, such as 127.0.0.1 and ::1 for localhost, since clients may use any
 // of them.
+
 import { lookup } from "node:dns/promises";
 import { isIPv4 } from "node:net";
+import { prepareSocketPath } from "../transport/unixSocket.ts";
 import { type Address, addressText } from "./address.ts";
 import { BindError, binding } from "./bindError.ts";
 
@@ -28,6 +30,10 @@ export async function bindEvery<T extends Bound>(
   bind: (at: Address) => Promise<T>,
   resolve: Resolve = addressesOf,
 ): Promise<readonly T[]> {
+  if (address.path !== undefined) {
+    await binding(address, prepareSocketPath(address.path));
+    return [await binding(address, bind(address))];
+  }
   const hosts = await binding(address, resolve(address.host));
   for (let tries = 1; ; tries++) {
     try {

@@ -5,7 +5,7 @@ import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limit
 import type { AccessRules } from "../gateway/access.ts";
 import type { Listener, ListenerRules } from "../listener/listener.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
-import type { Address } from "./address.ts";
+import { type Address, addressText } from "./address.ts";
 import { type Bound, bindEvery } from "./bindEvery.ts";
 import type { ClientListeners, ListenerMode } from "./control.ts";
 
@@ -19,7 +19,7 @@ export async function bindClientListeners(
   door: ClientListeners = {},
 ): Promise<number> {
   const { more = [] } = door;
-  const addresses = more.flatMap(({ at }) => ("path" in at ? [] : [at.host]));
+  const addresses = more.map(({ at }) => at.host);
   const tls = tlsOf([listen.host, ...addresses], door);
   const rulesOf = (secure: boolean, serves: ListenerMode["serves"]): ListenerRules => {
     if (!secure) return { serves };
@@ -27,23 +27,41 @@ export async function bindClientListeners(
     return { serves, tls };
   };
   const { secure, serves } = door.main ?? { secure: tls !== undefined, serves: "all" };
-  const open: (Address & ListenerMode)[] = [];
-  const bind = async (at: Address, manner: ListenerMode): Promise<Bound> => {
+  const all = [{ at: listen, secure, serves }, ...more];
+  const open: (Address & Binding)[] = [];
+  const bind = async (at: Address, mode: Binding): Promise<Bound> => {
     // The same address may be given twice, as in http://localhost:2379,http://127.0.0.1:2379.
-    if (open.some((other) => isWithin({ ...at, ...manner }, other)))
-      return { ...at, close: nothing };
-    const rules = rulesOf(manner.secure, manner.serves);
-    const bound = await listener.listen({ ...at, reusePort: door.reusePort === true }, rules);
-    open.push({ host: at.host, port: bound.port, ...manner });
+    if (open.some((other) => isWithin({ ...at, ...mode }, other))) return { ...at, close: nothing };
+    const rules = { ...rulesOf(mode.secure, mode.serves), allowsPlain: mode.allowsPlain };
+    let bound: Bound = { port: 0, close: nothing };
+    if (at.path !== undefined) await listener.listenUnix({ path: at.path }, rules);
+    else bound = await listener.listen({ ...at, reusePort: door.reusePort === true }, rules);
+    open.push({ ...at, port: bound.port, ...mode });
     return bound;
   };
-  const [main] = await bindEvery(listen, (at) => bind(at, { secure, serves }));
-  for (const { at, ...manner } of more) {
-    if ("path" in at) await listener.listenUnix(at, rulesOf(manner.secure, manner.serves));
-    else await bindEvery(at, (one) => bind(one, manner));
+  const bound: Bound[] = [];
+  for (const one of all) {
+    const same = all.filter(
+      (other) => other === one || (other.serves === one.serves && isSame(other.at, one.at)),
+    );
+    const mode = {
+      serves: one.serves,
+      secure: same.some((other) => other.secure),
+      allowsPlain: same.some((other) => !other.secure),
+    };
+    bound.push(...(await bindEvery(one.at, (at) => bind(at, mode))));
   }
-  return main?.port ?? listen.port;
+  return bound[0]?.port ?? listen.port;
 }
+
+/** An address that is listed with and without TLS accepts both. */
+interface Binding extends ListenerMode {
+  readonly allowsPlain: boolean;
+}
+
+/** Port 0 is a different port each time. */
+const isSame = (a: Address, b: Address): boolean =>
+  addressText(a) === addressText(b) && (a.port !== 0 || a.path !== undefined);
 
 /** Converts the settings of the listener to limits of the HTTP/2 server. */
 export function http2LimitsOf({
@@ -63,8 +81,9 @@ export function http2LimitsOf({
 const nothing = (): Promise<void> => Promise.resolve();
 
 /** Whether `other` already accepts all connections to `address` and serves them in the same way. */
-function isWithin(address: Address & ListenerMode, other: Address & ListenerMode): boolean {
-  if (address.port !== other.port) return false;
+function isWithin(address: Address & Binding, other: Address & Binding): boolean {
+  if (address.port !== other.port || address.path !== other.path) return false;
+  if (address.allowsPlain !== other.allowsPlain) return false;
   if (address.secure !== other.secure || address.serves !== other.serves) return false;
   const isAny = other.host === "::" || (other.host === "0.0.0.0" && isIPv4(address.host));
   return isAny || address.host === other.host;

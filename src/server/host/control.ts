@@ -57,7 +57,7 @@ export interface ClientListeners {
   /** What `listen` serves. Default: everything, with TLS if there is a certificate. */
   readonly main?: ListenerMode;
   /** Additional addresses. */
-  readonly more?: readonly (ListenerMode & { readonly at: Address | { readonly path: string } })[];
+  readonly more?: readonly (ListenerMode & { readonly at: Address })[];
   /** Allowed origins of web pages. Default: all for JSON, only the member's own for WebSockets. */
   readonly cors?: readonly string[];
   readonly hostWhitelist?: readonly string[];

@@ -149,7 +149,7 @@ export class PeerNetwork {
     const urls = new Map<MemberId, readonly string[]>();
     for (const { id, peerUrls } of members) {
       this.#guests.delete(id);
-      const own = peerUrls.filter((one) => /^(https?|wss?):/.test(one)).map(linkUrl);
+      const own = peerUrls.filter((one) => /^(https?|wss?|unixs?):/.test(one)).map(linkUrl);
       if (id !== this.#self && own.length > 0) urls.set(id, own);
     }
     for (const [id, own] of this.#guests) urls.set(id, own);
@@ -213,7 +213,7 @@ function withOwn(
   tls: NonNullable<MeshEndpoint["tls"]>,
   listen: readonly MeshAddress[],
 ): NonNullable<MeshEndpoint["tls"]> {
-  if (!("auto" in tls)) return tls;
+  if (!("auto" in tls) || tls.own !== undefined) return tls;
   const hosts = new Set([...listen.map(({ host }) => host), "localhost", "127.0.0.1", "::1"]);
   return { ...tls, own: makeCertificate([...hosts], Date.now(), tls.validYears) };
 }

@@ -46,7 +46,11 @@ export class Shutdown {
     if (this.#isClosed || this.#isRemoved) return;
     this.#isRemoved = true;
     const message = `${this.#host.data.name} was removed from the cluster`;
-    this.#host.log.warn("member is stopping permanently", { why: message });
+    this.#host.log.warn("member is stopping permanently", {
+      why: message,
+      // Entry scripts for etcd match this text.
+      error: "the member has been permanently removed from the cluster",
+    });
     this.#host.post({ kind: "fault", message, permanent: true, removed: true });
     void this.stop({ handOver: false });
   }

@@ -59,6 +59,8 @@ export interface UnixAddress {
 export interface ListenerRules {
   /** With it, only TLS is accepted; missing: only plain text. */
   readonly tls?: ServerTlsSettings | AutoTls;
+  /** Accept plain text in addition to TLS. */
+  readonly allowsPlain?: boolean;
   /**
    * "grpc" and "http" exclude each other, as with etcd's --listen-client-http-urls; "metrics"
    * serves only metrics and health over HTTP/1.1, as with --listen-metrics-urls.
@@ -75,6 +77,7 @@ const http1Refusal =
   "HTTP/1.1 505 HTTP Version Not Supported\r\n" +
   "content-type: text/plain\r\nconnection: close\r\ncontent-length: 27\r\n\r\n" +
   "this port speaks gRPC only\n";
+const tlsHandshakeRecord = 0x16;
 const keepAliveAfterMs = 60_000;
 
 export class Listener {
@@ -128,7 +131,7 @@ export class Listener {
   }
 
   async #listen(address: ListenAddress | UnixAddress, rules: ListenerRules): Promise<Server> {
-    const { serves = "all" } = rules;
+    const { serves = "all", allowsPlain = false } = rules;
     const secure =
       rules.tls &&
       new ClientTlsServer({
@@ -147,7 +150,9 @@ export class Listener {
     // Half-open connections are allowed because a client that has sent everything may still wait
     // for its answer.
     const server = createServer({ noDelay: true, pauseOnConnect: true, allowHalfOpen: true });
-    server.on("connection", (socket) => this.#onConnection(socket, { serves, secure }));
+    server.on("connection", (socket) =>
+      this.#onConnection(socket, { serves, secure, allowsPlain }),
+    );
     await new Promise<void>((resolve, reject) => {
       server.once("error", reject);
       server.listen({ ...address }, () => {
@@ -247,13 +252,15 @@ export class Listener {
   }
 
   #begin(socket: Socket, setup: ConnectionSetup): void {
-    if (setup.secure === undefined) this.#sniff(socket, setup);
-    else {
-      this.#pending.delete(socket);
-      // Close at once if the client leaves during the handshake.
-      socket.allowHalfOpen = false;
-      setup.secure.accept(socket);
-    }
+    if (setup.secure === undefined || setup.allowsPlain) this.#sniff(socket, setup);
+    else this.#startTls(socket, setup.secure);
+  }
+
+  #startTls(socket: Socket, server: ClientTlsServer): void {
+    this.#pending.delete(socket);
+    // Close at once if the client leaves during the handshake.
+    socket.allowHalfOpen = false;
+    server.accept(socket);
   }
 
   #sniff(socket: Socket, setup: ConnectionSetup): void {
@@ -268,7 +275,10 @@ export class Listener {
       cancelDeadline();
       socket.off("data", onData).off("end", onEnd);
       this.#pending.delete(socket);
-      this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", { first, setup });
+      if (setup.secure !== undefined && first[0] === tlsHandshakeRecord) {
+        socket.pause().unshift(first);
+        this.#startTls(socket, setup.secure);
+      } else this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", { first, setup });
     };
     const onEnd = (): void => void socket.destroy();
     socket.on("data", onData);
@@ -300,6 +310,7 @@ interface ConnectionSetup {
   readonly serves: Serves;
   /** Performs the TLS handshake; undefined for plain text. */
   readonly secure: ClientTlsServer | undefined;
+  readonly allowsPlain?: boolean;
   /** Name in the client's verified certificate. */
   readonly callerName?: string | undefined;
 }

@@ -1,4 +1,5 @@
 // Asks a peer for the list of members, for a member that is about to join.
+
 import { request as plainRequest } from "node:http";
 import { request as tlsRequest } from "node:https";
 import type { PeerTls } from "../tls/peerTls.ts";
@@ -6,6 +7,7 @@ import { protocolHeader, rejectionOf } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
 import { membersPath } from "./peerListener.ts";
 import { ownVersions, versionsText } from "./protocolVersion.ts";
+import { parseUnixUrl } from "./unixSocket.ts";
 
 /** Time for each peer's response. */
 const responseMsMax = 5_000;
@@ -14,10 +16,12 @@ const responseLengthMax = 1 << 20;
 
 /** @returns the peer's JSON; rejects if there is no valid response. */
 export function askForMembers(peerUrl: string, tls: PeerTls | undefined): Promise<string> {
-  const url = `${peerUrl.replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
+  const unix = parseUnixUrl(peerUrl);
+  const url = `${unix?.origin ?? peerUrl.replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
   const ask = url.startsWith("https:") ? tlsRequest : plainRequest;
   const options = {
     agent: false,
+    socketPath: unix?.path,
     headers: { [protocolHeader]: versionsText(ownVersions) },
     lookup: peerNames.lookup,
     signal: AbortSignal.timeout(responseMsMax),

@@ -165,7 +165,8 @@ function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
   const text = headers[header.peerUrl];
   if (typeof text !== "string" || text.length > peerUrlLengthMax) return [];
   const urls = text.split(",");
-  return urls.every((url) => /^(https?|wss?):\/\/[^\s/,@]+(\/[\w.~/-]*)?$/.test(url)) ? urls : [];
+  const valid = /^((https?|wss?):\/\/[^\s/,@]+(\/[\w.~/-]*)?|unixs?:\/\/[\w.-]+:\d+)$/;
+  return urls.every((url) => valid.test(url)) ? urls : [];
 }
 
 /**

@@ -1,6 +1,9 @@
 // Opens the connection to one peer and keeps retrying, with backoff and jitter. Both sides check
 // the other's identity.
+
 import type { IncomingMessage } from "node:http";
+import { connect } from "node:net";
+import { connect as connectTls } from "node:tls";
 import { WebSocket } from "ws";
 import type { MemberId } from "../../base/brand.ts";
 import type { Log, Random } from "../../base/ports.ts";
@@ -20,11 +23,12 @@ import {
 } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
 import { outgoingHint } from "./setupHints.ts";
+import { parseUnixUrl } from "./unixSocket.ts";
 
 export interface DialTarget {
   readonly self: PeerIdentity;
   readonly peer: MemberId;
-  /** At least one host:port with ws, http, wss or https; tried in turn. */
+  /** At least one peer URL; tried in turn. */
   readonly addresses: readonly string[];
   readonly random: Random;
   readonly log: Log;
@@ -79,7 +83,8 @@ export class PeerDialler {
     clearTimeout(this.#redialTimer);
     const { self, peer, addresses, tls, standingOf, onExcluded } = this.#target;
     const address = addresses[this.#at % addresses.length] ?? "";
-    const socket = new WebSocket(`${address.replace(/^http/, "ws")}${peerPath}`, {
+    const unix = parseUnixUrl(address);
+    const socket = new WebSocket(`${(unix?.origin ?? address).replace(/^http/, "ws")}${peerPath}`, {
       headers: handshakeHeaders(self, peer, this.#options.lane),
       // Share the time among the addresses: one that never answers must not delay the next.
       handshakeTimeout: Math.ceil(this.#limits.handshakeMsMax / addresses.length),
@@ -88,6 +93,12 @@ export class PeerDialler {
       generateMask: zeroMask,
       ...{ lookup: peerNames.lookup },
       ...tls?.callOptions(),
+      ...(unix && {
+        createConnection: () =>
+          unix.isTls
+            ? connectTls({ ...tls?.callOptions(), host: unix.host, path: unix.path })
+            : connect({ path: unix.path }),
+      }),
     });
     this.#socket = socket;
     let reason: string | undefined;
@@ -126,6 +137,10 @@ export class PeerDialler {
 
   /** Resets the backoff once a connection has opened, in either direction. */
   onConnected(): void {
+    const { log, peer } = this.#target;
+    const { lane } = this.#options;
+    // Entry scripts for etcd wait for this message.
+    log.info("established TCP streaming connection with remote peer", { peer, lane });
     this.#failures = 0;
     this.#refusals = 0;
     this.#reasons.clear();

@@ -34,6 +34,8 @@ export interface PeerListenerOptions {
   readonly host: string;
   /** 0 for any free port. */
   readonly port: number;
+  /** A Unix socket to listen on instead. */
+  readonly path?: string;
   /** Allow other processes to listen on the same address, if Node supports it. */
   readonly reusePort?: boolean;
   readonly tls?: PeerTls;
@@ -61,7 +63,9 @@ export async function listenForPeers(
   link: PeerAcceptor,
   options: PeerListenerOptions,
 ): Promise<PeerListener> {
-  const { tls, host, port: wantedPort, reusePort = false } = options;
+  const { tls, host, path, port: wantedPort, reusePort = false } = options;
+  // The remote end of a Unix socket has no address to compare with its certificate.
+  const tcpTls = path === undefined ? tls : undefined;
   const server = serverOf(tls, link.enroll !== undefined, async (request, response) => {
     removePathPrefix(request);
     if (link.enroll !== undefined && request.url?.startsWith(enrollmentPath)) {
@@ -72,7 +76,7 @@ export async function listenForPeers(
       );
     }
     if (joiners.has(request.socket)) return void request.socket.destroy();
-    const why = await tls?.addressFault(request.socket);
+    const why = await tcpTls?.addressFault(request.socket);
     if (why === undefined) respond(link, request, response);
     else
       response.writeHead(403, { connection: "close", [rejectionHeader]: printable(why) }).end(why);
@@ -82,20 +86,20 @@ export async function listenForPeers(
     stream.on("error", () => stream.destroy());
     if (joiners.has(request.socket)) return void stream.destroy();
     removePathPrefix(request);
-    const why = await tls?.addressFault(request.socket);
+    const why = await tcpTls?.addressFault(request.socket);
     if (why === undefined) link.accept(request, stream, head);
     else refuse(stream, { status: 403, why });
   });
   if (tls === undefined) reportTlsHandshakes(server, link);
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
-    const address = { host, port: wantedPort, reusePort };
+    const address = path === undefined ? { host, port: wantedPort, reusePort } : { path };
     server.listen(address, () => {
       server.off("error", reject);
       resolve();
     });
   });
-  const { port } = server.address() as AddressInfo;
+  const port = path === undefined ? (server.address() as AddressInfo).port : 0;
   return { port, close: () => closed(server) };
 }
 

@@ -274,7 +274,7 @@ test("clients are met at several addresses, with TLS or without, HTTP apart, by 
     main: { secure: true, serves: "grpc" },
     more: [
       { at: { host: "b", port: 2 }, secure: false, serves: "grpc" },
-      { at: { path: "/s" }, secure: false, serves: "grpc" },
+      { at: { host: "localhost", port: 0, path: "/s" }, secure: false, serves: "grpc" },
       { at: { host: "a", port: 3 }, secure: true, serves: "http" },
       { at: { host: "a", port: 4 }, secure: false, serves: "metrics" },
     ],
@@ -459,7 +459,10 @@ test("what clients are told and asked, and what counts as slow", () => {
     ["--grpc-keepalive-timeout=0s", { keepAlive: never }],
   ];
   for (const [arg, want] of rows) assert.deepEqual(door(arg), want, arg);
-  assert.match(refusal({ args: ["--max-concurrent-streams=0"] }).message, /from 1 to 4294967295$/);
+  assert.match(
+    refusal({ args: ["--max-concurrent-streams=4294967296"] }).message,
+    /from 0 to 4294967295$/,
+  );
   const slow = ["--experimental-warning-apply-duration=1s", "--warning-unary-request-duration=2s"];
   assert.deepEqual(config({ args: slow }).slowMs, { apply: 1_000, request: 2_000 });
   assert.equal(config({ args: ["--debug"] }).logLevel, "debug");
@@ -570,7 +573,7 @@ test("every mistake is one line, with etcd's exit code", () => {
     [[...secure, "--cert-file", "c"], /must be set together/, 1],
     [[...secure, "--client-cert-auth"], /TLS key/, 1],
     [
-      ["--listen-client-urls", "unix:///s", "--advertise-client-urls", "http://a:1"],
+      ["--listen-client-urls", ",", "--advertise-client-urls", "http://a:1"],
       /must contain a URL/,
       1,
     ],

@@ -166,7 +166,7 @@ suite("three members in three processes", () => {
     await cluster.member(name).child.stop();
     const dataDir = cluster.dataDir(name);
     const changed = cluster.spawn({ name, dataDir, token: "another" });
-    await changed.line({ pattern: /^quorlet: .* are ignored$/, timeoutMs: 30_000 });
+    await changed.line({ pattern: /^{"level":"warn".* are ignored"}$/, timeoutMs: 30_000 });
     await changed.line({ pattern: /^ready /, timeoutMs: 30_000 });
     await changed.stop();
     const second = cluster.spawn({ name, dataDir: cluster.dataDir(other) });
@@ -203,8 +203,8 @@ test("a port in use is one line, and nothing is made", async (t) => {
     assert.equal(status, 1, why);
     assert.equal(stdout, "", why);
     assert.equal(
-      stderr,
-      `quorlet: ${taken} is in use by another process: stop that process or choose another port\n`,
+      JSON.parse(stderr).msg,
+      `${taken} is in use by another process: stop that process or choose another port`,
       why,
     );
     assert.equal(existsSync(dataDir), false, why);

@@ -107,7 +107,7 @@ test("certificates that cannot be used are one line", async (t) => {
   const rows = [
     {
       flags: ["--peer-cert-file", "/none.crt", "--peer-key-file", "/none.key"],
-      says: /^quorlet: cannot load the peer certificates: \/none\.crt: no such file or directory$/m,
+      says: /"msg":"cannot load the peer certificates: \/none\.crt: no such file or directory"}$/m,
     },
     {
       flags: [],
