@@ -221,9 +221,12 @@ export const renewalsAtTransfer: Focus = {
 /** Many waiters for one lock, at members that receive the log late. */
 export const lockContention: Focus = {
   ...plain,
+  members: 5,
   faultsUs: 25_000_000,
-  load: { ...plain.load, lockClients: 8 },
-  faults: faultsEvery(1_500_000, { slowLink: 1 }),
+  appendBytesMax: 1,
+  network: { ...plain.network, delayUsMax: 80_000 },
+  load: { ...plain.load, lockClients: 12 },
+  faults: faultsEvery(700_000, { slowLink: 1 }),
 };
 
 /** Members that restart at once, and receive responses to requests from before the restart. */
