@@ -104,7 +104,7 @@ export const foundAt: Readonly<Record<string, number>> = {
   "a store that was incoming is never taken by a start": 30,
   "a finished store is taken although the log does not begin behind it": 10,
   "the log lets go of what the store has not written": 1,
-  "a member votes although its disk lost what it had promised": 1,
+  "a member votes although its disk lost what it had promised": 4,
   "a refill ends with the first commit": 3,
   "a member serves while its state may be older than its promises": 4,
   "an expiry of an earlier term still counts": 31,
