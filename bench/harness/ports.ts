@@ -1,19 +1,32 @@
-// Ports that were free a moment ago, all bound together so that they differ.
+// Finds free TCP ports for servers that start, or restart, later.
+import { randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 
+/** Below the ephemeral range, from which any outgoing connection could take a port meanwhile. */
+const [portMin, portMax] = [23_000, 32_000];
+const attemptsMax = 100;
+
 export async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server = createServer().listen(0, "127.0.0.1");
-      await once(server, "listening");
-      return server;
-    }),
-  );
-  const ports = servers.map((server) => {
-    const address = server.address();
-    return typeof address === "object" && address ? address.port : 0;
-  });
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
+  return await Promise.all(Array.from({ length: count }, reservePort));
+}
+
+/** The UDP port with the same number stays bound, so that no other caller or process chooses it. */
+async function reservePort(): Promise<number> {
+  for (let attempt = 1; ; attempt++) {
+    const port = randomInt(portMin, portMax);
+    const reservation = createSocket("udp4");
+    try {
+      await once(reservation.bind(port, "127.0.0.1"), "listening");
+      const probe = createServer().listen(port, "127.0.0.1");
+      await once(probe, "listening");
+      await once(probe.close(), "close");
+      reservation.unref();
+      return port;
+    } catch (error) {
+      reservation.close();
+      if (attempt === attemptsMax) throw error;
+    }
+  }
 }
