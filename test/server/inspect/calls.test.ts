@@ -169,7 +169,7 @@ test("a user learns nothing of other keys", async () => {
 test("the stream of a user ends with the user", async () => {
   const ended = assert.rejects(
     pulseOf(ann, () => false),
-    /the login is over/,
+    /the auth token is no longer valid/,
   );
   await pulseOf(ann);
   const request = encodePairRequest(new Writer(), ["ann", ""]);
