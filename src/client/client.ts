@@ -35,7 +35,7 @@ import {
   tryAcquireLock,
 } from "./concurrency/lock.ts";
 import type { CallOptions, Channel, ConnectionEvent } from "./connection/channel.ts";
-import { type WaitOptions, withTimeout } from "./connection/retry.ts";
+import { type WaitOptions, withItemTimeout, withTimeout } from "./connection/retry.ts";
 import {
   type FollowBatch,
   type FollowOptions,
@@ -300,7 +300,7 @@ export class Client implements KeyStore, Disposable {
       scope: this.#scope,
       store: { getAll: this.#getAll.bind(this) },
     };
-    return scanRange(parts, range, options);
+    return withItemTimeout(options, (wait) => scanRange(parts, range, { ...options, ...wait }));
   }
 
   /**
@@ -311,7 +311,7 @@ export class Client implements KeyStore, Disposable {
    */
   follow(range: KeyRange, options: FollowOptions = {}): AsyncGenerator<FollowBatch, void> {
     warnUnknownOptions("client.follow", options, followOptions);
-    return followRange(this, range, options);
+    return withItemTimeout(options, (wait) => followRange(this, range, { ...options, ...wait }));
   }
 
   /**
@@ -335,7 +335,7 @@ export class Client implements KeyStore, Disposable {
    */
   async revert(range: KeyRange, options: RevertOptions): Promise<RevertResult> {
     checkWriteOptions("client.revert", options, revertOptions);
-    return revertRange(this, range, options);
+    return withTimeout(options, (wait) => revertRange(this, range, { ...options, ...wait }));
   }
 
   /**

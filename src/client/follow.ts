@@ -4,19 +4,18 @@
 import { isCompacted } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { CallOptions } from "./connection/channel.ts";
-import { retryWithin } from "./connection/retry.ts";
+import { type IterationOptions, retryWithin } from "./connection/retry.ts";
 import { describe } from "./numbers.ts";
 import { type KeyRange, type RangeOptions, rangeOf } from "./requests.ts";
 import type { KeyValue, RangeResult } from "./results.ts";
 import { CompactedError, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
-export interface FollowOptions {
+export interface FollowOptions extends IterationOptions {
   /**
    * First revision to read: the last `revision` that an earlier reader received, plus one. Default:
    * start with all pairs.
    */
   readonly from?: number;
-  readonly signal?: AbortSignal;
 }
 
 export interface FollowBatch extends WatchBatch {

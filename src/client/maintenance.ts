@@ -20,9 +20,10 @@ import {
 import { Writer } from "../protocol/proto/writer.ts";
 import { type ClusterMember, decodeMemberList } from "./clusterResponses.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
+import { type IterationOptions, withItemTimeout } from "./connection/retry.ts";
 import { messagesOf } from "./messages.ts";
 import { integerOf } from "./numbers.ts";
-import { callOptions, signalOptions } from "./options.ts";
+import { callOptions, waitOptions } from "./options.ts";
 import { parsed, serializable } from "./results.ts";
 import { ask } from "./unaryCall.ts";
 import { warnUnknownOptions } from "./unknownOptions.ts";
@@ -118,12 +119,17 @@ export class Maintenance {
    * Yields the parts of a database file, as written by `etcdctl snapshot save`. Write them to a
    * file with `for await`.
    */
-  async *snapshot(given: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Uint8Array, void> {
-    warnUnknownOptions("maintenance.snapshot", given, signalOptions);
-    const { signal } = given;
+  async *snapshot(options: IterationOptions = {}): AsyncGenerator<Uint8Array, void> {
+    warnUnknownOptions("maintenance.snapshot", options, waitOptions);
     const path = "/etcdserverpb.Maintenance/Snapshot";
-    const options = { windowBytes: snapshotWindowBytes, ...(signal && { signal }) };
-    for await (const message of messagesOf(this.#channel, { path, request: emptyBytes, options })) {
+    const messages = withItemTimeout(options, (wait) =>
+      messagesOf(this.#channel, {
+        path,
+        request: emptyBytes,
+        options: { windowBytes: snapshotWindowBytes, ...wait },
+      }),
+    );
+    for await (const message of messages) {
       yield parsed(decodeSnapshotResponse(message)).blob;
     }
   }

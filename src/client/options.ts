@@ -19,7 +19,6 @@ const filters = {
   maxCreateRevision: true,
 } as const;
 
-export const signalOptions: OptionTable = { signal: true };
 export const waitOptions = { timeoutMs: true, signal: true } as const;
 export const historyOptions: OptionTable = { limit: true, ...waitOptions };
 export const callOptions: OptionsOf<CallOptions> = {
@@ -55,20 +54,20 @@ export const pageOptions: OptionsOf<PageOptions> = {
   ...filters,
   ...callOptions,
 };
-export const scanOptions: OptionsOf<ScanOptions> = { ...read, signal: true };
-export const followOptions: OptionsOf<FollowOptions> = { from: true, signal: true };
+export const scanOptions: OptionsOf<ScanOptions> = { ...read, ...waitOptions };
+export const followOptions: OptionsOf<FollowOptions> = { from: true, ...waitOptions };
 export const revertOptions: OptionsOf<RevertOptions> = {
   revision: true,
   dryRun: true,
   onChange: true,
-  signal: true,
+  ...waitOptions,
 };
 export const watchOptions: OptionsOf<WatchOptions> = {
   from: true,
   previous: true,
   filters: true,
   progress: true,
-  signal: true,
+  ...waitOptions,
   bufferBytesMax: true,
 };
 export const leaseOptions: OptionsOf<LeaseOptions> = { ttl: true, id: true, ...waitOptions };

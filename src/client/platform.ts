@@ -1,4 +1,5 @@
 // Functions that differ between Node and browsers.
+import { nextTick } from "../protocol/http2/nextTick.ts";
 import { timerMsMax } from "./numbers.ts";
 
 // Captured at load time, so that an application's fake timers neither stop the client nor expire its
@@ -7,6 +8,8 @@ const { setImmediate, setTimeout, clearTimeout, process: nodeProcess } = globalT
 
 /** The real time. Fake timers replace `performance.now`, but not `process.uptime`. */
 export const realTime = {
+  // Imported here because the gRPC modules may load after fake timers are installed.
+  nextTick,
   nowMs: nodeProcess?.versions?.node
     ? (): number => nodeProcess.uptime() * 1_000
     : (): number => performance.now(),

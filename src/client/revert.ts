@@ -7,14 +7,14 @@ import { CallError } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { TimeToLive } from "./concurrency/lease.ts";
 import type { CallOptions } from "./connection/channel.ts";
-import { retryTransient } from "./connection/retry.ts";
+import { retryTransient, type WaitOptions } from "./connection/retry.ts";
 import { boundOf, requiredInteger } from "./numbers.ts";
 import type { KeyRange } from "./requests.ts";
 import { KeyValue, type TxnOpResult, type TxnResult } from "./results.ts";
 import type { ScanOptions } from "./scan.ts";
 import { compare, op } from "./txn.ts";
 
-export interface RevertOptions {
+export interface RevertOptions extends WaitOptions {
   /** The revision to restore. It must not have been compacted. */
   readonly revision: number;
   /** Write nothing, and only report what would change. */

@@ -7,16 +7,22 @@ import { Reader } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { Channel } from "./connection/channel.ts";
-import { Backoff, isTransient, pause, retryTransient } from "./connection/retry.ts";
+import {
+  Backoff,
+  type IterationOptions,
+  isTransient,
+  pause,
+  retryTransient,
+} from "./connection/retry.ts";
 import { pagesOf } from "./follow.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { messagesOf } from "./messages.ts";
 import { type KeyRange, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
 import { type KeyValue, parsed, toRangeResult } from "./results.ts";
 
-export interface ScanOptions extends Pick<RangeOptions, "revision" | "keysOnly" | "serializable"> {
-  readonly signal?: AbortSignal;
-}
+export interface ScanOptions
+  extends Pick<RangeOptions, "revision" | "keysOnly" | "serializable">,
+    IterationOptions {}
 
 interface ScanParts {
   readonly channel: Channel;

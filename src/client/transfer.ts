@@ -15,13 +15,19 @@ export interface ImportCounts {
   readonly kept: number;
 }
 
+const exportTimeoutMsDefault = 30_000;
 const writesAtOnce = 256;
 const writtenBytesAtOnce = 2 << 20;
 
-/** Yields the lines of a prefix, all as of one revision. */
-export async function* exportLines(client: Client, prefix: Uint8Array): AsyncGenerator<string> {
+/** Yields the lines of a prefix, all as of one revision. The timeout applies to each line. */
+export async function* exportLines(
+  client: Client,
+  prefix: Uint8Array,
+  timeoutMs = exportTimeoutMsDefault,
+): AsyncGenerator<string> {
   const fields = ["key", "keyBase64", "value", "valueBase64"];
-  for await (const pair of client.scan({ prefix })) yield `${JSON.stringify(pair, fields)}\n`;
+  for await (const pair of client.scan({ prefix }, { timeoutMs }))
+    yield `${JSON.stringify(pair, fields)}\n`;
 }
 
 /** Yields the counts so far. An import is no transaction: what was written before an error stays. */

@@ -8,14 +8,15 @@
 import { type EtcdError, StatusCode } from "../base/errors.ts";
 import type { WatchCreateRequest, WatchEventMessage } from "../protocol/proto/watch.ts";
 import { WatchFilter } from "../protocol/proto/watch.ts";
-import { CallError, callAborted } from "./callError.ts";
-import { type WaitOptions, within } from "./connection/retry.ts";
+import { CallError, callAborted, deadlineExceeded } from "./callError.ts";
+import { type IterationOptions, type WaitOptions, within } from "./connection/retry.ts";
 import type { KeyScope } from "./keyScope.ts";
-import { boundOf, integerOf, oneOf } from "./numbers.ts";
+import { boundOf, integerOf, oneOf, timeoutMsOf } from "./numbers.ts";
+import { timer } from "./platform.ts";
 import { type KeyRange, rangeOf } from "./requests.ts";
 import { batchBytes, toEvent, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
-export interface WatchOptions {
+export interface WatchOptions extends IterationOptions {
   /** First revision to receive, past or future. Default: the next one. */
   readonly from?: number;
   /** Include the previous pair in events. */
@@ -50,6 +51,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   readonly #host: WatchHost;
   readonly #options: WatchOptions;
   readonly #bufferBytesMax: number;
+  readonly #timeoutMs: number | undefined;
   readonly #scope: KeyScope;
   readonly #range: ReturnType<typeof rangeOf>;
   readonly #onAbort: () => void;
@@ -87,7 +89,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
       options.bufferBytesMax ?? bufferBytesMaxDefault,
       0,
     );
-    const { signal } = options;
+    const { signal, timeoutMs } = options;
+    this.#timeoutMs = timeoutMs === undefined ? undefined : timeoutMsOf(timeoutMs);
     this.#onAbort = () => this.#end(callAborted(signal), { drop: true });
     if (signal?.aborted) this.#end(callAborted(signal), { drop: true });
     else {
@@ -104,7 +107,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
    * @throws {CompactedError} if that revision is compacted.
    */
   async ready(options: WaitOptions = {}): Promise<number> {
-    return await within(this.#accepted(), options);
+    return await within(this.#limited(this.#accepted()), options);
   }
 
   async #accepted(): Promise<number> {
@@ -277,7 +280,13 @@ export class Watch implements AsyncIterable<WatchEvent> {
     this.#failure = undefined;
     if (failure !== undefined) return Promise.reject(failure);
     if (this.#over) return Promise.resolve(undefined);
-    return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
+    return this.#limited(new Promise((resolve, reject) => this.#waiters.push({ resolve, reject })));
+  }
+
+  /** Fails the watch if the wait exceeds its timeout. */
+  #limited<T>(wait: Promise<T>): Promise<T> {
+    if (this.#timeoutMs === undefined) return wait;
+    return wait.finally(timer(() => this.onFailed(deadlineExceeded()), this.#timeoutMs).stop);
   }
 
   #unpark(): void {

@@ -1,7 +1,9 @@
 // TTLs, history, withLock, timeouts, JSON and fake timers.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { connect } from "../../src/client.ts";
+import { memberUrl } from "../../src/client/connection/memberUrl.ts";
+import { SocketChannel } from "../../src/client/connection/socketChannel.ts";
+import { Client, connect } from "../../src/client.ts";
 import { keySpace, testCluster } from "../../src/testing.ts";
 
 test("everyday calls", async (t) => {
@@ -71,6 +73,33 @@ test("everyday calls", async (t) => {
     await assert.rejects(client.lock("held", { timeoutMs: 20 }), { reason: "deadline" });
   });
 
+  await t.test("gRPC requests ignore a fake process.nextTick", async (t) => {
+    // Like Jest, leave the object that Node's own modules use unchanged.
+    const real = process;
+    t.after(() => Object.assign(globalThis, { process: real }));
+    globalThis.process = Object.create(real, { nextTick: { value: () => {} } });
+    const { GrpcSocket } = await import("../../src/client/connection/grpcChannel.ts");
+    using grpc = new Client(
+      new SocketChannel(
+        [memberUrl(`${endpoint}`, { isSecure: false })],
+        (url, events) => new GrpcSocket(url, events),
+        {},
+      ),
+    );
+    assert.equal((await grpc.get("k"))?.text(), "v");
+  });
+
+  await t.test("an iteration distinguishes a timeout from an abort", async () => {
+    await assert.rejects(client.watch("idle", { timeoutMs: 20 }).batches().next(), {
+      reason: "deadline",
+    });
+    const stop = new AbortController();
+    const batches = client.follow("idle", { timeoutMs: 60_000, signal: stop.signal });
+    assert.ok((await batches.next()).value?.isSnapshot);
+    stop.abort("enough");
+    await assert.rejects(batches.next(), { reason: "aborted", cause: "enough" });
+  });
+
   await t.test("another client can use a key space", async (t) => {
     const { endpoints, prefix } = await keySpace(t, { cluster: run, seed: { a: "1" } });
     using other = connect(endpoints);
@@ -90,6 +119,11 @@ test("everyday calls", async (t) => {
       offline.revokeLease(1n, wait),
       offline.pages("a", wait).next(),
       offline.watch("a").ready(wait),
+      offline.watch("a", wait).ready(),
+      offline.scan("a", wait).next(),
+      offline.follow("a", wait).next(),
+      offline.election("a").observe(wait).next(),
+      offline.revert("a", { revision: 1, ...wait }),
       run.cluster.leader(wait),
     ];
     await Promise.all(calls.map((call) => assert.rejects(call, { reason: "deadline" })));

@@ -4,8 +4,15 @@ import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { queuePrefix } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { CallOptions } from "../connection/channel.ts";
-import { retryTransient, retryWithin, type WaitOptions, within } from "../connection/retry.ts";
-import { callOptions, lockOptions, onlyCallOptions, signalOptions } from "../options.ts";
+import {
+  type IterationOptions,
+  retryTransient,
+  retryWithin,
+  type WaitOptions,
+  withItemTimeout,
+  within,
+} from "../connection/retry.ts";
+import { callOptions, lockOptions, onlyCallOptions, waitOptions } from "../options.ts";
 import { type Bytes, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { op } from "../txn.ts";
@@ -57,9 +64,12 @@ export class Election {
    * Yields the current value of the leader and all later ones, also those of later leaders.
    * Continues if members fail.
    */
-  async *observe(given: { readonly signal?: AbortSignal } = {}): AsyncGenerator<KeyValue, void> {
-    warnUnknownOptions("election.observe", given, signalOptions);
-    const { signal } = given;
+  observe(options: IterationOptions = {}): AsyncGenerator<KeyValue, void> {
+    warnUnknownOptions("election.observe", options, waitOptions);
+    return withItemTimeout(options, ({ signal }) => this.#observe(signal));
+  }
+
+  async *#observe(signal: AbortSignal | undefined): AsyncGenerator<KeyValue, void> {
     const options = signal && { signal };
     for (;;) {
       const { pair, revision } = await retryTransient(() => this.#look(options), signal);

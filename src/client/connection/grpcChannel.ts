@@ -15,7 +15,7 @@ import {
 } from "../../protocol/batch/callBatch.ts";
 import { type ClientRequest, Http2Client } from "../../protocol/http2/client.ts";
 import type { FieldPair } from "../../protocol/http2/responseBlocks.ts";
-import { quietTimer } from "../platform.ts";
+import { quietTimer, realTime } from "../platform.ts";
 import { framed, MessageCollector } from "./grpcMessages.ts";
 import type { RawSocket, SocketEvents } from "./socketPort.ts";
 import type { TlsOptions } from "./tlsOptions.ts";
@@ -239,7 +239,7 @@ export class GrpcSocket implements RawSocket, CallVisitor {
   #flushSoon(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
-    process.nextTick(() => this.#flush());
+    realTime.nextTick(() => this.#flush());
   }
 
   #flush(): void {

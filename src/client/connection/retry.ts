@@ -132,6 +132,38 @@ export async function withTimeout<T>(
   }
 }
 
+export interface IterationOptions extends WaitOptions {
+  /** Limits each wait for the next item, including retries. Time in the loop body does not count. */
+  readonly timeoutMs?: number;
+}
+
+/** Runs an iteration with a signal that also aborts if one item takes longer than the timeout. */
+export function withItemTimeout<T>(
+  { timeoutMs, signal }: IterationOptions,
+  open: (wait: Pick<WaitOptions, "signal">) => AsyncGenerator<T, void>,
+): AsyncGenerator<T, void> {
+  async function* limited(limitMs: number): AsyncGenerator<T, void> {
+    const ended = new AbortController();
+    const abort = (): void => ended.abort(signal?.reason);
+    signal?.addEventListener("abort", abort, { once: true });
+    if (signal?.aborted) abort();
+    let late = timer(abort, limitMs);
+    try {
+      for await (const item of open({ signal: ended.signal })) {
+        late.stop();
+        yield item;
+        late = timer(abort, limitMs);
+      }
+    } catch (error) {
+      throw ended.signal.aborted && !signal?.aborted ? deadlineExceeded() : error;
+    } finally {
+      late.stop();
+      signal?.removeEventListener("abort", abort);
+    }
+  }
+  return timeoutMs === undefined ? open(signal ? { signal } : {}) : limited(timeoutMsOf(timeoutMs));
+}
+
 /** Like `retryTransient`, with one timeout for all attempts. */
 export const retryWithin = <T>(
   options: WaitOptions,

@@ -16,6 +16,7 @@ import {
 } from "./frames.ts";
 import { HeaderAssembly, stripPadding } from "./headerAssembly.ts";
 import { HpackDecoder } from "./hpack.ts";
+import { nextTick } from "./nextTick.ts";
 import { type FieldPair, literalFields } from "./responseBlocks.ts";
 
 /** Bytes that a server may send on a stream before they are read. */
@@ -256,7 +257,7 @@ export class Http2Client {
       this.#sendBody(request);
       if (this.#nextId <= streamIdMax) continue;
       this.#dropAfter(streamIdMax);
-      process.nextTick(this.#onGoAway);
+      nextTick(this.#onGoAway);
     }
   }
 
@@ -317,7 +318,7 @@ export class Http2Client {
     if (!socket.writable) return;
     if (socket.writableCorked === 0) {
       socket.cork();
-      process.nextTick(() => socket.uncork());
+      nextTick(() => socket.uncork());
     }
     const frame = Buffer.allocUnsafe(frameHeaderBytes + payload.length);
     frame.writeUInt32BE(payload.length * 0x100 + type, 0);
