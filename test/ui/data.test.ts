@@ -144,7 +144,9 @@ test("the data of a cluster", { skip }, async (t) => {
       await client.election("chief").campaign("node-a");
       await tab.visit("Locks");
       await tab.sees("lock · 1 waiting", "job");
-      await tab.sees(/oldest\s*node-a/, "chief");
+      await tab.sees(/^1 registered$/, "chief");
+      await tab.button("Show as election").click();
+      await tab.sees(/leader\s*node-a/, "chief");
       await tab.visit("Leases");
       await page
         .getByRole("row", { name: /\d:\d\d of 5:00 job\// })

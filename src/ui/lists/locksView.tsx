@@ -58,18 +58,22 @@ export function LocksView({ session }: ViewProps) {
 }
 
 function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue }) {
-  // Service registrations can have the same keys and values as candidates, so neither is assumed.
+  // Service registrations can have the same keys and values as candidates, so the user decides.
   const isLock = pairs.every(({ value }) => value.length === 0);
-  const [first, other] = isLock ? ["holder", "waiting"] : ["oldest", "registered"];
-  const summary = isLock
-    ? `lock · ${numberText(count - 1)} waiting`
-    : `service or election · ${numberText(count)} registered`;
+  const [isElection, setIsElection] = useState(false);
+  const isQueue = isLock || isElection;
+  const [kind, first] = isLock ? ["lock", "holder"] : ["election", "leader"];
+  const summary = isQueue
+    ? `${kind} · ${numberText(count - 1)} waiting`
+    : `${numberText(count)} registered`;
   return (
     <Card title={shownKey(name)} aside={summary}>
       <ol class="stack">
         {pairs.map(({ key, value, lease, createRevision }, i) => (
           <li key={latin1Of(key)} class="row">
-            <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? first : other}</span>
+            {isQueue && (
+              <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? first : "waiting"}</span>
+            )}
             <a class="code" href={hrefOf("keys", latin1Of(key))}>
               {shownValue(value) || lease.toString(16)}
             </a>
@@ -77,6 +81,11 @@ function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue })
           </li>
         ))}
       </ol>
+      {!isLock && (
+        <button type="button" onClick={() => setIsElection(!isElection)}>
+          {isElection ? "Show as registrations" : "Show as election"}
+        </button>
+      )}
     </Card>
   );
 }
