@@ -118,6 +118,7 @@ if (!isCurrent()) {
     ...(await bundleMember()),
     ...(await bundleCommand()),
     ...(await bundleLibrary("jwt", ["fast-jwt"])),
+    ...(await bundleLibrary("yaml", ["yaml"])),
     ...(await bundleLibrary("x509", ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "asn1"])),
     ...(await bundleForBrowsers()),
     ...(await bundlePage()),

@@ -1,5 +1,5 @@
-// Loads the JWT and X.509 libraries at first use. In the package each is a separate script, so that
-// a member that does not need one neither reads nor parses it.
+// Loads the JWT, X.509 and YAML libraries at first use. In the package each is a separate script, so that
+// a process that does not need one neither reads nor parses it.
 import { createRequire } from "node:module";
 
 type X509Library = typeof import("@peculiar/asn1-schema") &
@@ -7,6 +7,8 @@ type X509Library = typeof import("@peculiar/asn1-schema") &
   typeof import("asn1");
 
 export const loadJwt = (): typeof import("fast-jwt") => load("./jwt.cjs", ["fast-jwt"]);
+
+export const loadYaml = (): typeof import("yaml") => load("./yaml.cjs", ["yaml"]);
 
 export const loadX509 = (): X509Library =>
   load("./x509.cjs", ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "asn1"]);

@@ -5,11 +5,13 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { switchUsersOn } from "../../src/cluster/testing/users.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { projectRoot } from "../support/paths.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 const file = join(tempDir(), "keys");
+const main = join(projectRoot, ".build/bundle/main.js");
 
 test("commands against a cluster", async (t) => {
   await using cluster = await Cluster.start({ members: 3, ui: "write" });
@@ -33,6 +35,10 @@ test("commands against a cluster", async (t) => {
       "a: \udcfc",
       '{"a":1,"":2}',
       "[1]",
+      "{“a”: “1”}",
+      '{\u00a0"a": "1"}',
+      '{\n  // note\n  "a": "1"\n}',
+      '{"a": 1 /* note */}',
     ];
     for (const text of invalid)
       assert.match(await quorlet("import -", text), /^Error: cannot import/);
@@ -42,6 +48,7 @@ test("commands against a cluster", async (t) => {
 
   await t.test("values keep their spelling in every encoding", async () => {
     const texts = [
+      "\ufeff# note\ra: 007\rb: no\rc: 1.10\rd:\r",
       "\ufeffa: 007\r\nb: no\r\nc: 1.10 # note\r\nd:\r\n",
       '\ufeff{\r\n\t"a":"007",\r\n\t"b":"no","c":1.10,"d":""\r\n}',
     ];
@@ -94,11 +101,37 @@ test("commands against a cluster", async (t) => {
     );
     assert.equal(await quorlet("fault heal"), "No active faults.\n");
   });
+
+  await t.test("with authentication, only root can inject faults", async () => {
+    const users = { root: { password: "r" }, ann: { password: "a" } };
+    await cluster.asOwner((channel) => switchUsersOn(channel, users));
+    assert.match(await quorlet("fault slow-disk m1"), /user name is empty/);
+    assert.match(await quorlet("fault slow-disk m1 --user=ann:a"), /permission denied/);
+    assert.match(await quorlet("fault slow-disk m1 --user=root:r"), /^m1: /);
+  });
+});
+
+test("dev forwards signals and keeps the cluster running while the command exits", () => {
+  const script = `trap 'kill -HUP $PPID' INT; trap 'kill -TERM $PPID' HUP
+    trap '"$0" "$1" put a 1; trap - TERM; kill $$' TERM
+    kill -INT $PPID; while kill -0 $PPID; do sleep 0.1; done`;
+  const args = [
+    "dev",
+    "--members=1",
+    "--no-warm-up",
+    "--",
+    "sh",
+    "-c",
+    script,
+    process.execPath,
+    main,
+  ];
+  const { status, stdout } = spawnSync(process.execPath, [main, ...args], { encoding: "utf8" });
+  assert.deepEqual([status, stdout], [143, "OK\n"]);
 });
 
 test("dev runs a command on a seeded, read-only dashboard and returns its exit code", () => {
   writeFileSync(file, "a: 007");
-  const main = join(projectRoot, ".build/bundle/main.js");
   const script = '"$0" "$1" get a; "$0" "$1" fault fill-disk m1; exit 7';
   const args = [
     "dev",

@@ -1,10 +1,9 @@
 // The commands export and import.
-import { rangeOf } from "../../client/requests.ts";
+import { EtcdError } from "../../base/errors.ts";
 import { exportLines } from "../../client/transfer.ts";
 import { bytesOf } from "../byteStrings.ts";
-import { callMethod } from "../callMethod.ts";
 import { command } from "../command.ts";
-import { badArguments, onlyArgument } from "../failure.ts";
+import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { importKeyFile, readKeyFile } from "../import/keyFile.ts";
 
@@ -18,20 +17,20 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
   if (words.length > 0)
     throw badArguments("export takes no arguments; use export --prefix PREFIX > FILE");
   const prefix = bytesOf(flags.prefix);
-  // A scan would wait indefinitely for an unavailable cluster.
-  const { key, rangeEnd } = rangeOf({ prefix });
-  await callMethod(await call.cluster(), "/etcdserverpb.KV/Range", {
-    key,
-    range_end: rangeEnd,
-    count_only: true,
-  });
+  const timeoutMs = call.globals()["command-timeout"];
+  await (await call.cluster()).connect(timeoutMs);
   let output = "";
-  for await (const line of exportLines(await call.client(), prefix)) {
-    output += line;
-    if (output.length < outputCharactersMax) continue;
-    io.write(output);
-    output = "";
-    await io.drained?.();
+  try {
+    for await (const line of exportLines(await call.client(), prefix, timeoutMs)) {
+      output += line;
+      if (output.length < outputCharactersMax) continue;
+      io.write(output);
+      output = "";
+      await io.drained?.();
+    }
+  } catch (cause) {
+    if (!(cause instanceof EtcdError)) throw cause;
+    throw new Failure(`the export is incomplete: ${cause.message}`, ExitCode.error, { cause });
   }
   io.write(output);
 });

@@ -1,7 +1,8 @@
 // Recognizes and parses the file formats that can be imported.
-import { isAlias, isMap, isScalar, parseDocument } from "yaml";
+
 import { describe } from "../../client/numbers.ts";
 import { type FilePair, pairOf } from "../../client/transfer.ts";
+import { loadYaml } from "../../server/libraries.ts";
 import { checkBuffered } from "./textFile.ts";
 
 const recordField = /^((key|value)(Base64)?|(create|mod)Revision|version|lease)$/;
@@ -54,8 +55,12 @@ function* exportedPairs(lines: Iterable<string>): Generator<FilePair, void> {
 
 /** YAML includes JSON, and its failsafe schema keeps the spelling of every value. */
 function mapPairs(text: string): readonly FilePair[] {
+  const { isAlias, isMap, isScalar, parseDocument } = loadYaml();
   // The parser's own check for duplicate keys takes quadratic time.
-  const document = parseDocument(text, { schema: "failsafe", uniqueKeys: false });
+  const document = parseDocument(text, {
+    schema: "failsafe",
+    uniqueKeys: false,
+  });
   const [problem] = [...document.errors, ...document.warnings];
   if (problem !== undefined) throw new SyntaxError(problem.message.replace(/:\n.*/s, ""));
   const { contents } = document;
@@ -64,11 +69,21 @@ function mapPairs(text: string): readonly FilePair[] {
     throw new SyntaxError(
       "the file must contain a JSON or YAML map, an export, or the output of etcdctl get -w json",
     );
+  const isInBraces = contents.flow;
   const anchors = new Map<string, unknown>();
   function scalar(node: unknown): unknown {
     if (isAlias(node)) return anchors.get(node.source);
     if (!isScalar(node))
       throw new SyntaxError("expected a single value; put maps and lists in quotes");
+    // YAML would read these mistakes in a JSON file as part of a key or value.
+    if (
+      isInBraces &&
+      node.type === "PLAIN" &&
+      /(?<!:)\/[/*]|["“”„‘\u00a0]/.test(String(node.value))
+    )
+      throw new SyntaxError(
+        "JSON must not contain comments, curly or unmatched quotes, or non-breaking spaces outside strings",
+      );
     if (node.anchor) anchors.set(node.anchor, node.value);
     return node.value;
   }

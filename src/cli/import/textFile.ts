@@ -12,7 +12,7 @@ export function checkBuffered(length: number): void {
     );
 }
 
-/** @returns a function that starts at the first line. Lines include their line breaks. */
+/** @returns a function that starts at the first line. Lines include their line breaks, as LF. */
 export async function openLines(
   source: string | AsyncIterable<Uint8Array>,
 ): Promise<() => Generator<string, void>> {
@@ -44,9 +44,14 @@ const encodingsByFirstByte: Readonly<Record<number, string>> = { 255: "utf-16le"
 function* linesOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let line = "";
+  let isAfterCr = false;
   for (const chunk of chunks) {
     decoder ??= new TextDecoder(encodingsByFirstByte[chunk[0] ?? 0], { fatal: true });
-    const [first = "", ...others] = decoder.decode(chunk, { stream: true }).split("\n");
+    const text = decoder.decode(chunk, { stream: true });
+    // A CRLF can span two chunks.
+    const start = isAfterCr && text.startsWith("\n") ? 1 : 0;
+    if (text !== "") isAfterCr = text.endsWith("\r");
+    const [first = "", ...others] = text.slice(start).split(/\r\n?|\n/);
     line += first;
     checkBuffered(line.length);
     for (const next of others) {

@@ -37,7 +37,6 @@ function runProgram(
 ): Promise<number> {
   // etcdctl would prefer discovery, which leads to another cluster.
   const env = { ...process.env, ETCDCTL_ENDPOINTS: endpoints, ETCDCTL_DISCOVERY_SRV: undefined };
-  const child = spawn(program, args, { env, stdio: "inherit" });
   // The cluster keeps running while the program cleans up.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
@@ -45,6 +44,8 @@ function runProgram(
       if (signal !== "SIGINT" || !isatty(0)) child.kill(signal);
     });
   }
+  // Start it last, so that an early signal cannot leave it running without the cluster.
+  const child = spawn(program, args, { env, stdio: "inherit" });
   return new Promise((resolve, reject) => {
     child.on("error", reject);
     child.on("exit", (code, signal) =>
