@@ -2,6 +2,7 @@
 // time. The separate modules remain available for tests.
 //
 //   .build/bundle/main.js, server.js      the command, and the part of it that runs members
+//   .build/bundle/bench.js                quorlet bench
 //   .build/bundle/quorlet.js, client.js   what programs import
 //   .build/bundle/testing.js              what tests import
 //   .build/bundle/browser.js              what pages import
@@ -42,6 +43,14 @@ const serverApart = {
   name: "server apart",
   setup({ onResolve }) {
     onResolve({ filter: /\/server\.js$/ }, () => ({ path: "./server.js", external: true }));
+  },
+};
+
+/** The benchmark is bundled separately, because its dynamic imports would split the server into many chunks. */
+const benchApart = {
+  name: "bench apart",
+  setup({ onResolve }) {
+    onResolve({ filter: /\.\.\/bench\/cli\.js$/ }, () => ({ path: "./bench.js", external: true }));
   },
 };
 
@@ -114,7 +123,22 @@ const withoutOtherVerbs = {
 if (!isCurrent()) {
   rmSync(folder, { recursive: true, force: true });
   const licenses = new Map([
-    ...(await bundleForNode()),
+    ...(await bundleForNode([
+      ".build/src/cli/serve/server.js",
+      ".build/src/quorlet.js",
+      ".build/src/client.js",
+      ".build/src/testing.js",
+      ".build/src/cluster/testing/setup.js",
+      ".build/src/cluster/testing/teardown.js",
+      ".build/workers/passwords.js",
+      ".build/workers/storeCheck.js",
+      ".build/workers/logWriter.js",
+    ])),
+    ...(await bundleForNode([
+      { in: ".build/bench/cli.js", out: "bench" },
+      ".build/workers/load.js",
+      ".build/bench/path/pipelineThread.js",
+    ])),
     ...(await bundleMember()),
     ...(await bundleCommand()),
     ...(await bundleLibrary("jwt", ["fast-jwt"])),
@@ -149,28 +173,16 @@ function isCurrent() {
   );
 }
 
-async function bundleForNode() {
+async function bundleForNode(entryPoints) {
   return await bundle({
-    entryPoints: [
-      ".build/src/cli/serve/server.js",
-      ".build/src/quorlet.js",
-      ".build/src/client.js",
-      ".build/src/testing.js",
-      ".build/src/cluster/testing/setup.js",
-      ".build/src/cluster/testing/teardown.js",
-      ".build/workers/load.js",
-      ".build/workers/passwords.js",
-      ".build/workers/storeCheck.js",
-      ".build/workers/logWriter.js",
-      ".build/bench/path/pipelineThread.js",
-    ],
+    entryPoints,
     splitting: true,
     platform: "node",
     target: "node20",
     // Piscina looks for files of its own. The others parse network input, so `npm update` must be able to patch them.
     // Native packages are asked for by name at run time.
     external: ["piscina", "msgpackr", "bufferutil", "utf-8-validate"],
-    plugins: [sideBySide, required],
+    plugins: [sideBySide, benchApart, required],
     // Packages that are not modules ask for Node's own by this name. Rebundled as CommonJS, a file has no URL.
     banner: {
       js: 'import { createRequire as requireOf } from "node:module"; const bundleUrl = import.meta.url ?? process.execPath; const require = requireOf(bundleUrl);',
