@@ -123,8 +123,9 @@ const withoutOtherVerbs = {
 if (!isCurrent()) {
   rmSync(folder, { recursive: true, force: true });
   const licenses = new Map([
+    // Sharing chunks with the library would make the server open many more files at startup.
+    ...(await bundleForNode([".build/src/cli/serve/server.js"])),
     ...(await bundleForNode([
-      ".build/src/cli/serve/server.js",
       ".build/src/quorlet.js",
       ".build/src/client.js",
       ".build/src/testing.js",
