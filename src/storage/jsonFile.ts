@@ -32,7 +32,13 @@ export async function writeJsonFile(
 /** Writes a temporary file that only its owner can read, and renames it; durable on return. */
 export async function writeFileDurably(file: string, text: string): Promise<void> {
   const temporary = `${file}.tmp`;
-  const handle = await fs.open(temporary, "w", 0o600);
+  const create = (): Promise<fs.FileHandle> => fs.open(temporary, "wx", 0o600);
+  const handle = await create().catch(async (error: NodeJS.ErrnoException) => {
+    if (error.code !== "EEXIST") throw error;
+    // An existing file would keep its owner and mode, and may be a link.
+    await fs.unlink(temporary);
+    return create();
+  });
   try {
     await handle.writeFile(text);
     await handle.sync();

@@ -138,7 +138,8 @@ function* expiryProblems(subject: string, days: number | undefined): Generator<P
   if (days === undefined || days >= certificateDaysMin) return;
   yield {
     problem: `${subject} ${days < 0 ? "has expired" : `expires in ${days.toFixed(1)} days`}.`,
-    remedy: "Replace the certificate files. They are reloaded without a restart.",
+    remedy:
+      "Replace the certificate files. They are reloaded without a restart. With init or join, renewal is automatic: check the log, and keep --cert-ttl at 720h or more.",
   };
 }
 

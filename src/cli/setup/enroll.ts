@@ -12,6 +12,7 @@ import {
   Status,
   textField,
 } from "../../server/enrollment/protocol.ts";
+import { joinHint } from "../../server/transport/setupHints.ts";
 import { fingerprintOf, type JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
 import { isFinal, send, type Target } from "./request.ts";
@@ -48,8 +49,10 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
       }
       const previous = reason;
       reason = reasonOf(error);
-      if (isFinal(error) && error.status === Status.idUsed) await local.update({ joinId: newId() });
-      else if (error instanceof AggregateError ? error.errors.every(isFinal) : isFinal(error)) {
+      if (isFinal(error) && error.status === Status.idUsed) {
+        // The record describes an earlier join, so the name to replace may now mean another member.
+        await local.update({ joinId: newId(), replaces: undefined });
+      } else if (error instanceof AggregateError ? error.errors.every(isFinal) : isFinal(error)) {
         throw new StartError(`cannot join: ${reason}`);
       } else if (reason !== previous) options.onRetry(reason);
       await sleep(retryMs);
@@ -67,7 +70,10 @@ export async function verifyMember(url: string, fingerprint: string): Promise<Ta
     // Encoded again, so that a second certificate in the response is not trusted with the first.
     ca = new X509Certificate(textField(json, "cert")).toString();
   } catch (cause) {
-    throw new Error(`${url}: ${reasonOf(cause)}`, { cause });
+    // OpenSSL surrounds its reason with codes and a source location.
+    const reason = reasonOf(cause).replace(/^.*:SSL routines:\w*:([^:]+):.*$/s, "$1");
+    const { hint } = joinHint(reason);
+    throw new Error(`${url}: ${reason}${hint ? ` (${hint})` : ""}`, { cause });
   }
   if (fingerprintOf(ca) === fingerprint) return { ...target, ca };
   const message = `the CA of ${url} does not match the token's fingerprint, so the token is for another cluster`;
@@ -92,6 +98,8 @@ async function joinThrough(
   const seed = parseMembers(response);
   const self = seed?.members.find(({ id }) => id === BigInt(`0x${joinId}`));
   if (seed === undefined || self === undefined) throw new Error("the member list is incomplete");
+  // Tokens that another cluster left in this directory must not become valid in this one.
+  await local.pki.deleteSecrets();
   for (const ca of authorityNames) {
     const pair = fieldsOf(fieldsOf(response.authorities)[ca]);
     await local.pki.saveAuthority(ca, {

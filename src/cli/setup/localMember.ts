@@ -21,7 +21,7 @@ interface SetupRecord {
   /** The member ID that `join` chose before its first request. */
   readonly joinId?: string | undefined;
   /** The value of --replace, and the member ID that it meant at the first attempt. */
-  readonly replaces?: { readonly name: string; readonly id: string };
+  readonly replaces?: { readonly name: string; readonly id: string } | undefined;
   /** The three URL fields are set once the CA files are complete. */
   readonly peerUrls?: readonly string[];
   readonly clientUrls?: readonly string[];

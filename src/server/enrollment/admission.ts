@@ -4,7 +4,7 @@ import type { MemberId } from "../../base/brand.ts";
 import type { Member } from "../../member/member.ts";
 import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
-import { EnrollmentError, Status } from "./protocol.ts";
+import { EnrollmentError, reasonOf, Status } from "./protocol.ts";
 import { isMajority, type TokenExchange, votersOf } from "./tokenExchange.ts";
 
 /** A learner is stable when this many consecutive linearizable reads complete promptly. */
@@ -72,7 +72,11 @@ export class Admission {
 
   async leave(): Promise<void> {
     const { id } = this.#member;
-    await this.catchUp();
+    await this.catchUp().catch((error) => {
+      throw conflict(
+        `cannot leave without a quorum (${reasonOf(error)}): restart any members that are down, and repeat the command`,
+      );
+    });
     const others = votersOf(this.#member).filter((voter) => voter !== id);
     if (others.length === 0) throw conflict("the last voting member cannot leave the cluster");
     if (!(await this.#exchange.until((ids) => isMajority(others, ids)))) {

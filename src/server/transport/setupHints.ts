@@ -74,6 +74,14 @@ const incoming: Hints = [
   ],
 ];
 
+const joining: Hints = [
+  [
+    /no application protocol|certificate required|wrong version number|packet length too long|HTTP status/,
+    "the address must be the peer port of a member that init or join started, and any proxy must pass TLS through",
+  ],
+  ...outgoing,
+];
+
 function find(hints: Hints, error: string): { readonly hint?: string } {
   const hint = [...atBothEnds, ...hints].find(([pattern]) => pattern.test(error))?.[1];
   return hint === undefined ? {} : { hint };
@@ -81,5 +89,7 @@ function find(hints: Hints, error: string): { readonly hint?: string } {
 
 export const outgoingHint = (url: string, error: string): { readonly hint?: string } =>
   find(outgoing, `${url} ${error}`);
+
+export const joinHint = (error: string): { readonly hint?: string } => find(joining, error);
 
 export const incomingHint = (error: string): { readonly hint?: string } => find(incoming, error);

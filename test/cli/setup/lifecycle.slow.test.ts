@@ -56,6 +56,12 @@ async function interrupt(host: SetupHost, line: string): Promise<void> {
   await fails(start(host, line), /in use/).finally(() => occupant.close());
 }
 
+function deleteDataExceptKeys({ dataDir }: SetupHost): void {
+  for (const name of readdirSync(dataDir)) {
+    if (name !== "quorlet-pki") rmSync(join(dataDir, name), { recursive: true });
+  }
+}
+
 let token = printedToken(await ready(start(a, "init")));
 
 test("an interrupted join resumes, with authentication enabled", async () => {
@@ -121,6 +127,13 @@ test("an interrupted replacement under the same name and address resumes", async
   assert.equal(await voters(a), "abcd");
 });
 
+test("the same command replaces a member that has lost its data again", async () => {
+  await a.kill();
+  deleteDataExceptKeys(a);
+  await ready(start(a, `join ${token} --replace a`));
+  assert.equal(await voters(a), "abcd");
+});
+
 test("members leave, including the leader, and delete their keys", async () => {
   for (const host of [b, c, d, d]) {
     await succeeds(host.quorlet(["leave"]));
@@ -140,4 +153,18 @@ test("a snapshot contains no keys, and init adopts its restored data", async () 
   await succeeds(b.quorlet(`snapshot restore ${file} ${flags}`.split(" ")));
   await ready(start(c, `join ${printedToken(await ready(start(b, "init")))}`));
   assert.equal(await ctl(c, "get greeting"), "greeting\nhello");
+});
+
+test("a host does not bring the tokens of its previous cluster", async () => {
+  await a.kill();
+  deleteDataExceptKeys(a);
+  const fresh = await succeeds(b.quorlet(["token", "create"]));
+  const before = await succeeds(b.quorlet(["token", "list"]));
+  await ready(start(a, `join ${fresh}`));
+  assert.equal(await succeeds(a.quorlet(["token", "list"])), before);
+});
+
+test("leave reports a missing quorum", async () => {
+  await Promise.all([b.kill(), c.kill()]);
+  await fails(a.quorlet(["leave"]), /cannot leave without a quorum/);
 });

@@ -1,7 +1,7 @@
 // The setup commands against one member: what they accept, reject and store.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -34,6 +34,7 @@ const { secret, fingerprint } = parseToken(token);
 const local = new LocalMember(host.dataDir);
 const joiner = await verifyMember(`https://127.0.0.1:${peerPort}`, fingerprint);
 const out = tempDir();
+writeFileSync(join(out, "client.key.tmp"), "", { mode: 0o644 });
 await succeeds(host.quorlet(["credentials", "alice", "--out", out]));
 const alice = {
   cert: readFileSync(join(out, "client.crt")),
@@ -98,6 +99,17 @@ test("the secret is not sent to a server without a certificate from the token's 
     /self.signed/,
   );
   assert.deepEqual([...paths], ["/quorlet/enroll/v1/ca"]);
+});
+
+test("a client key is private even if a readable temporary file existed", () => {
+  assert.equal(statSync(join(out, "client.key")).mode & 0o777, 0o600);
+});
+
+test("a join through a closed port or the client port names the likely cause", async () => {
+  const through = (port = 0): Promise<unknown> =>
+    verifyMember(`https://127.0.0.1:${port}`, fingerprint);
+  await assert.rejects(through(unusedPort), /ECONNREFUSED.*firewall/);
+  await assert.rejects(through(clientPort), /\d: tlsv1 alert [a-z ]+ \(.* must be the peer port/);
 });
 
 test("a repeated join adds one learner, and conflicts remove no member", async () => {
