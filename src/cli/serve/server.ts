@@ -229,6 +229,7 @@ const leaderWaitMsMax = 5_000;
 const progressMs = 5_000;
 
 async function runSolo({ manager, shutdown, setup }: Server, options: SoloOptions): Promise<void> {
+  const waiting = awaited(options);
   const member = new SoloMember({
     ...options,
     onWaiting: (awaited) => manager?.starting(awaited),
@@ -248,8 +249,8 @@ async function runSolo({ manager, shutdown, setup }: Server, options: SoloOption
   shutdown.closes(() => member.close());
   try {
     await member.start();
-    printMember(member, options);
-    const timer = setTimeout(() => manager?.ready(awaited(options)), leaderWaitMsMax);
+    printMember(member, options, waiting);
+    const timer = setTimeout(() => manager?.ready(waiting), leaderWaitMsMax);
     await member
       .leaderKnown()
       .then(setup?.beforeReady)
@@ -268,7 +269,7 @@ async function runBench(args: readonly string[]): Promise<void> {
   await runBenchCommand(args);
 }
 
-function printMember({ clientUrls }: SoloMember, options: SoloOptions): void {
+function printMember({ clientUrls }: SoloMember, options: SoloOptions, waiting: string): void {
   const { self, dataDir } = options;
   const { name, id, peerUrls } = self;
   say(
@@ -280,14 +281,17 @@ function printMember({ clientUrls }: SoloMember, options: SoloOptions): void {
   say("");
   say(`Data: ${dataDir}`);
   if (options.door?.ui !== undefined) say(`Live page: ${clientUrls[0]}/ui/`);
-  say(awaited(options));
+  say(waiting);
   say("");
 }
 
-function awaited({ self, seed, forceAlone }: SoloOptions): string {
+/** Must be called before the member creates its data directory. */
+function awaited({ self, seed, dataDir, forceAlone }: SoloOptions): string {
   if (forceAlone === true) return "Continuing alone: all other members are removed.";
   if (self.joined === true) return "Joining the cluster and waiting for a leader.";
   if (!isWhole(seed)) return "Waiting for a leader.";
+  // The seed lists the initial members, which may have changed since.
+  if (isInUse(dataDir)) return "Waiting for a leader: a majority of the members must be running.";
   const voters = Math.max(1, seed.members.length);
   return `Waiting for a leader: ${Math.floor(voters / 2) + 1} of ${voters} members must be running.`;
 }

@@ -104,7 +104,8 @@ test("the same commands restart the cluster after the token is revoked", async (
   await succeeds(c.quorlet(["token", "revoke", token]));
   await Promise.all(hosts.map((host) => host.kill()));
   const members = [start(a, "init"), start(b, `join ${token}`), start(c, "join")];
-  for (const member of members) assert.doesNotMatch((await ready(member)).output, /qjt1/);
+  for (const member of members)
+    assert.doesNotMatch((await ready(member)).output, /qjt1|1 of 1 members|contradict/);
   await fails(start(d, `join ${token}`), /token is revoked/);
   await fails(start(a, "init"), /in use/);
 });
