@@ -60,7 +60,7 @@ for (const { name, binary, reason } of releases) {
     await using moved = await moveFrom([source]);
     const [ours = ""] = moved.endpoints;
     assert.match(moved.output, /replaying entries \d+ to \d+/);
-    assert.match(moved.output, /left out for lack of permission: 3\./);
+    assert.match(moved.output, /skipped for lack of permission: 3\./);
     assert.deepEqual(await contentOf(ours), wanted);
     using ann = new UserSession(ours);
     await assert.rejects(ann.logIn("ann"), /authentication failed/);
