@@ -1,12 +1,12 @@
 // Entry of a member thread. Passes control messages of the main thread to the host, which does
 // everything else.
 import { parentPort, workerData } from "node:worker_threads";
-import { Mistake } from "../src/base/assert.ts";
+import { AssertionFailure } from "../src/base/assert.ts";
 import type { MemberThreadData, ToMember } from "../src/server/host/control.ts";
 import { MemberHost } from "../src/server/host/memberHost.ts";
 import { warmUp } from "../src/server/host/warmUp/warmUp.ts";
 
-if (parentPort === null) throw new Mistake("this file runs as a member thread");
+if (parentPort === null) throw new AssertionFailure("this file runs as a member thread");
 const main = parentPort;
 const data = workerData as MemberThreadData;
 const host = new MemberHost(data, {

@@ -1,7 +1,7 @@
 // What the store costs in memory: µs per put, get, range and compaction step, bytes per key, time to open.
 // Run: npx tsx --expose-gc bench/micro/mvcc.ts [keys]. Machine and noise: quote ratios, not figures.
 
-import { Mistake } from "../../src/base/assert.ts";
+import { AssertionFailure } from "../../src/base/assert.ts";
 import { LogIndex, MemberId, noLease, Term } from "../../src/base/brand.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { RangeRequest } from "../../src/protocol/proto/kv.ts";
@@ -54,7 +54,7 @@ class AppendEngine implements Engine {
     return { allocatedBytes: 0, inUseBytes: 0 };
   }
   pin(): never {
-    throw new Mistake("nothing here takes an image");
+    throw new AssertionFailure("nothing here takes an image");
   }
   async close(): Promise<void> {}
 }

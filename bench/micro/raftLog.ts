@@ -125,7 +125,7 @@ function open(disk: LogDisk, sync: Mode): DiskRaftLog {
     segmentBytesMax: 64 * mebibyte,
     membership: { voters: [MemberId(2n)], outgoing: [], learners: [] },
     mayCreate: true,
-    mayRefill: false,
+    mayRepair: false,
     recentBytesMax: 32 * mebibyte,
   });
 }

@@ -158,7 +158,7 @@ function openLog(
     sync: "auto",
     membership,
     mayCreate: true,
-    mayRefill: false,
+    mayRepair: false,
     recentBytesMax,
   });
 }

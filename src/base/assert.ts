@@ -1,19 +1,19 @@
 // Assertions. Their errors are bugs and are never caught: the member crashes and is restarted.
 
 /** Thrown if the program contradicts itself. */
-export class Mistake extends Error {
-  override readonly name = "Mistake";
+export class AssertionFailure extends Error {
+  override readonly name = "AssertionFailure";
 }
 
-/** @throws {Mistake} unless `condition` holds. */
+/** @throws {AssertionFailure} unless `condition` holds. */
 export function assert(condition: boolean, message: string): asserts condition {
-  if (!condition) throw new Mistake(message);
+  if (!condition) throw new AssertionFailure(message);
 }
 
 /**
  * For branches that cannot be reached.
- * @throws {Mistake} always.
+ * @throws {AssertionFailure} always.
  */
 export function unreachable(message: string): never {
-  throw new Mistake(message);
+  throw new AssertionFailure(message);
 }

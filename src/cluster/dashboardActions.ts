@@ -1,7 +1,7 @@
 // Executes the actions of the dashboard and `quorlet fault`. The member has checked mode and user.
 
-import type { OrderOutcome } from "../server/host/control.ts";
-import type { Order } from "../server/inspect/protocol.ts";
+import type { ActionOutcome } from "../server/host/control.ts";
+import type { DashboardAction } from "../server/inspect/protocol.ts";
 import type { MemberHandle } from "./clusterOptions.ts";
 import type { Faults } from "./faults.ts";
 
@@ -20,8 +20,8 @@ interface ActionTarget {
 /** @param order undefined: only report the active faults. */
 export async function runDashboardAction(
   cluster: ActionTarget,
-  order: Order | undefined,
-): Promise<OrderOutcome> {
+  order: DashboardAction | undefined,
+): Promise<ActionOutcome> {
   try {
     if (order !== undefined) await execute(cluster, order);
     return { kind: "done", harm: cluster.faults.inForce() };
@@ -30,7 +30,7 @@ export async function runDashboardAction(
   }
 }
 
-async function execute(cluster: ActionTarget, order: Order): Promise<unknown> {
+async function execute(cluster: ActionTarget, order: DashboardAction): Promise<unknown> {
   const { faults, members } = cluster;
   if (!("member" in order)) {
     if (order.kind === "mend") return faults.heal();

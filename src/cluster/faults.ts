@@ -6,7 +6,7 @@ import { boundOf, describe } from "../client/numbers.ts";
 import { realTime } from "../client/platform.ts";
 import { warnUnknownOptions } from "../client/unknownOptions.ts";
 import type { DiskFault } from "../server/host/diskFaults.ts";
-import type { Harm } from "../server/inspect/protocol.ts";
+import type { ActiveFaults } from "../server/inspect/protocol.ts";
 import type { LinkConditions } from "../server/transport/slowLink.ts";
 import { findMember, type MemberSelector } from "./findMember.ts";
 import { whileHeld } from "./heldProcess.ts";
@@ -162,7 +162,7 @@ export class Faults {
   }
 
   /** @internal */
-  inForce(): Harm {
+  inForce(): ActiveFaults {
     const idsOf = (matches: (supervisor: Supervisor) => boolean): string[] =>
       this.#supervisors.filter(matches).map(({ id }) => id.toString(16));
     return {

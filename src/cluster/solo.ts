@@ -57,7 +57,7 @@ export interface SoloOptions {
   readonly changePolicy?: Partial<ChangePolicy>;
   readonly placement?: Placement;
   /**
-   * Leaders answer reads under their lease (docs/decisions/0014 says when that is safe). Default
+   * Leaders answer reads under their lease (src/docs/internals/consensus.md says when that is safe). Default
    * false.
    */
   readonly leaseReads?: boolean;

@@ -5,13 +5,13 @@ import type { Log } from "../base/ports.ts";
 import type { RaftRole } from "../raft/types.ts";
 import { addressText } from "../server/host/address.ts";
 import type {
+  ActionOutcome,
   FromMember,
   MemberThreadData,
-  OrderOutcome,
   ToMember,
 } from "../server/host/control.ts";
 import { progressText } from "../server/host/startProgress.ts";
-import type { Order } from "../server/inspect/protocol.ts";
+import type { DashboardAction } from "../server/inspect/protocol.ts";
 import type { LogFeed } from "../server/logging/outputs.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
 import type { SharedFiles } from "../storage/wal/sharedDisk.ts";
@@ -40,7 +40,7 @@ export interface SupervisorHooks {
   /** Ids of all removed members that this one knows. */
   onOthersRemoved?(ids: readonly bigint[]): void;
   /** The dashboard asks through this member. Never rejects. */
-  onOrder?(order: Order | undefined): Promise<OrderOutcome>;
+  onOrder?(order: DashboardAction | undefined): Promise<ActionOutcome>;
 }
 
 /** The parameters of a start that are not in `Boot`. */

@@ -118,19 +118,19 @@ function progressTicksOf({ watchProgressMs, timing }: MemberConfig): number {
  */
 function meet(id: MemberId, log: RaftLog, applier: Applier): void {
   const { applied: index, appliedTerm: term } = applier;
-  const { refill, membership: oldest } = log.initialState();
+  const { repair, membership: oldest } = log.initialState();
   const membership = applier.members.configurations.at(-1)?.membership ?? oldest;
   const lastIndex = log.lastIndex();
   const firstIndex = log.firstIndex();
   const othersVote = membership.voters.some((voter) => voter !== id);
-  if (refill !== undefined && !othersVote) throw new LogFault({ kind: "alone", lastIndex, refill });
+  if (repair !== undefined && !othersVote) throw new LogFault({ kind: "alone", lastIndex, repair });
   const isBehind = index < firstIndex - 1;
   const isWithin = !isBehind && index <= lastIndex;
   // A damaged log may end in entries that were replaced in its lost part.
-  if (isWithin && (refill === undefined || log.term(index) === term)) return;
-  if (!othersVote || (refill === undefined && !isBehind)) {
+  if (isWithin && (repair === undefined || log.term(index) === term)) return;
+  if (!othersVote || (repair === undefined && !isBehind)) {
     throw new LogFault({ kind: "unlikeStore", firstIndex, lastIndex, applied: index });
   }
   const end = { index: lastIndex, term: log.term(lastIndex) ?? Term(0) };
-  log.restart({ index, term, membership }, refill ?? end);
+  log.restart({ index, term, membership }, repair ?? end);
 }

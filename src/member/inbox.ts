@@ -7,7 +7,7 @@ import type { Entry } from "../raft/types.ts";
 import type { MemberCounters } from "./counters.ts";
 import type { LeaderMonitor } from "./leadership/leaderMonitor.ts";
 import type { Leases } from "./leases/leases.ts";
-import type { ClusterDuties } from "./membership/clusterDuties.ts";
+import type { MembershipManager } from "./membership/membershipManager.ts";
 import { decodeFrame, FrameKind, frameKind } from "./peer/frame.ts";
 import type { SnapshotTransfers } from "./snapshots/snapshotTransfers.ts";
 import type { DataChecks } from "./store/dataChecks.ts";
@@ -18,7 +18,7 @@ export interface InboxParts {
   readonly self: MemberId;
   readonly raft: RaftNode;
   readonly snapshots: SnapshotTransfers;
-  readonly cluster: ClusterDuties;
+  readonly cluster: MembershipManager;
   readonly leases: Leases;
   readonly monitor: LeaderMonitor;
   readonly checks: DataChecks;

@@ -36,9 +36,9 @@ import { Leases } from "./leases/leases.ts";
 import { LeaseView } from "./leases/leaseView.ts";
 import type { MemberConfig, MemberCore, MemberPorts } from "./memberParts.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
-import { ClusterDuties } from "./membership/clusterDuties.ts";
 import type { MemberDirectory } from "./membership/memberDirectory.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
+import { MembershipManager } from "./membership/membershipManager.ts";
 import { refusing } from "./refusing.ts";
 import { type Job, Scheduler } from "./scheduler.ts";
 import type {
@@ -104,7 +104,7 @@ export class Member implements MemberService {
   readonly #hub: WatchHub;
   readonly #watches: Watches;
   readonly #leaderLoss: LeaderLoss;
-  readonly #cluster: ClusterDuties;
+  readonly #cluster: MembershipManager;
   readonly #monitor: LeaderMonitor;
   readonly #leases: Leases;
   readonly #propose = (datas: readonly Uint8Array[]): boolean =>
@@ -223,7 +223,7 @@ export class Member implements MemberService {
       log: ports.log,
       onBegin: () => this.#reads.refuseAsking(errNoLeader),
     });
-    this.#cluster = new ClusterDuties(config, {
+    this.#cluster = new MembershipManager(config, {
       raft,
       applier: core.applier,
       waitTicksMax,
@@ -289,7 +289,7 @@ export class Member implements MemberService {
    * reads while the state may be older than what this member has acknowledged.
    */
   get openState(): StateReader {
-    return this.#raft.isRefilling ? refusing(this.#applier) : this.#applier;
+    return this.#raft.isRepairing ? refusing(this.#applier) : this.#applier;
   }
 
   get watches(): Watches {
@@ -421,7 +421,7 @@ export class Member implements MemberService {
   }
 
   readIndex(completion: ReadCompletion): void {
-    const isPatient = completion.isPatient === true && !this.#raft.isRefilling;
+    const isPatient = completion.isPatient === true && !this.#raft.isRepairing;
     if (this.#stopped) completion.onRefused(errStopped);
     else if (this.#hasNoLeader && !isPatient) completion.onRefused(errNoLeader);
     else {
@@ -440,7 +440,7 @@ export class Member implements MemberService {
 
   hashKv(revision: number, completion: HashCompletion, kind: HashKind = "etcd"): void {
     if (this.#stopped) completion.onRefused(errStopped);
-    else if (this.#raft.isRefilling) completion.onRefused(errNoLeader);
+    else if (this.#raft.isRepairing) completion.onRefused(errNoLeader);
     else this.#store.history.addHash(revision, completion, kind);
     this.#ports.requestTurn();
   }
@@ -636,7 +636,7 @@ export class Member implements MemberService {
   /** Whether no leader can be elected, or this member cannot follow one. */
   get #hasNoLeader(): boolean {
     if (this.#stalls.rejectsRequests) return true;
-    return (this.#cutOff.isOn && this.#raft.leader === noMember) || this.#raft.isRefilling;
+    return (this.#cutOff.isOn && this.#raft.leader === noMember) || this.#raft.isRepairing;
   }
 
   #apply(entries: readonly Entry[]): void {

@@ -15,9 +15,9 @@ import type { RaftLog } from "../storage/wal/log.ts";
 import type { MemberCounters } from "./counters.ts";
 import type { MemberTiming, SlowMs } from "./events.ts";
 import type { ChangePolicy } from "./membership/changeRequest.ts";
-import type { PublishedAttributes } from "./membership/clusterDuties.ts";
-import type { Births, LinkInfo } from "./membership/memberDirectory.ts";
+import type { LinkInfo, PeerLogIds } from "./membership/memberDirectory.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
+import type { PublishedAttributes } from "./membership/membershipManager.ts";
 import type { PeerLink } from "./peer/link.ts";
 import type { MemberStatus } from "./service.ts";
 import type { AutoCompaction } from "./store/autoCompactor.ts";
@@ -112,7 +112,7 @@ export interface MemberPorts {
   readonly raftLog: RaftLog;
   readonly home: StoreBackend;
   /** The first log that each peer reported. Without it, they are kept in memory. */
-  readonly births?: Births;
+  readonly births?: PeerLogIds;
   /** Asks the owner to call `turn()` soon. Several requests lead to one turn. */
   readonly requestTurn: () => void;
   /** The same after a delay. Without it, the next tick causes the turn. */

@@ -93,9 +93,9 @@ export interface MemberStatus {
   readonly isLearner: boolean;
   /**
    * Whether the disk has lost acknowledged entries. The member then neither votes nor serves until
-   * a leader has refilled them.
+   * a leader has repaired them.
    */
-  readonly isRefilling: boolean;
+  readonly isRepairing: boolean;
 }
 
 /** Synchronous local reads of the applied state. */

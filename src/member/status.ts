@@ -28,6 +28,6 @@ export function statusOf(
     dbSizeInUseBytes: size.inUseBytes,
     dbQuotaBytes,
     isLearner,
-    isRefilling: raft.isRefilling,
+    isRepairing: raft.isRepairing,
   };
 }

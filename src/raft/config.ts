@@ -45,7 +45,7 @@ export const readsForwardedMax = 1_024;
 /** Highest term accepted from a peer: far beyond any real cluster, with room left to count on. */
 export const termMax = 2 ** 52;
 
-/** @throws {Mistake} if a value makes no sense. */
+/** @throws {AssertionFailure} if a value makes no sense. */
 export function checkConfig(config: RaftConfig): void {
   assert(config.id !== noMember, "a member ID must not be 0");
   assert(config.electionTicksMin >= 3, "electionTicksMin is at least 3");

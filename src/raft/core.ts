@@ -79,7 +79,7 @@ export class Core {
   leader: MemberId = noMember;
   leadership: LeaderState | undefined;
   /** While set, this member grants no vote and does not campaign. */
-  refill: RepairFloor | undefined;
+  repair: RepairFloor | undefined;
   /** Follower: highest index acknowledged to the present leader. */
   acceptedIndex = LogIndex(0);
   /**
@@ -103,8 +103,8 @@ export class Core {
   deferredPreVote: VoteMessage | undefined;
 
   constructor(config: RaftConfig, reader: LogReader, random: Random) {
-    const { hardState, membership, refill } = reader.initialState();
-    this.refill = refill;
+    const { hardState, membership, repair } = reader.initialState();
+    this.repair = repair;
     this.config = config;
     this.id = config.id;
     this.#random = random;
@@ -137,7 +137,7 @@ export class Core {
    */
   get promotable(): boolean {
     const { configurations, log, id } = this;
-    if (log.pendingSnapshot !== undefined || this.refill !== undefined) return false;
+    if (log.pendingSnapshot !== undefined || this.repair !== undefined) return false;
     const committed = configurations.at(log.commit);
     return isVoter(configurations.latest, id) || (!!committed && isVoter(committed, id));
   }

@@ -138,7 +138,7 @@ export function onVote(core: Core, message: VoteMessage): void {
   // Do not check that the candidate is a voter: its log may hold a newer membership than ours.
   const mayVote = core.vote === from || free || (pre && message.term > core.term);
   // A log that lost its end cannot tell whether the candidate's log is newer.
-  const hasWholeLog = core.refill === undefined;
+  const hasWholeLog = core.repair === undefined;
   const granted = hasWholeLog && mayVote && core.log.isUpToDate({ lastIndex, lastTerm });
   if (granted && !pre) {
     core.vote = from;

@@ -117,7 +117,7 @@ export function onHeartbeat(core: Core, { from, commit, readId }: HeartbeatMessa
   if (!followLeader(core, from)) return;
   // A leader names no commit index above what this member acknowledged; one that does is wrong
   // about this log.
-  if (core.refill !== undefined) heedCommit(core, from, commit);
+  if (core.repair !== undefined) heedCommit(core, from, commit);
   else if (commit <= core.log.last) core.log.commitTo(commit);
   core.send({ kind: "heartbeatReply", from: core.id, to: from, term: core.term, readId });
 }

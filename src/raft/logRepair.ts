@@ -12,15 +12,15 @@ import type { Core } from "./core.ts";
  * 2. It has a committed entry of a later term than the floor's. That term's leader held everything
  *    committed before (leader completeness), and up to that entry the two logs are equal.
  */
-export function isRepaired({ refill, log }: Core): boolean {
-  if (refill === undefined) return false;
-  return log.commit >= refill.index || (log.term(log.commit) ?? 0) > refill.term;
+export function isRepaired({ repair, log }: Core): boolean {
+  if (repair === undefined) return false;
+  return log.commit >= repair.index || (log.term(log.commit) ?? 0) > repair.term;
 }
 
 /** @returns true once, when the log has to be told. */
 export function endRepair(core: Core): boolean {
   if (!isRepaired(core)) return false;
-  core.refill = undefined;
+  core.repair = undefined;
   return true;
 }
 

@@ -48,7 +48,7 @@ export class RaftNode {
   /** Set by each tick: a commit index that moved is then saved even without another write. */
   #saveCommit = false;
 
-  /** @throws {Mistake} if config and log contradict each other. */
+  /** @throws {AssertionFailure} if config and log contradict each other. */
   constructor(config: RaftConfig, log: LogReader, random: Random) {
     checkConfig(config);
     this.#core = new Core(config, log, random);
@@ -208,7 +208,7 @@ export class RaftNode {
     const dropped = core.forwarded.add(requestId);
     if (dropped !== undefined) lost.push(dropped);
     // A member that repairs its log may have forgotten a later term.
-    const term = core.refill === undefined ? core.term : Term(0);
+    const term = core.repair === undefined ? core.term : Term(0);
     core.send({ kind: "readIndex", from: core.id, to: core.leader, term, requestId });
   }
 
@@ -244,8 +244,8 @@ export class RaftNode {
    * The disk lost entries that this member had acknowledged: it does not vote and has no state to
    * serve.
    */
-  get isRefilling(): boolean {
-    return this.#core.refill !== undefined;
+  get isRepairing(): boolean {
+    return this.#core.repair !== undefined;
   }
 
   /** Accepted a snapshot that the next Ready hands to the log. */
@@ -397,7 +397,7 @@ export class RaftNode {
     const appliesEarly =
       durability.isSlow(core.now) &&
       !core.diskStalls &&
-      !this.isRefilling &&
+      !this.isRepairing &&
       durability.index >= log.first - 1;
     return appliesEarly ? log.commit : this.#committedLast();
   }

@@ -63,7 +63,7 @@ export interface InitialState {
   readonly hardState: HardState;
   readonly membership: Membership;
   /** Present while entries are missing that this member acknowledged. */
-  readonly refill?: RepairFloor | undefined;
+  readonly repair?: RepairFloor | undefined;
 }
 
 /**
@@ -81,7 +81,7 @@ export interface LogReader {
   term(index: LogIndex): Term | undefined;
   /**
    * Entries in [from, to), cut after `bytesMax` of data but never below one entry.
-   * Throws a Mistake outside of [firstIndex, lastIndex + 1].
+   * Throws an AssertionFailure outside of [firstIndex, lastIndex + 1].
    */
   entries(range: { from: LogIndex; to: LogIndex; bytesMax: number }): readonly Entry[];
 }

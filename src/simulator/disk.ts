@@ -109,7 +109,7 @@ export class SimDisk {
 
   /** Lost what it had acknowledged, and does not have it again yet. */
   get isDamaged(): boolean {
-    return this.#isStoreLost || this.#store.log.initialState().refill !== undefined;
+    return this.#isStoreLost || this.#store.log.initialState().repair !== undefined;
   }
 
   /** The log takes nothing more, and nobody has said so to the member yet. */

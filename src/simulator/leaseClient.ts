@@ -127,7 +127,7 @@ export class LeaseClient {
         lease.id,
         { keys: true },
         {
-          onAnswer: ({ ttlSec }) => {
+          onResponse: ({ ttlSec }) => {
             if (ttlSec < 0) lease.onGone();
             done("done");
           },

@@ -156,7 +156,7 @@ export class SegmentStore implements LogStore {
       mayCreate,
       owner: { clusterId, memberId: id },
       salt: () => (BigInt(random.bits32()) << 32n) | BigInt(random.bits32()),
-      mayRefill: true,
+      mayRepair: true,
       defer,
       segmentBytesMax,
       recentBytesMax,

@@ -1,6 +1,6 @@
 // One member over all of its lives: boots, runs its turns, sleeps, dies in the middle of anything.
 
-import { Mistake } from "../base/assert.ts";
+import { AssertionFailure } from "../base/assert.ts";
 import type { MemberId } from "../base/brand.ts";
 import { type Log, silentLog } from "../base/ports.ts";
 import type { Prng } from "../base/prng.ts";
@@ -162,7 +162,7 @@ export class SimMember implements EventOwner {
         this.#relay?.setPeers(members.map(({ id }) => id).filter((id) => id !== this.id));
       },
     });
-    if (applier === undefined) throw new Mistake("a member has a state");
+    if (applier === undefined) throw new AssertionFailure("a member has a state");
     // Whoever is no user of ours asks in the member's own name once users count.
     const open = odds.features.userClients > 0 ? member.as(memberItself) : member;
     const service = doubles.service?.(open) ?? open;

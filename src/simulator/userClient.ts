@@ -114,7 +114,7 @@ export class UserClient {
 
   #read(user: string, key: string): void {
     this.#visit((service) => {
-      if (service.status().isRefilling) return;
+      if (service.status().isRepairing) return;
       const { state } = service.as({ user, authRevision: undefined });
       const refusal = refusalOf(() =>
         state.range(rangeRequestOf({ kind: "get", key, serializable: true })),

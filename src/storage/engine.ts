@@ -69,7 +69,7 @@ export interface Engine {
    * error, the batch is durable and visible to `get` and `scan`; a power cut may undo the last
    * batches, but only whole ones. After an error the member must stop,
    * unless the disk was full: then nothing was written, and the batch may be submitted again.
-   * @throws {Mistake} while another batch is under way.
+   * @throws {AssertionFailure} while another batch is under way.
    */
   submit(batch: EngineBatch, done: (error: Error | undefined) => void): void;
   size(): EngineSize;

@@ -5,7 +5,7 @@ import type { EngineBatch } from "./engine.ts";
 /** LMDB's limit; callers split or hash longer keys. */
 export const engineKeyBytesMax = 511;
 
-/** @throws {Mistake} for a key that is empty or too long. */
+/** @throws {AssertionFailure} for a key that is empty or too long. */
 export function checkBatch(batch: EngineBatch): void {
   for (const { key } of batch.puts) checkKey(key);
   for (const { key } of batch.deletes) checkKey(key);

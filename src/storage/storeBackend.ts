@@ -16,7 +16,7 @@ export interface StoreBackend {
   /**
    * Starts an empty store beside the one in use, and removes an unfinished earlier one.
    *
-   * @throws {Mistake} while one is open.
+   * @throws {AssertionFailure} while one is open.
    * @throws {EngineFault} if it cannot be created.
    */
   begin(): IncomingStore;

@@ -13,14 +13,11 @@ import { ownCtl } from "./testEnvironment.ts";
 async function loseMembers(cluster: ProcessCluster, version: string): Promise<void> {
   const args = ["doctor", "--command-timeout=1s", `--endpoints=${cluster.endpoint}`];
   const shows = (text: RegExp): Promise<void> =>
-    retryTransient(
-      async () => {
-        const { stdout, code } = await ownCtl({ tool: "quorlet", args });
-        assert.match(stdout, text);
-        assert.equal(code, stdout.includes("Problem:") ? 1 : 0);
-      },
-      `${text}`,
-    );
+    retryTransient(async () => {
+      const { stdout, code } = await ownCtl({ tool: "quorlet", args });
+      assert.match(stdout, text);
+      assert.equal(code, stdout.includes("Problem:") ? 1 : 0);
+    }, `${text}`);
   await shows(new RegExp(`leader +${version}\\S+ +[\\d.]+ms .*m1 +- +direct.*survive 1 more`, "s"));
   const json = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });
   assert.equal(JSON.parse(json.stdout).members.length, 3);

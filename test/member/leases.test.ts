@@ -83,7 +83,7 @@ function timeToLive(member: Member, id: LeaseId = lease): { said: string } {
     id,
     { keys: true },
     {
-      onAnswer: ({ ttlSec, grantedTtlSec, keys }) => {
+      onResponse: ({ ttlSec, grantedTtlSec, keys }) => {
         result.said = `${ttlSec} of ${grantedTtlSec} [${keys.map(String).join(" ")}]`;
       },
       onRefused: (error) => {
@@ -426,11 +426,11 @@ test("the keys of a lease with very many are told in steps, in order", () => {
   cluster.settle();
   const ask = (): LeaseTimeToLive | undefined => {
     let told: LeaseTimeToLive | undefined;
-    const onAnswer = (answer: LeaseTimeToLive): void => {
+    const onResponse = (answer: LeaseTimeToLive): void => {
       told = answer;
     };
     const onRefused = (): void => assert.fail("nothing is refused");
-    leader.leases.timeToLive(lease, { keys: true }, { onAnswer, onRefused });
+    leader.leases.timeToLive(lease, { keys: true }, { onResponse, onRefused });
     cluster.settle();
     return told;
   };

@@ -381,9 +381,9 @@ test("a snapshot that ends below what a refilled member had acknowledged does no
   /** Of the member with the snapshot in place, still without a vote. */
   const between = new Set<number>();
   cluster.onStep = () => {
-    const { applied, isRefilling } = cluster.member(away).status();
-    if (isRefilling && applied > 0) between.add(applied);
-    else if (!isRefilling) assert.ok(applied >= floor.index - 5, `whole at ${applied}`);
+    const { applied, isRepairing } = cluster.member(away).status();
+    if (isRepairing && applied > 0) between.add(applied);
+    else if (!isRepairing) assert.ok(applied >= floor.index - 5, `whole at ${applied}`);
   };
   put(cluster.leader(), "next", "v");
   cluster.settle();
@@ -391,5 +391,5 @@ test("a snapshot that ends below what a refilled member had acknowledged does no
   assertCaughtUp(cluster);
   assert.ok(offered.length > 0 && offered.every((index) => index < floor.index), `${offered}`);
   assert.deepEqual([...between], [offered[0]], "it waited for the rest");
-  assert.equal(cluster.member(away).status().isRefilling, false);
+  assert.equal(cluster.member(away).status().isRepairing, false);
 });

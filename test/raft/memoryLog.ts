@@ -21,7 +21,7 @@ interface Image {
   hardState: HardState;
   snapshot: SnapshotMeta;
   entries: Entry[];
-  refill?: RepairFloor | undefined;
+  repair?: RepairFloor | undefined;
 }
 
 export class MemoryLog implements LogReader {
@@ -101,12 +101,12 @@ export class MemoryLog implements LogReader {
   }
 
   initialState(): InitialState {
-    const { hardState, snapshot, refill } = this.#durable;
-    return { hardState, membership: snapshot.membership, refill };
+    const { hardState, snapshot, repair } = this.#durable;
+    return { hardState, membership: snapshot.membership, repair };
   }
 
   get durableRepair(): RepairFloor | undefined {
-    return this.#durable.refill;
+    return this.#durable.repair;
   }
 
   /**
@@ -116,7 +116,7 @@ export class MemoryLog implements LogReader {
   damage(terms: readonly number[]): void {
     const image = this.#durable;
     const index = lastOf(image);
-    const refill = { index, term: termAt(image, index) ?? Term(0) };
+    const repair = { index, term: termAt(image, index) ?? Term(0) };
     const entries = terms.map((term, i) => {
       const before = image.entries[i];
       return before?.term === term ? before : oldEntry(i + 1, term);
@@ -124,7 +124,7 @@ export class MemoryLog implements LogReader {
     const same = entries.findIndex((entry, i) => entry !== image.entries[i]);
     const last = LogIndex(same === -1 ? entries.length : same);
     const commit = LogIndex(Math.min(image.hardState.commit, last));
-    this.#durable = { ...image, hardState: { ...image.hardState, commit }, entries, refill };
+    this.#durable = { ...image, hardState: { ...image.hardState, commit }, entries, repair };
     this.crash(0);
   }
 
@@ -168,7 +168,7 @@ function termAt({ snapshot, entries }: Image, index: LogIndex): Term | undefined
 }
 
 function put(image: Image, { snapshot, hardState, entries, refilled }: Write): void {
-  if (refilled) image.refill = undefined;
+  if (refilled) image.repair = undefined;
   if (snapshot && snapshot.index > image.snapshot.index) {
     image.snapshot = snapshot;
     image.entries = [];

@@ -209,7 +209,7 @@ export class Stage {
   #stateOf(id: MemberId): string {
     const { node } = this.member(id);
     const { role, term, vote, leader } = node.status();
-    const refilling = node.isRefilling ? " refilling" : "";
+    const refilling = node.isRepairing ? " refilling" : "";
     const leading = leader === noMember || leader === id ? "" : ` leader=${leader}`;
     return `${id} ${role} term=${term} vote=${vote === noMember ? "none" : vote}${leading}${refilling}`;
   }

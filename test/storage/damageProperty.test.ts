@@ -28,8 +28,8 @@ interface Past {
 
 const small = { segmentBytesMax: segmentHeadBytes + 14 * sector, recentBytesMax: 1000 };
 
-function open(disk: FaultyDisk, mayRefill: boolean, mayCreate = false): DiskRaftLog {
-  return openRaftLog(options(disk, { ...small, mayCreate, mayRefill }));
+function open(disk: FaultyDisk, mayRepair: boolean, mayCreate = false): DiskRaftLog {
+  return openRaftLog(options(disk, { ...small, mayCreate, mayRepair }));
 }
 
 function makePast(random: Prng): Past {
@@ -126,8 +126,8 @@ const harms: Readonly<Record<string, Harm>> = {
 
 /** How an opening ended, checked against what had been promised. */
 function judge(past: Past, log: DiskRaftLog): "whole" | "floor" {
-  const { refill, hardState: state } = log.initialState();
-  const vouchedFor = refill === undefined ? past.lastIndex : log.lastIndex();
+  const { repair, hardState: state } = log.initialState();
+  const vouchedFor = repair === undefined ? past.lastIndex : log.lastIndex();
   for (let index = log.firstIndex(); index <= Math.min(vouchedFor, past.lastIndex); index++) {
     const want = past.entries.get(index);
     const [found] = log.entries({
@@ -137,25 +137,25 @@ function judge(past: Past, log: DiskRaftLog): "whole" | "floor" {
     });
     // What the log cut and a refill has yet to bring may end in entries that were replaced.
     if (want === undefined || found === undefined) continue;
-    if (refill === undefined || found.term === want.term) {
+    if (repair === undefined || found.term === want.term) {
       assert.deepEqual([found.term, Buffer.from(found.data)], [want.term, Buffer.from(want.data)]);
     }
   }
   const promise = `${state.vote} in term ${state.term}`;
   const isKept = state.term > past.term || promise === `${past.vote} in term ${past.term}`;
   assert.ok(isKept, `voted ${past.vote} in term ${past.term}, knows ${promise}`);
-  if (refill === undefined) {
+  if (repair === undefined) {
     assert.equal(log.lastIndex(), past.lastIndex, "an end that was cut in silence");
     assert.ok(log.firstIndex() <= past.first, "a beginning that was cut in silence");
     return "whole";
   }
-  assert.ok(refill.index >= past.lastIndex || refill.term > past.term, "a floor too low");
+  assert.ok(repair.index >= past.lastIndex || repair.term > past.term, "a floor too low");
   return "floor";
 }
 
-function openOrRefuse(disk: FaultyDisk, mayRefill: boolean): DiskRaftLog | undefined {
+function openOrRefuse(disk: FaultyDisk, mayRepair: boolean): DiskRaftLog | undefined {
   try {
-    return open(disk, mayRefill);
+    return open(disk, mayRepair);
   } catch (error) {
     if (error instanceof LogFault) return undefined;
     throw error;

@@ -47,7 +47,7 @@ export function options(disk: LogDisk, changed: Partial<RaftLogOptions> = {}): R
     sync: "inline",
     membership,
     mayCreate: true,
-    mayRefill: false,
+    mayRepair: false,
     recentBytesMax: 1024 * 1024,
     ...changed,
   };

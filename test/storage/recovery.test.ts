@@ -361,7 +361,7 @@ describe("a log is refused", () => {
       batch.start(1024, segmentSeed(head));
       batch.addEntry(add);
       const last = { index: add.index, term: add.term };
-      const summary = { term: Term(1), vote: noMember, last, isRefilling: false };
+      const summary = { term: Term(1), vote: noMember, last, isRepairing: false };
       batch.finish({ number: 4, synced: 3, summary });
       odd.patch(first, end.offset + end.bytes, batch.bytes.subarray(0, batch.length));
       const trouble = troubleOf(() => open(odd));

@@ -14,7 +14,7 @@ const small = { segmentBytesMax: segmentHeadBytes + 8 * sector };
 const lastIndex = 24;
 
 const open = (disk: FaultyDisk, mayCreate = false): DiskRaftLog =>
-  openRaftLog(options(disk, { ...small, mayCreate, mayRefill: true }));
+  openRaftLog(options(disk, { ...small, mayCreate, mayRepair: true }));
 
 /** Several segments; the damage is in the first one, the vote behind it. */
 function damaged(): FaultyDisk {
@@ -32,8 +32,8 @@ function damaged(): FaultyDisk {
 }
 
 function judge(log: DiskRaftLog, why: string): void {
-  const { refill, hardState: state } = log.initialState();
-  assert.deepEqual(refill, { index: lastIndex, term: 1 }, why);
+  const { repair, hardState: state } = log.initialState();
+  assert.deepEqual(repair, { index: lastIndex, term: 1 }, why);
   assert.deepEqual([state.term, state.vote], [5, MemberId(0xa3n)], why);
   assert.ok(log.lastIndex() < lastIndex && log.lastIndex() > 0, why);
 }

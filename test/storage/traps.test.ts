@@ -59,9 +59,9 @@ test("trap: bit flip in an acknowledged record: repaired by peers, or rejected w
   assert.equal(alone.trouble.kind, "damaged");
   assert.match(alone.message, /entry 5 of term 1\); the entries up to 3 of term 1 are intact$/);
   assert.equal(isPermanent(alone, "start"), true);
-  const refilled = open(disk, { mayRefill: true });
+  const refilled = open(disk, { mayRepair: true });
   assert.equal(refilled.lastIndex(), 3);
-  assert.deepEqual(refilled.initialState().refill, { index: 9, term: 1 });
+  assert.deepEqual(refilled.initialState().repair, { index: 9, term: 1 });
 });
 
 test("trap: only a torn write at the end is truncated", () => {
@@ -82,8 +82,8 @@ test("trap: a lost write in the middle is not mistaken for a torn tail", () => {
   disk.patch(first, offset, new Uint8Array(bytes));
   const { kind } = troubleOf(() => open(disk.clone()));
   assert.equal(kind, "damaged");
-  const log = open(disk, { mayRefill: true });
-  assert.equal(log.initialState().refill?.index, 9);
+  const log = open(disk, { mayRepair: true });
+  assert.equal(log.initialState().repair?.index, 9);
 });
 
 // Entries of 416 bytes of data fill a sector up to its end behind the head of their batch, and of 480
@@ -120,8 +120,8 @@ test("trap: misdirected write: a whole record in another's place is found by its
     const why = `${from} over ${to}`;
     const trouble = troubleOf(() => open(strayed.clone()));
     assert.equal(trouble.kind, "damaged", why);
-    const log = open(strayed, { mayRefill: true });
-    assert.equal(log.initialState().refill?.index, 9, why);
+    const log = open(strayed, { mayRepair: true });
+    assert.equal(log.initialState().repair?.index, 9, why);
     assert.equal(log.lastIndex(), 3 * Math.floor((to - 1) / 3), why);
   }
 });
@@ -259,17 +259,17 @@ onEachEngine("trap: a failed batch of the store stops the member permanently", a
 
 test("trap: damage that a read finds while running: the next start refills", () => {
   const disk = logOfNine();
-  const log = open(disk, { recentBytesMax: 0, mayRefill: true });
+  const log = open(disk, { recentBytesMax: 0, mayRepair: true });
   disk.flip(first, dataOf(disk, 5) + 7, 2);
   const range = { from: LogIndex(1), to: LogIndex(9), bytesMax: 1e6 };
   const fault = faultOf(() => log.entries(range));
   assert.equal(isPermanent(fault, "run"), false);
   const next = open(
     disk.crash(() => true),
-    { mayRefill: true },
+    { mayRepair: true },
   );
   assert.equal(next.lastIndex(), 3);
-  assert.deepEqual(next.initialState().refill, { index: 9, term: 1 });
+  assert.deepEqual(next.initialState().repair, { index: 9, term: 1 });
 });
 
 test("trap: a promise in the damaged part is kept", () => {
@@ -280,7 +280,7 @@ test("trap: a promise in the damaged part is kept", () => {
   log.save({ hardState: hardState(7, 0xa3n, 0), entries: [] }, true, never);
   log.close();
   disk.flip(first, offset + batchHeadBytes + 40, 1);
-  const { hardState: state, refill } = open(disk, { mayRefill: true }).initialState();
+  const { hardState: state, repair } = open(disk, { mayRepair: true }).initialState();
   assert.deepEqual([state.term, state.vote], [7, MemberId(0xa3n)]);
-  assert.equal(refill?.index, 3);
+  assert.equal(repair?.index, 3);
 });

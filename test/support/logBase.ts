@@ -27,7 +27,7 @@ export async function logBase(dataDir: string, id: bigint): Promise<number> {
     sync: "inline",
     membership: { voters: [], outgoing: [], learners: [] },
     mayCreate: false,
-    mayRefill: false,
+    mayRepair: false,
     recentBytesMax: 0,
   });
   const { index } = log.base();

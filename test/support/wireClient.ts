@@ -33,14 +33,14 @@ export class WireClient {
   /** Never rejects: a failed call is an answer. */
   call(path: string, request: Uint8Array, headers: Headers = {}): Promise<WireAnswer> {
     return new Promise((resolve) => {
-      const onAnswer = (error: ServiceError | null, message?: Buffer) => {
+      const onResponse = (error: ServiceError | null, message?: Buffer) => {
         if (error) resolve({ kind: "error", code: error.code, text: error.details });
         else resolve({ kind: "ok", message: message ?? Buffer.alloc(0) });
       };
       const deadline = Date.now() + callTimeoutMs;
       const metadata = metadataOf(headers);
       const options = { deadline };
-      this.#client.makeUnaryRequest(path, asBuffer, asIs, request, metadata, options, onAnswer);
+      this.#client.makeUnaryRequest(path, asBuffer, asIs, request, metadata, options, onResponse);
     });
   }
 

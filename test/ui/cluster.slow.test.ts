@@ -16,7 +16,7 @@ describe("the live cluster", { skip }, () => {
 
   test("dev prints the address of a small page that only reads, and fits a phone", async () => {
     await using server = await Server.start();
-    const url = /Live page: (\S+)/.exec(server.output)?.[1] ?? assert.fail(server.output);
+    const url = /Dashboard: (\S+)/.exec(server.output)?.[1] ?? assert.fail(server.output);
     const byName = url.replace("127.0.0.1", "localhost");
     await using tab = await Tab.open(browser, byName, { viewport: { width: 360, height: 740 } });
     await tab.sees("3 of 3 up");

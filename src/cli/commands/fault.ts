@@ -4,7 +4,7 @@ import { CallError } from "../../client/callError.ts";
 import { asUser } from "../../client/connection/authChannel.ts";
 import { dialNode } from "../../client/connection/nodeSocket.ts";
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
-import { type Harm, inspectPath, type Order } from "../../server/inspect/protocol.ts";
+import { type ActiveFaults, inspectPath, type DashboardAction } from "../../server/inspect/protocol.ts";
 import { settingsOf } from "../clusterSettings.ts";
 import { type Call, type Command, command } from "../command.ts";
 import { parseEndpoint } from "../endpoints.ts";
@@ -91,7 +91,7 @@ export const slowLink = command(slowLinkFlags, ({ flags, ...call }) => {
 });
 
 /** Sends the action, if there is one, and prints the active faults. */
-async function send(call: Omit<Call, "flags">, order: Order | undefined): Promise<void> {
+async function send(call: Omit<Call, "flags">, order: DashboardAction | undefined): Promise<void> {
   const { endpoints, isSecure, tls, credentials, commandTimeoutMs } = await settingsOf(
     call.globals(),
     call,
@@ -103,7 +103,7 @@ async function send(call: Omit<Call, "flags">, order: Order | undefined): Promis
         throw badArguments(`an endpoint must be host:port or an HTTP URL, got "${text}"`);
       return `${endpoint.origin.replace(/^http/, "ws")}/ui/ws`;
     });
-  async function request(addresses: readonly string[], body?: Order): Promise<Harm> {
+  async function request(addresses: readonly string[], body?: DashboardAction): Promise<ActiveFaults> {
     const channel = asUser(
       new SocketChannel(urlsOf(addresses), dialNode(tls), {}),
       credentials ?? {},
@@ -145,7 +145,7 @@ async function send(call: Omit<Call, "flags">, order: Order | undefined): Promis
 /** The member at the default endpoint may be the one that was killed. */
 const otherDevEndpoints = ["127.0.0.1:22379", "127.0.0.1:32379"];
 
-function withIds(order: Order, { members = [] }: Harm): Order {
+function withIds(order: DashboardAction, { members = [] }: ActiveFaults): DashboardAction {
   function idOf(text: string): string {
     const [found, other] = members.filter(({ id, name, isLeader }) =>
       text === "leader" ? isLeader : text === id || text === name,
@@ -165,8 +165,8 @@ function withIds(order: Order, { members = [] }: Harm): Order {
 
 /** A killed or paused member cannot respond, so those actions go to the others on the same host. */
 function endpointsFor(
-  order: Order,
-  { members = [], down, paused }: Harm,
+  order: DashboardAction,
+  { members = [], down, paused }: ActiveFaults,
   url: string,
 ): readonly string[] | undefined {
   if (order.kind !== "kill" && order.kind !== "pause") return undefined;

@@ -280,7 +280,7 @@ function printMember({ clientUrls }: SoloMember, options: SoloOptions, waiting: 
   );
   say("");
   say(`Data: ${dataDir}`);
-  if (options.door?.ui !== undefined) say(`Live page: ${clientUrls[0]}/ui/`);
+  if (options.door?.ui !== undefined) say(`Dashboard: ${clientUrls[0]}/ui/`);
   say(waiting);
   say("");
 }
@@ -310,7 +310,7 @@ function printCluster(cluster: Cluster, { dataDir, ui }: ClusterOptions): void {
   );
   say("All members run in this process. In production, run one member per host.");
   const endpoints = cluster.endpoints.join();
-  if (ui !== "off") say(`Live page: http://${cluster.endpoints[0]}/ui/`);
+  if (ui !== "off") say(`Dashboard: http://${cluster.endpoints[0]}/ui/`);
   say(`Try: ${ownName(process.env)} put greeting hello --endpoints ${endpoints}`);
   say("");
   printReady(endpoints);
@@ -370,7 +370,6 @@ async function dispatch(args: readonly string[]): Promise<void> {
     if (member !== undefined) await runServe(member);
   } else if (command === "dev") await runDev(devConfig(rest));
   else if (command === "bench") await runBench(rest);
-  else if (command === "check") await runBench(args);
   else {
     process.stderr.write(firstSteps(ownName(process.env)));
     process.exitCode = 1;

@@ -199,7 +199,7 @@ export class LeaseKeeper implements LeaseHost {
     const isCurrent = (): boolean => stream !== undefined && stream === this.#stream;
     const reader = {
       onMessage: (message: Uint8Array) => {
-        if (isCurrent()) this.#onAnswer(message);
+        if (isCurrent()) this.#onResponse(message);
       },
       onEnd: (error: EtcdError | undefined) => {
         if (isCurrent()) this.#onEnd(error ?? errStreamEnded);
@@ -209,7 +209,7 @@ export class LeaseKeeper implements LeaseHost {
     return stream;
   }
 
-  #onAnswer(message: Uint8Array): void {
+  #onResponse(message: Uint8Array): void {
     const response = decodeLeaseTtlResponse(message);
     if (response instanceof Malformed) return;
     this.#backoff.succeeded();

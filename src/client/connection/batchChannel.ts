@@ -164,7 +164,7 @@ export class BatchChannel implements Channel {
       },
     });
     this.#hooks = {
-      onAnswer: (call, answer) => {
+      onResponse: (call, answer) => {
         this.#release(call);
         call.resolve(answer);
         if (this.#waiting.count > 0) this.#sendWaiting();

@@ -54,7 +54,7 @@ export interface PendingCall {
 
 export interface ConnectionHooks {
   /** The call has left the connection and must be completed. */
-  onAnswer(call: PendingCall, answer: Uint8Array): void;
+  onResponse(call: PendingCall, answer: Uint8Array): void;
   onFailure(call: PendingCall, error: EtcdError): void;
   /** The member has rejected a request as unavailable. */
   onUnhealthy(connection: MemberConnection): void;
@@ -282,13 +282,13 @@ export class MemberConnection implements ResponseVisitor {
     else parts.push(bytes);
   }
 
-  onAnswer(id: number, message: Uint8Array): void {
+  onResponse(id: number, message: Uint8Array): void {
     const parts = this.#parts.get(id);
     const call = this.#takeCall(id);
     if (call === undefined) return;
     // Members that use gRPC never report that they have a leader again.
     if (this.#readiness === 0) this.#readiness = 1;
-    this.#hooks.onAnswer(call, parts === undefined ? message : joinBytes([...parts, message]));
+    this.#hooks.onResponse(call, parts === undefined ? message : joinBytes([...parts, message]));
   }
 
   onFailure(id: number, { code, message }: Failure): void {

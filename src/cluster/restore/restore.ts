@@ -186,7 +186,7 @@ async function writeLog(cluster: NewCluster, { folders, owner }: Target): Promis
     sync: "inline",
     membership,
     mayCreate: true,
-    mayRefill: false,
+    mayRepair: false,
     recentBytesMax: 0,
   });
   try {

@@ -40,7 +40,7 @@ export interface LeaseTimes {
 export function answerOwn(question: OwnQuestion, { ttlSec, grantedTtlSec }: LeaseTimes): void {
   if (question.kind === "renew") {
     question.sink.onRenewed(question.id, { ttlSec, revision: question.revision });
-  } else question.completion.onAnswer({ ttlSec, grantedTtlSec, keys: [] });
+  } else question.completion.onResponse({ ttlSec, grantedTtlSec, keys: [] });
 }
 
 export function refuseOwn(question: OwnQuestion, error: EtcdError): void {

@@ -30,7 +30,7 @@ export const listedAtOnceMax = 2_048;
 
 /** Exactly one of the two methods is called, once. */
 export interface TimeToLiveCompletion {
-  onAnswer(answer: LeaseTimeToLive): void;
+  onResponse(answer: LeaseTimeToLive): void;
   onRefused(error: EtcdError): void;
 }
 

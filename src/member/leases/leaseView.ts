@@ -50,7 +50,7 @@ export class LeaseView {
     return this.#state().applied;
   }
 
-  get isRefilling(): boolean {
-    return this.#raft.isRefilling;
+  get isRepairing(): boolean {
+    return this.#raft.isRepairing;
   }
 }

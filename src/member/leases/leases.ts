@@ -272,7 +272,7 @@ export class Leases implements LeaseRequests {
 
   #addOwn(question: OwnQuestion): void {
     if (this.#isStopped) refuseOwn(question, errStopped);
-    else if (this.#parts.view.isRefilling) refuseOwn(question, errNoLeader);
+    else if (this.#parts.view.isRepairing) refuseOwn(question, errNoLeader);
     else if (this.#count >= leaseRequestsMax) refuseOwn(question, errTooManyRequests);
     else {
       this.#count++;
@@ -285,14 +285,14 @@ export class Leases implements LeaseRequests {
     const onRefused = (error: EtcdError): void => completion.onRefused(error);
     return {
       onRefused,
-      onAnswer: (answer) => {
-        if (answer.ttlSec < 0) return completion.onAnswer(answer);
+      onResponse: (answer) => {
+        if (answer.ttlSec < 0) return completion.onResponse(answer);
         // Read the keys from the local state once it is as new as the leader's answer.
         const onReady = (): void => {
           const { lessor } = this.#parts.view;
           if (this.hasManyKeys(id)) {
-            completion.onAnswer({ ...answer, manyKeys: () => this.#manyKeysOf(id) });
-          } else completion.onAnswer({ ...answer, keys: lessor.keysOf(id).map(fromLatin1) });
+            completion.onResponse({ ...answer, manyKeys: () => this.#manyKeysOf(id) });
+          } else completion.onResponse({ ...answer, keys: lessor.keysOf(id).map(fromLatin1) });
         };
         this.#parts.confirm({ onReady, onRefused });
       },

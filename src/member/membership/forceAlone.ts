@@ -23,9 +23,9 @@ export function forceAlone(
   { raftLog, log }: Pick<MemberPorts, "raftLog" | "log">,
   raft: RaftNode,
 ): void {
-  const { refill } = raftLog.initialState();
+  const { repair } = raftLog.initialState();
   const lastIndex = raftLog.lastIndex();
-  if (refill !== undefined) throw new LogFault({ kind: "alone", lastIndex, refill });
+  if (repair !== undefined) throw new LogFault({ kind: "alone", lastIndex, repair });
   const changes = changesToStandAlone(raft.latestMembership, self);
   if (typeof changes === "string") throw new NotForcedError(changes);
   if (changes.length === 0) return;

@@ -24,7 +24,7 @@ export type PeerAdmission =
   | "stranger";
 
 /** The identity of the first log that each peer reported. */
-export interface Births {
+export interface PeerLogIds {
   get(peer: MemberId): number | undefined;
   /** Returns when the value is as durable as this member's own log. */
   set(peer: MemberId, birth: number): void;
@@ -43,7 +43,7 @@ export class MemberDirectory {
    * The members from the configuration, used until the entry with the initial members is applied.
    */
   readonly #given: readonly MemberInfo[];
-  readonly #births: Births;
+  readonly #births: PeerLogIds;
   #isLearner = false;
   /** Whether the list may have changed since the last `takeNews`. */
   #isNews = true;
@@ -54,7 +54,7 @@ export class MemberDirectory {
     raft: RaftNode;
     applier: Applier;
     given: readonly MemberInfo[];
-    births: Births;
+    births: PeerLogIds;
   }) {
     this.#self = parts.self;
     this.#raft = parts.raft;

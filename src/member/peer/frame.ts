@@ -93,7 +93,7 @@ export class FrameWriter {
 
   /**
    * @returns false if the message does not fit: finish this frame and add it to the next.
-   * @throws {Mistake} if the message alone exceeds the limits of a frame.
+   * @throws {AssertionFailure} if the message alone exceeds the limits of a frame.
    */
   add(message: Message): boolean {
     const countersBefore = this.#counters.length;

@@ -73,7 +73,7 @@ export class Backups implements BackupRequests {
     const job = this.#parts.scheduler.job(() => this.#run(run, applied));
     const run: Run = { sink, job, rows: undefined, isPaused: false, stalledTicks: 0 };
     if (this.#isStopped) sink.onRefused(errStopped);
-    else if (this.#parts.raft.isRefilling) sink.onRefused(errNoLeader);
+    else if (this.#parts.raft.isRepairing) sink.onRefused(errNoLeader);
     else if (this.#runs.size >= backupsMax) sink.onRefused(errTooManyRequests);
     else {
       this.#runs.add(run);

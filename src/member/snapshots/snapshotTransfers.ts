@@ -143,7 +143,7 @@ export class SnapshotTransfers {
       const message = "dropped a bulk frame that cannot be decoded";
       this.#parts.oddities.warn(`${from} ${frame}`, message, { from, why: frame });
     } else if (frame.kind === "offer") this.#onOffer(from, frame);
-    else if (frame.kind === "ack" || frame.kind === "refuse") this.#onAnswer(from, frame);
+    else if (frame.kind === "ack" || frame.kind === "refuse") this.#onResponse(from, frame);
     else this.#onPiece(from, frame);
   }
 
@@ -254,7 +254,7 @@ export class SnapshotTransfers {
     return true;
   }
 
-  #onAnswer(from: MemberId, frame: SnapshotFrame & { kind: "ack" | "refuse" }): void {
+  #onResponse(from: MemberId, frame: SnapshotFrame & { kind: "ack" | "refuse" }): void {
     const sender = this.#senders.get(from);
     if (sender === undefined || sender.transfer !== frame.transfer) return;
     if (frame.kind === "ack") sender.onAck(frame);

@@ -1,6 +1,6 @@
 // Controls when the store is rebuilt, and responds to the callers that wait for it. The new store uses
 // the same directory as a snapshot from a leader, which has priority.
-import { Mistake } from "../../base/assert.ts";
+import { AssertionFailure } from "../../base/assert.ts";
 import { errDefragmentFailed, errStopped, errTooManyRequests } from "../../base/errors.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import type { Log } from "../../base/ports.ts";
@@ -121,7 +121,7 @@ export function beginIncoming(home: StoreBackend): IncomingStore | Error {
   try {
     return home.begin();
   } catch (error) {
-    if (!(error instanceof Error) || error instanceof Mistake) throw error;
+    if (!(error instanceof Error) || error instanceof AssertionFailure) throw error;
     return error;
   }
 }

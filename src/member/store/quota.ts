@@ -165,7 +165,8 @@ export class Quota {
       if (error === undefined) this.#isOutdated = false;
       const numbers = { quota: this.#settings.bytes, used: this.#usedBytes };
       // Without a leader, writes are impossible anyway. A later tick tries again.
-      if (error !== undefined) log.debug("failed to update the NOSPACE alarm", { why: error.message });
+      if (error !== undefined)
+        log.debug("failed to update the NOSPACE alarm", { why: error.message });
       else if (isOn) log.warn("database space exceeded: raised the NOSPACE alarm", numbers);
       else log.warn("database is below its quota: cleared the NOSPACE alarm", numbers);
       this.refuseAll();

@@ -73,7 +73,7 @@ export class Pump {
   /**
    * Runs until raft has nothing more to do in this turn, or no time is left. The rest follows in the
    * next turn: a long backlog must not keep a member from hearing heartbeats and votes.
-   * @throws {Mistake} if that never happens.
+   * @throws {AssertionFailure} if that never happens.
    */
   drain(hasTime: () => boolean = () => true): void {
     this.#releaseSaved();

@@ -257,10 +257,10 @@ export interface CallVisitor {
 
 /** Receives a member's records. Messages are views into the batch. */
 export interface ResponseVisitor {
-  /** A part; more parts, `onAnswer` or `onMessage` follow. */
+  /** A part; more parts, `onResponse` or `onMessage` follow. */
   onPart(id: number, bytes: Uint8Array): void;
   /** The answer, or its rest after the parts. */
-  onAnswer(id: number, message: Uint8Array): void;
+  onResponse(id: number, message: Uint8Array): void;
   onFailure(id: number, error: Failure): void;
   onLeader(news: LeaderChange): void;
   onMessage(id: number, message: Uint8Array): void;
@@ -355,7 +355,7 @@ function readAnswer(reader: BatchReader, shape: number, visitor: ResponseVisitor
     case shapeOf(3, Kind.answer): {
       const id = reader.u32();
       const message = reader.binary();
-      if (!reader.failed) visitor.onAnswer(id, message);
+      if (!reader.failed) visitor.onResponse(id, message);
       break;
     }
     case shapeOf(3, Kind.part): {

@@ -47,12 +47,12 @@ import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
 import { type Reading, readNow, refusalOf } from "./read.ts";
-import { type TellRead, UnreadOutcome } from "./unreadOutcome.ts";
+import { type RowsCallback, UnreadOutcome } from "./unreadOutcome.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
 
 export class KvService {
   readonly #member: MemberService;
-  readonly #answers: Answers;
+  readonly #answers: ResponseEncoder;
   readonly #reading: Reading;
   readonly #limits: RequestLimits;
 
@@ -65,7 +65,7 @@ export class KvService {
     this.#member = member;
     this.#limits = limits;
     this.#reading = { member, headers, writer };
-    this.#answers = new Answers(this.#reading);
+    this.#answers = new ResponseEncoder(this.#reading);
   }
 
   readonly range: UnaryMethod = (call, message) => {
@@ -148,10 +148,10 @@ export class KvService {
 }
 
 class Proposal implements ProposalCompletion {
-  readonly #answers: Answers;
+  readonly #answers: ResponseEncoder;
   readonly #call: UnaryCall;
 
-  constructor(answers: Answers, call: UnaryCall) {
+  constructor(answers: ResponseEncoder, call: UnaryCall) {
     this.#answers = answers;
     this.#call = call;
   }
@@ -170,10 +170,10 @@ class Proposal implements ProposalCompletion {
  */
 class PhysicalCompaction implements ProposalCompletion {
   readonly #whenSettled: (done: () => void) => void;
-  readonly #answers: Answers;
+  readonly #answers: ResponseEncoder;
   readonly #call: UnaryCall;
 
-  constructor(whenSettled: (done: () => void) => void, answers: Answers, call: UnaryCall) {
+  constructor(whenSettled: (done: () => void) => void, answers: ResponseEncoder, call: UnaryCall) {
     this.#whenSettled = whenSettled;
     this.#answers = answers;
     this.#call = call;
@@ -191,7 +191,7 @@ class PhysicalCompaction implements ProposalCompletion {
 }
 
 /** Encodes the outcomes of commands as answers. */
-class Answers {
+class ResponseEncoder {
   readonly #member: MemberService;
   readonly #headers: Headers;
   readonly #writer: Writer;
@@ -209,7 +209,7 @@ class Answers {
   }
 
   #inSteps(call: UnaryCall, outcome: DeleteRangeOutcome | TxnOutcome): void {
-    const tell: TellRead = (rows) => {
+    const tell: RowsCallback = (rows) => {
       const parts = encodeWriteParts(
         this.#writer,
         this.#headers.at(outcome.revision),
@@ -229,7 +229,7 @@ class Answers {
         call.fail(outcome.error);
         return;
       }
-      // The command is already executed, since the log does not know the door's limit.
+      // The command is already executed, since the log does not know the listener's limit.
       const rowBytes = outcome.kind === "txn" ? rowBytesOf(outcome) : 0;
       const { answerBytesMax } = call;
       if (rowBytes > answerBytesMax) call.fail(errResponseTooLarge(rowBytes, answerBytesMax));

@@ -63,7 +63,7 @@ export class LeaseService {
     const { id, keys } = request;
     const { access, leases } = this.#reading.member;
     const onRefused = (error: EtcdError): void => call.fail(error);
-    const onAnswer = ({ manyKeys, ...times }: LeaseTimeToLive): void => {
+    const onResponse = ({ manyKeys, ...times }: LeaseTimeToLive): void => {
       if (manyKeys !== undefined) {
         const answer = { id, ...times };
         readNow(new LeaseKeysRead(this.#reading, call, { answer, keys: manyKeys }), this.#reading);
@@ -81,7 +81,7 @@ export class LeaseService {
     // If there are many keys, permissions are checked while they are listed.
     const denied = keys && !leases.hasManyKeys(id) ? access.readLease(id) : undefined;
     if (denied !== undefined) call.fail(denied);
-    else leases.timeToLive(id, { keys }, { onAnswer, onRefused });
+    else leases.timeToLive(id, { keys }, { onResponse, onRefused });
   };
 
   /** Answers from the local state even without a leader, as etcd does. */

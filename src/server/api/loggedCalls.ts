@@ -130,7 +130,7 @@ export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall 
   }
 
   write(message: Uint8Array): boolean {
-    if (this.#asked.length > 0) this.#onAnswer(message);
+    if (this.#asked.length > 0) this.#onResponse(message);
     return this.call.write(message);
   }
 
@@ -149,7 +149,7 @@ export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall 
     this.call.fail(error);
   }
 
-  #onAnswer(message: Uint8Array): void {
+  #onResponse(message: Uint8Array): void {
     const verdict = this.#streamLogger.statusOf(message);
     if (verdict === undefined) return;
     const asked = this.#asked.shift();

@@ -183,9 +183,9 @@ function alarmText({ memberId, kind }: AlarmReply): string {
   return `${member}alarm:${kind === AlarmKind.corrupt ? "CORRUPT" : "NOSPACE"} `;
 }
 
-function errorsOf({ leader, isRefilling }: MemberStatus): readonly string[] {
+function errorsOf({ leader, isRepairing }: MemberStatus): readonly string[] {
   const errors = leader === noMember ? [errNoLeader.message] : [];
-  if (isRefilling)
+  if (isRepairing)
     errors.push(
       "the log was damaged and is being repaired; the member cannot vote or serve requests",
     );

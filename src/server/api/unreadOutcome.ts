@@ -13,17 +13,17 @@ const rowsPerStep = 128;
 const bytesPerStep = 524_288;
 
 /** @throws {EtcdError} */
-export type TellRead = (rows: RowParts) => void;
+export type RowsCallback = (rows: RowParts) => void;
 
 export class UnreadOutcome implements ReadCompletion {
   readonly #call: UnaryCall;
   readonly #outcome: Outcome;
-  readonly #tell: TellRead;
+  readonly #tell: RowsCallback;
   readonly #parts = new Map<OpOutcome, Uint8Array[]>();
   #bytes = 0;
   hasMore = false;
 
-  constructor(call: UnaryCall, outcome: Outcome, tell: TellRead) {
+  constructor(call: UnaryCall, outcome: Outcome, tell: RowsCallback) {
     this.#call = call;
     this.#outcome = outcome;
     this.#tell = tell;

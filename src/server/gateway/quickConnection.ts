@@ -127,7 +127,7 @@ export class QuickConnection {
   }
 
   /** Called by `QuickReply` with the answer, one character per byte. */
-  onAnswer(text: string): void {
+  onResponse(text: string): void {
     if (this.#output === "") this.#host.onOutput(this);
     this.#output += text;
     this.#reply = undefined;
@@ -305,7 +305,7 @@ class QuickReply implements HttpReply {
     this.#isOver = true;
     const text = oneCharAByte(body);
     const head = this.#host.heads.text(status, fields, this.#common, text.length);
-    this.#connection.onAnswer(head + text);
+    this.#connection.onResponse(head + text);
   }
 
   abort(): void {
@@ -355,7 +355,7 @@ class QuickReply implements HttpReply {
   end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#connection.onAnswer(lastChunk);
+    this.#connection.onResponse(lastChunk);
   }
 }
 

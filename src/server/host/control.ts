@@ -16,7 +16,7 @@ import type { QuotaSettings } from "../../member/store/quota.ts";
 import type { RaftRole } from "../../raft/types.ts";
 import type { EngineName } from "../../storage/engineNames.ts";
 import type { SharedFiles } from "../../storage/wal/sharedDisk.ts";
-import type { Harm, Order } from "../inspect/protocol.ts";
+import type { ActiveFaults, DashboardAction } from "../inspect/protocol.ts";
 import type { LogFeed } from "../logging/outputs.ts";
 import type { PeerTlsSettings } from "../tls/peerTls.ts";
 import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
@@ -61,7 +61,7 @@ export interface ClientListeners {
   /** Allowed origins of web pages. Default: all for JSON, only the member's own for WebSockets. */
   readonly cors?: readonly string[];
   readonly hostWhitelist?: readonly string[];
-  /** The live page under /ui/. Default: off. */
+  /** The dashboard under /ui/. Default: off. */
   readonly ui?: UiMode;
   /**
    * Whether to serve the JSON gateway. Pages and the typed client's WebSockets are always served.
@@ -148,8 +148,8 @@ export interface MemberThreadData {
   readonly gate: Int32Array<SharedArrayBuffer>;
 }
 
-export type OrderOutcome =
-  | { readonly kind: "done"; readonly harm: Harm }
+export type ActionOutcome =
+  | { readonly kind: "done"; readonly harm: ActiveFaults }
   | { readonly kind: "refused"; readonly why: string };
 
 export type ToMember =
@@ -184,7 +184,7 @@ export type ToMember =
   | { readonly kind: "pause"; readonly ms: number; readonly gate: Int32Array }
   /** Advances the member's clock. It answers with "advanced". */
   | { readonly kind: "advance"; readonly ms: number }
-  | { readonly kind: "ordered"; readonly ticket: number; readonly outcome: OrderOutcome }
+  | { readonly kind: "ordered"; readonly ticket: number; readonly outcome: ActionOutcome }
   /** Delay all frames to these peers, and to no others. */
   | { readonly kind: "slowLinks"; readonly peers: ReadonlyMap<bigint, LinkConditions> }
   | { readonly kind: "diskFault"; readonly fault: DiskFault }
@@ -213,8 +213,8 @@ export type FromMember =
     }
   /** `isBehind`: something that has expired has not ended yet, so ask again. */
   | { readonly kind: "advanced"; readonly isBehind: boolean }
-  /** From the live page; answered by "ordered". Without an order it asks for the faults in force. */
-  | { readonly kind: "order"; readonly ticket: number; readonly order: Order | undefined }
+  /** From the dashboard; answered by "ordered". Without an order it asks for the faults in force. */
+  | { readonly kind: "order"; readonly ticket: number; readonly order: DashboardAction | undefined }
   | { readonly kind: "drained" }
   | { readonly kind: "fileCreated"; readonly name: string; readonly buffer: SharedArrayBuffer }
   | { readonly kind: "fileRemoved"; readonly name: string }

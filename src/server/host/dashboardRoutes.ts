@@ -4,10 +4,10 @@ import type { Log } from "../../base/ports.ts";
 import type { UpgradeHandler } from "../gateway/http1.ts";
 import type { Page } from "../gateway/server.ts";
 import { refuse } from "../gateway/webSockets.ts";
-import type { Harm, Order } from "../inspect/protocol.ts";
+import type { ActiveFaults, DashboardAction } from "../inspect/protocol.ts";
 import type { Site, SiteParts } from "../inspect/site.ts";
 import type { ClientSocketServer } from "../listener/clientSocketServer.ts";
-import type { FromMember, OrderOutcome } from "./control.ts";
+import type { ActionOutcome, FromMember } from "./control.ts";
 
 const files = ["page.js", "page.css", "simulator.js", "icon.svg"];
 /** Orders that wait for the main thread. */
@@ -23,7 +23,7 @@ export interface DashboardRoutesParts extends Omit<SiteParts, "askOwner"> {
 
 export class DashboardRoutes {
   readonly #parts: DashboardRoutesParts;
-  readonly #orders = new Map<number, (outcome: OrderOutcome) => void>();
+  readonly #orders = new Map<number, (outcome: ActionOutcome) => void>();
   #site: Promise<Site> | undefined;
   #sockets: ClientSocketServer | undefined;
   #isClosed = false;
@@ -60,7 +60,7 @@ export class DashboardRoutes {
     return new Map([["/ui/ws", upgrade]]);
   }
 
-  onOutcome(ticket: number, outcome: OrderOutcome): void {
+  onOutcome(ticket: number, outcome: ActionOutcome): void {
     this.#orders.get(ticket)?.(outcome);
     this.#orders.delete(ticket);
   }
@@ -73,7 +73,7 @@ export class DashboardRoutes {
   /** Code that does not load, as after an upgrade under a running process, must not stop the member. */
   #withSite(use: (site: Site) => void | Promise<void>, giveUp: () => void): void {
     const { post, onMistake } = this.#parts;
-    const askOwner = post && ((order: Order | undefined) => this.#ask(order));
+    const askOwner = post && ((order: DashboardAction | undefined) => this.#ask(order));
     this.#site ??= import("../inspect/site.ts").then(
       ({ Site }) => new Site({ ...this.#parts, askOwner }),
     );
@@ -84,11 +84,13 @@ export class DashboardRoutes {
     this.#site.then((site) => (this.#isClosed ? giveUp() : use(site)), onMissing).catch(onMistake);
   }
 
-  async #ask(order: Order | undefined): Promise<Harm> {
+  async #ask(order: DashboardAction | undefined): Promise<ActiveFaults> {
     if (this.#orders.size >= openOrdersMax) throw errTooManyRequests;
     const ticket = ++this.#lastTicket;
     this.#parts.post?.({ kind: "order", ticket, order });
-    const outcome = await new Promise<OrderOutcome>((resolve) => this.#orders.set(ticket, resolve));
+    const outcome = await new Promise<ActionOutcome>((resolve) =>
+      this.#orders.set(ticket, resolve),
+    );
     if (outcome.kind === "refused") throw new EtcdError(StatusCode.failedPrecondition, outcome.why);
     return outcome.harm;
   }

@@ -292,7 +292,7 @@ export class Startup {
       sync: folders === undefined ? "inline" : "auto",
       membership: { voters: begunWith.map(MemberId), outgoing: [], learners: [] },
       mayCreate,
-      mayRefill:
+      mayRepair:
         begunWith.length === 0 || members.some((member) => member.id !== id && !member.isLearner),
       recentBytesMax: recentLogBytesMax,
       onRead: this.#reports.of("log"),

@@ -2,7 +2,7 @@
 // thread checks (checkThread.ts), and this one builds the index meanwhile (src/docs/internals/storage.md).
 import { on } from "node:events";
 import { Worker } from "node:worker_threads";
-import { Mistake } from "../../base/assert.ts";
+import { AssertionFailure } from "../../base/assert.ts";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { systemRandom } from "../../base/system.ts";
 import { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
@@ -27,7 +27,7 @@ export async function surveyStore(
     const options = { name: "check", workerData: order, execArgv: [] };
     return await follow(new Worker(checkFile(import.meta.url), options), order, onProgress);
   } catch (error) {
-    if (error instanceof Mistake) throw error;
+    if (error instanceof AssertionFailure) throw error;
     log.warn("could not check the store in another thread", { why: String(error) });
     return undefined;
   }

@@ -9,7 +9,13 @@ import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
 import { historyOf, listKeys, searchKeys } from "./keys.ts";
 import { listLeases, listQueues } from "./leases.ts";
-import { type CallName, type Harm, inspectPath, type Order, type ResponseOf } from "./protocol.ts";
+import {
+  type ActiveFaults,
+  type CallName,
+  type DashboardAction,
+  inspectPath,
+  type ResponseOf,
+} from "./protocol.ts";
 import { QueryQueue } from "./queryQueue.ts";
 import { JsonRequest } from "./request.ts";
 import { listUsers } from "./users.ts";
@@ -23,7 +29,7 @@ export interface InspectParts extends ActivityParts {
    * Asks the process that runs all members; without an order only for the faults in force.
    * Undefined if the members run in several processes. Rejects with an EtcdError.
    */
-  readonly askOwner: ((order: Order | undefined) => Promise<Harm>) | undefined;
+  readonly askOwner: ((order: DashboardAction | undefined) => Promise<ActiveFaults>) | undefined;
   readonly onMistake: (error: unknown) => void;
 }
 
@@ -86,12 +92,12 @@ function callsOf(
       await queue.turn(request.bytes);
       // The member may have closed its listeners and its store meanwhile.
       if (call.cancelled) throw errCanceled;
-      refuse(access.existingUser() ?? (member.status().isRefilling ? errNoLeader : undefined));
+      refuse(access.existingUser() ?? (member.status().isRepairing ? errNoLeader : undefined));
       return answer({ ...member.insides, access, budget: new Budget(clock) }, request);
     });
   }
 
-  function ask(order: Order | undefined): Promise<Harm> {
+  function ask(order: DashboardAction | undefined): Promise<ActiveFaults> {
     refuse(order === undefined ? access.existingUser() : access.root());
     if (askOwner === undefined) throw errNoFaults;
     return askOwner(order);

@@ -20,8 +20,8 @@ interface Calls {
   Queues(request: { from: number }): Slice<string, number>;
   Watchers(request: Nothing): WatcherList;
   Users(request: Nothing): UserList;
-  Harm(request: Nothing): Harm;
-  Order(request: Order): Harm;
+  Harm(request: Nothing): ActiveFaults;
+  Order(request: DashboardAction): ActiveFaults;
 }
 
 type Nothing = Readonly<Record<string, never>>;
@@ -147,7 +147,7 @@ export interface Grant {
 }
 
 /** What the page asks of the process that runs all members. */
-export type Order =
+export type DashboardAction =
   | { readonly kind: "kill" | "restart" | "pause" | "isolate" | "remove"; readonly member: Id }
   | { readonly kind: "cut" | "cutOneWay"; readonly member: Id; readonly peer: Id }
   | { readonly kind: "hangDisk" | "fillDisk"; readonly member: Id }
@@ -165,7 +165,7 @@ export type Order =
   | { readonly kind: "mend" | "add" };
 
 /** The faults in force. */
-export interface Harm {
+export interface ActiveFaults {
   readonly down: readonly Id[];
   readonly paused: readonly Id[];
   /** Lets `quorlet fault` select members without a quorum. */

@@ -1,7 +1,7 @@
 // Reads the fields of a request in JSON. Each reader throws an EtcdError for a field of another type.
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import type { Order } from "./protocol.ts";
+import type { DashboardAction } from "./protocol.ts";
 
 const errInvalid = (why: string): EtcdError =>
   new EtcdError(StatusCode.invalidArgument, `invalid request: ${why}`);
@@ -52,7 +52,7 @@ export class JsonRequest {
     throw errInvalid(`${name} must be true or false`);
   }
 
-  order(): Order {
+  order(): DashboardAction {
     const { kind } = this.#fields;
     switch (kind) {
       case "kill":

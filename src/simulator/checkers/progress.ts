@@ -42,7 +42,7 @@ export function checkProgress(cluster: SimCluster): void {
   waitFor(
     cluster,
     serveUs,
-    () => members.every(({ member }) => member?.status().isRefilling === false),
+    () => members.every(({ member }) => member?.status().isRepairing === false),
     () => "log repair does not finish",
   );
   // Nobody asks for anything: what was lost on the way has to be sent again all the same.

@@ -133,7 +133,7 @@ function putsInBranches({ success, failure }: TxnRequest): boolean {
   return success.some(isPut) || failure.some(isPut);
 }
 
-/** @throws {Mistake} for an unknown format. */
+/** @throws {AssertionFailure} for an unknown format. */
 export function alarmOfRow(key: Uint8Array, value: Uint8Array): AlarmRecord {
   assert(key.length === 9 && value[0] === formatVersion, "unknown format of an alarm");
   return { kind: asBuffer(key).readUInt8(0), memberId: asBuffer(key).readBigUInt64BE(1) };

@@ -31,7 +31,7 @@ function encodeIds(ids: readonly MemberId[]): Buffer {
   return bytes;
 }
 
-/** @throws {Mistake} for an unknown format. */
+/** @throws {AssertionFailure} for an unknown format. */
 export function decodeConfigurations(row: Uint8Array): readonly Configuration[] {
   assert(row[0] === version, `unknown format ${row[0]} of memberships`);
   const bytes = asBuffer(row);

@@ -185,7 +185,7 @@ export const memberRow = (member: MemberAttributes): EngineRow => ({
 
 /**
  * Decodes a row of Table.members; undefined for a removed member.
- * @throws {Mistake} for an unknown format.
+ * @throws {AssertionFailure} for an unknown format.
  */
 export function memberOfRow(value: Uint8Array): MemberAttributes | undefined {
   return value[0] === Row.removed ? undefined : presentMember(value);

@@ -43,7 +43,7 @@ export function tokenRow({ endsMs, user }: TokenRecord): Uint8Array {
   return Buffer.concat([head, utf8Bytes(user)]);
 }
 
-/** @throws {Mistake} if the format is unknown. */
+/** @throws {AssertionFailure} if the format is unknown. */
 export function readAuthRow(key: Uint8Array, value: Uint8Array): AuthRow {
   const bytes = asBuffer(value);
   switch (String.fromCharCode(key[0] ?? 0)) {

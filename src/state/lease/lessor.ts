@@ -66,7 +66,7 @@ export class Lessor {
 
   /**
    * Loads the leases of the engine's last batch, without their keys.
-   * @throws {Mistake} for an unknown format.
+   * @throws {AssertionFailure} for an unknown format.
    */
   static load(engine: Engine): Lessor {
     const lessor = new Lessor();
@@ -77,7 +77,7 @@ export class Lessor {
     return lessor;
   }
 
-  /** @throws {Mistake} for an unknown format. */
+  /** @throws {AssertionFailure} for an unknown format. */
   loadRow(key: Uint8Array, value: Uint8Array): void {
     const { id, ttlSec, remainingSec, changedIndex } = leaseOfRow(key, value);
     this.#leases.set(id, { id, ttlSec, remainingSec, changedIndex, slots: undefined });
@@ -117,7 +117,7 @@ export class Lessor {
 
   /**
    * @param index of the entry that grants it.
-   * @throws {Mistake} if the lease exists.
+   * @throws {AssertionFailure} if the lease exists.
    */
   grant(id: LeaseId, ttlSec: number, index: LogIndex): GrantedLease {
     assert(!this.#leases.has(id), "a lease is granted once");
@@ -129,7 +129,7 @@ export class Lessor {
 
   /**
    * Removes a lease whose keys are deleted.
-   * @throws {Mistake} if the lease is unknown or still has keys.
+   * @throws {AssertionFailure} if the lease is unknown or still has keys.
    */
   remove(id: LeaseId): void {
     const hasKeys = this.#keys.isSettled && this.#attachedCountOf(id) > 0;
@@ -141,7 +141,7 @@ export class Lessor {
 
   /**
    * @param note a `remainingSec` of 0 removes an earlier checkpoint.
-   * @throws {Mistake} for an unknown lease.
+   * @throws {AssertionFailure} for an unknown lease.
    */
   checkpoint(id: LeaseId, note: { readonly remainingSec: number; index: LogIndex }): GrantedLease {
     const lease = this.#leases.get(id);
@@ -238,7 +238,7 @@ export function leaseRow({ ttlSec, remainingSec, changedIndex }: GrantedLease): 
   return row;
 }
 
-/** @throws {Mistake} for an unknown format. */
+/** @throws {AssertionFailure} for an unknown format. */
 export function leaseOfRow(key: Uint8Array, value: Uint8Array): GrantedLease {
   const row = asBuffer(value);
   assert(row.length === rowBytes && row[0] === formatVersion, "unknown format of a lease");

@@ -60,7 +60,7 @@ export function encodeSavedState(state: SavedState): Buffer {
   return bytes;
 }
 
-/** @throws {Mistake} for an unknown format. */
+/** @throws {AssertionFailure} for an unknown format. */
 export function decodeSavedState(bytes: Uint8Array): SavedState {
   const version = bytes[0] ?? 0;
   const isKnown = version >= formatVersion && version <= formatVersionWithUsers + aheadVersions;

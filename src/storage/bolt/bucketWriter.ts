@@ -37,7 +37,7 @@ export class BucketWriter {
 
   /**
    * Copies a row.
-   * @throws {Mistake} unless its key is greater than all before, with 1 to `keyBytesMax` bytes.
+   * @throws {AssertionFailure} unless its key is greater than all before, with 1 to `keyBytesMax` bytes.
    */
   add(key: Uint8Array, value: Uint8Array, flag: LeafFlag = LeafFlag.row): void {
     assert(key.length > 0 && key.length <= keyBytesMax, `a key of ${key.length} bytes`);

@@ -6,7 +6,7 @@
 // the thread must close its gate first.
 import fs from "node:fs";
 import path from "node:path";
-import { assert, Mistake } from "../../base/assert.ts";
+import { AssertionFailure, assert } from "../../base/assert.ts";
 import { compareBytes } from "../../base/bytes.ts";
 import { ThreadGate } from "../../base/threadGate.ts";
 import {
@@ -188,7 +188,7 @@ export class LmdbEngine implements Engine {
     else run();
   }
 
-  /** @throws {Mistake} while a batch is under way. */
+  /** @throws {AssertionFailure} while a batch is under way. */
   closeNow(): void {
     assert(!this.#busy, "no batch is under way");
     if (this.#closed) return;
@@ -202,7 +202,7 @@ export class LmdbEngine implements Engine {
   /**
    * Closes the file, lets `between` replace it by another one with the same rows, and opens that.
    *
-   * @throws {Mistake} while a batch is under way.
+   * @throws {AssertionFailure} while a batch is under way.
    * @throws {EngineFault} or the error of `between`; the engine is closed then.
    */
   reopen(between: () => void): void {
@@ -269,12 +269,12 @@ export class LmdbEngine implements Engine {
     this.#end(error, done);
   }
 
-  /** @throws {Mistake} if `error` is one. */
+  /** @throws {AssertionFailure} if `error` is one. */
   #end(error: unknown, done: Done): void {
     this.#closeLookup();
     this.#busy = false;
     try {
-      if (error instanceof Mistake) throw error;
+      if (error instanceof AssertionFailure) throw error;
       const fault = error === null ? undefined : faultOf(error, this.#directory);
       this.#wasFull = fault?.trouble.kind === "noSpace";
       done(fault);

@@ -102,7 +102,7 @@ export class MemoryEngine implements Engine {
     else run();
   }
 
-  /** @throws {Mistake} while a batch is under way. */
+  /** @throws {AssertionFailure} while a batch is under way. */
   closeNow(): void {
     assert(!this.#busy, "no batch is under way");
     this.#closed = true;

@@ -38,14 +38,14 @@ export interface RaftLog extends LogReader {
    * @param done called in a later turn, in the order of the saves, when this save and all earlier
    * ones are durable. After an error the log has failed for good, and the member stops.
    * @returns true if everything is durable already; `done` is then not called.
-   * @throws {Mistake} for entries that leave a gap, repeat an index or have a lower term.
+   * @throws {AssertionFailure} for entries that leave a gap, repeat an index or have a lower term.
    */
   save(write: LogWrite, mustSync: boolean, done: (error?: Error) => void): boolean;
   /**
    * Removes entries up to and including `index`, for which a snapshot exists elsewhere.
    *
    * @param membership the membership at `index`, since the entries that contain it are removed.
-   * @throws {Mistake} if `index` is beyond the last entry. No effect below `firstIndex`.
+   * @throws {AssertionFailure} if `index` is beyond the last entry. No effect below `firstIndex`.
    */
   compact(index: LogIndex, membership: Membership): void;
   /**
@@ -99,7 +99,7 @@ export type LogFailure =
       readonly applied: number;
     }
   /** Acknowledged entries are missing, and no other voter can have them. */
-  | { readonly kind: "alone"; readonly lastIndex: number; readonly refill: RepairFloor }
+  | { readonly kind: "alone"; readonly lastIndex: number; readonly repair: RepairFloor }
   | { readonly kind: "noSpace"; readonly file: string }
   | { readonly kind: "io"; readonly file: string; readonly code: string };
 
@@ -135,7 +135,7 @@ function describeFailure(trouble: LogFailure): string {
         ? `the log has lost entries: it ends at ${trouble.lastIndex}, the store holds entry ${trouble.applied}`
         : `the store has lost entries: it ends at ${trouble.applied}, the log begins at ${trouble.firstIndex}`;
     case "alone":
-      return `the log has lost the entries from ${trouble.lastIndex + 1} to ${trouble.refill.index} of term ${trouble.refill.term}, and no other voter can repair it`;
+      return `the log has lost the entries from ${trouble.lastIndex + 1} to ${trouble.repair.index} of term ${trouble.repair.term}, and no other voter can repair it`;
     case "noSpace":
       return `no space left on the disk for log file ${trouble.file}`;
     case "io":

@@ -22,7 +22,7 @@ export class LogState {
   hardState: HardState = noHardState;
   base: SnapshotMeta;
   /** Set while acknowledged entries are missing. */
-  refill: RepairFloor | undefined;
+  repair: RepairFloor | undefined;
   readonly entries = new EntryIndex();
   /** Highest live entry index in each segment. */
   readonly #indexMax = new Map<number, number>();
@@ -38,13 +38,13 @@ export class LogState {
 
   /** Summary of the log for the head of a batch; see record.ts. */
   summary(): LogSummary {
-    const { hardState, refill, lastIndex } = this;
+    const { hardState, repair, lastIndex } = this;
     const end = { index: LogIndex(lastIndex), term: this.term(lastIndex) ?? Term(0) };
     return {
       term: hardState.term,
       vote: hardState.vote,
-      last: refill === undefined ? end : higherFloor(end, refill),
-      isRefilling: refill !== undefined,
+      last: repair === undefined ? end : higherFloor(end, repair),
+      isRepairing: repair !== undefined,
     };
   }
 

@@ -28,7 +28,7 @@ interface Contents {
   hardState: HardState;
   base: SnapshotMeta;
   entries: Entry[];
-  refill?: RepairFloor | undefined;
+  repair?: RepairFloor | undefined;
 }
 
 type Done = (error?: Error) => void;
@@ -70,10 +70,10 @@ export class MemoryLog implements RaftLog {
     this.#dead = true;
     const contents = copyOf(this.#durable);
     for (const { write } of this.#pending.slice(0, unsyncedKept)) apply(contents, write);
-    const { base, entries, hardState, refill } = contents;
+    const { base, entries, hardState, repair } = contents;
     const last = base.index + entries.length;
     const commit = LogIndex(Math.max(base.index, Math.min(hardState.commit, last)));
-    const found = { base, entries, hardState: { ...hardState, commit }, refill };
+    const found = { base, entries, hardState: { ...hardState, commit }, repair };
     return new MemoryLog(this.#options, found);
   }
 
@@ -83,8 +83,8 @@ export class MemoryLog implements RaftLog {
   }
 
   initialState(): InitialState {
-    const { hardState, base, refill } = this.#now;
-    return { hardState, membership: base.membership, refill };
+    const { hardState, base, repair } = this.#now;
+    return { hardState, membership: base.membership, repair };
   }
 
   base(): SnapshotMeta {
@@ -147,11 +147,11 @@ export class MemoryLog implements RaftLog {
   }
 
   restart(base: SnapshotMeta, floor: RepairFloor): void {
-    const { hardState, refill } = this.#now;
+    const { hardState, repair } = this.#now;
     this.#now.base = base;
     this.#now.entries = [];
     this.#now.hardState = { ...hardState, commit: base.index };
-    this.#now.refill = refill === undefined ? floor : higherFloor(refill, floor);
+    this.#now.repair = repair === undefined ? floor : higherFloor(repair, floor);
     this.#settle();
   }
 
@@ -176,11 +176,11 @@ export class MemoryLog implements RaftLog {
 }
 
 // List the fields: an object made by a spread has another hidden class, which is slow.
-const copyOf = ({ hardState, base, entries, refill }: Contents): Contents => ({
+const copyOf = ({ hardState, base, entries, repair }: Contents): Contents => ({
   hardState,
   base,
   entries: [...entries],
-  refill,
+  repair,
 });
 
 function apply(contents: Contents, write: LogWrite): void {
@@ -188,7 +188,7 @@ function apply(contents: Contents, write: LogWrite): void {
     contents.base = write.snapshot;
     contents.entries = [];
   }
-  if (write.refilled) contents.refill = undefined;
+  if (write.refilled) contents.repair = undefined;
   if (write.hardState) contents.hardState = write.hardState;
   const first = write.entries[0];
   if (first === undefined) return;

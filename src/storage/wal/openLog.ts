@@ -1,5 +1,5 @@
 // Opens a log: finds its segments, checks their owner, replays them, and clears what was cut.
-import { Mistake } from "../../base/assert.ts";
+import { AssertionFailure } from "../../base/assert.ts";
 import { LogIndex, Term } from "../../base/brand.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import type { OnProgress } from "../../base/ports.ts";
@@ -25,7 +25,7 @@ export interface RaftLogOptions extends LogFileOptions {
   /** False for a member that ran before: a missing log is then a fault. */
   readonly mayCreate: boolean;
   /** Whether another voter could replace what this log lost. If not, a damaged log is refused. */
-  readonly mayRefill: boolean;
+  readonly mayRepair: boolean;
   /** Limit for entries kept in memory. */
   readonly recentBytesMax: number;
   /** Called with the number of segments read. */
@@ -51,7 +51,7 @@ export function openLog(options: RaftLogOptions): OpenedLog {
     return recover(options, opened);
   } catch (error) {
     for (const { file } of opened) file.close();
-    if (error instanceof LogFault || error instanceof Mistake) throw error;
+    if (error instanceof LogFault || error instanceof AssertionFailure) throw error;
     const file = opened.at(-1)?.file.name ?? segmentName(1);
     throw new LogFault({ kind: "io", file, code: codeOf(error) }, { cause: error });
   }
@@ -118,10 +118,10 @@ function recover(options: RaftLogOptions, opened: readonly OpenSegment[]): Opene
   const rest = opened.slice(recovered.tail + 1);
   const active = segments.at(-1);
   if (active === undefined) throw new LogFault({ kind: "missing" });
-  if (recovered.isEmpty && recovered.refill === undefined && !mayCreate) {
+  if (recovered.isEmpty && recovered.repair === undefined && !mayCreate) {
     throw new LogFault({ kind: "damaged", file: active.file.name, offset: recovered.tailOffset });
   }
-  if (recovered.refill !== undefined) setAside(options, { ...recovered.refill, active, rest });
+  if (recovered.repair !== undefined) setAside(options, { ...recovered.repair, active, rest });
   else for (const { file } of rest) removeClosed(disk, file);
   removeStrays(options, segments);
   if (active.isNew !== true) zeroRest(active.file, recovered.tailOffset);

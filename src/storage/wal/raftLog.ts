@@ -74,8 +74,8 @@ export class DiskRaftLog implements RaftLog {
   }
 
   initialState(): InitialState {
-    const { hardState, base, refill } = this.#state;
-    return { hardState, membership: base.membership, refill };
+    const { hardState, base, repair } = this.#state;
+    return { hardState, membership: base.membership, repair };
   }
 
   base(): SnapshotMeta {
@@ -140,14 +140,14 @@ export class DiskRaftLog implements RaftLog {
   }
 
   restart(base: SnapshotMeta, floor: RepairFloor): void {
-    const { hardState, refill } = this.#state;
+    const { hardState, repair } = this.#state;
     this.#begin(baseRecordBytes(base) + hardStateRecordBytes + repairRecordBytes);
     this.#reset(base);
     this.#state.hardState = { ...hardState, commit: base.index };
-    this.#state.refill = refill === undefined ? floor : higherFloor(refill, floor);
+    this.#state.repair = repair === undefined ? floor : higherFloor(repair, floor);
     this.#batch.addBase(RecordType.snapshot, base);
     this.#batch.addHardState(this.#state.hardState);
-    this.#batch.addRepair(this.#state.refill);
+    this.#batch.addRepair(this.#state.repair);
     this.#file.write(this.#batch, this.#state.summary());
     this.#heldHardState = false;
     if (this.#file.syncNow()) this.#dropSpent();
@@ -199,7 +199,7 @@ export class DiskRaftLog implements RaftLog {
     if (refilled) this.#batch.addRepair(undefined);
     const offsets = entries.map((entry) => this.#batch.addEntry(entry));
     const { sequence } = this.#file.active;
-    if (refilled) this.#state.refill = undefined;
+    if (refilled) this.#state.repair = undefined;
     if (hardState) this.#state.hardState = hardState;
     if (snapshot) this.#reset(snapshot);
     const batchOffset = this.#file.write(this.#batch, this.#summaryWith(entries)) ?? 0;
@@ -217,10 +217,10 @@ export class DiskRaftLog implements RaftLog {
     const summary = this.#state.summary();
     const newest = entries.at(-1);
     if (newest === undefined) return summary;
-    const { refill } = this.#state;
-    const { term, vote, isRefilling } = summary;
-    const last = refill === undefined ? newest : higherFloor(newest, refill);
-    return { term, vote, last, isRefilling };
+    const { repair } = this.#state;
+    const { term, vote, isRepairing } = summary;
+    const last = repair === undefined ? newest : higherFloor(newest, repair);
+    return { term, vote, last, isRepairing };
   }
 
   // Write each vote twice: a member that lost its vote could vote again in the same term. One bad
@@ -255,7 +255,7 @@ export class DiskRaftLog implements RaftLog {
     this.#batch.start(this.#checkpointBytes(), this.#file.active.seed);
     this.#batch.addBase(RecordType.base, this.#state.base);
     this.#batch.addHardState(this.#state.hardState);
-    this.#batch.addRepair(this.#state.refill);
+    this.#batch.addRepair(this.#state.repair);
     this.#file.write(this.#batch, this.#state.summary());
     this.#heldHardState = false;
   }

@@ -43,7 +43,7 @@ export const RecordType = {
    * Index and term of the repair floor while acknowledged entries are missing; 0 when the repair is
    * over.
    */
-  refill: 5,
+  repair: 5,
 } as const;
 export type RecordType = (typeof RecordType)[keyof typeof RecordType];
 
@@ -53,7 +53,7 @@ export interface LogSummary {
   readonly vote: MemberId;
   /** Last entry; during a repair not below its floor. */
   readonly last: RepairFloor;
-  readonly isRefilling: boolean;
+  readonly isRepairing: boolean;
 }
 
 export interface BatchHead {
@@ -99,17 +99,17 @@ export function readBatchHead(
     return undefined;
   }
   const count = view.getUint32(at + 12, true);
-  const isRefilling = count >= repairBit;
+  const isRepairing = count >= repairBit;
   return {
     bytes: view.getUint32(at + 8, true),
-    recordCount: isRefilling ? count - repairBit : count,
+    recordCount: isRepairing ? count - repairBit : count,
     number: readInteger(view, at + 16),
     synced: readInteger(view, at + 24),
     summary: {
       term: Term(readInteger(view, at + 32)),
       vote: MemberId(view.getBigUint64(at + 40, true)),
       last: readFloor(view, at + 48),
-      isRefilling,
+      isRepairing,
     },
   };
 }
@@ -246,16 +246,16 @@ export class RecordBuilder {
   /** @param floor undefined ends the repair. */
   addRepair(floor: RepairFloor | undefined): void {
     this.#view.setUint8(this.#length + 13, 0);
-    this.#endRecord(RecordType.refill, floor?.index ?? 0, floor?.term ?? 0, 0);
+    this.#endRecord(RecordType.repair, floor?.index ?? 0, floor?.term ?? 0, 0);
   }
 
   /** Completes the batch: writes its head and pads it to whole sectors. */
   finish(head: Pick<BatchHead, "number" | "synced" | "summary">): void {
     const view = this.#view;
-    const { term, vote, last, isRefilling } = head.summary;
+    const { term, vote, last, isRepairing } = head.summary;
     view.setUint32(0, batchMagic, true);
     view.setUint32(8, this.#length, true);
-    view.setUint32(12, this.#recordCount + (isRefilling ? repairBit : 0), true);
+    view.setUint32(12, this.#recordCount + (isRepairing ? repairBit : 0), true);
     writeInteger(view, 16, head.number);
     writeInteger(view, 24, head.synced);
     writeInteger(view, 32, term);

@@ -35,11 +35,11 @@ export interface RepairNote {
 
 export interface RecoveredForRepair extends Recovered {
   /** Present if files must be set aside. */
-  readonly refill?: { readonly note: RepairNote; readonly isNew: boolean } | undefined;
+  readonly repair?: { readonly note: RepairNote; readonly isNew: boolean } | undefined;
 }
 
 interface RepairOptions extends LogFileOptions {
-  readonly mayRefill: boolean;
+  readonly mayRepair: boolean;
 }
 
 /**
@@ -49,12 +49,12 @@ interface RepairOptions extends LogFileOptions {
  * acknowledged.
  */
 export function repairOf(options: RepairOptions, recovered: Recovered): RecoveredForRepair {
-  const { disk, log, mayRefill } = options;
+  const { disk, log, mayRepair } = options;
   const { damage, state, nextNumber } = recovered;
   const found = readNote(disk);
   const isUnfinished = found !== undefined && nextNumber <= found.number;
   if (damage === undefined && !isUnfinished) return recovered;
-  if (damage !== undefined && !mayRefill) throw new LogFault(damage.trouble);
+  if (damage !== undefined && !mayRepair) throw new LogFault(damage.trouble);
   const note = isUnfinished ? found : noteOf(recovered);
   if (damage !== undefined) {
     const why = new LogFault(damage.trouble).message;
@@ -62,12 +62,12 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
       why,
     });
   }
-  state.refill = note.floor.index > 0 ? note.floor : undefined;
+  state.repair = note.floor.index > 0 ? note.floor : undefined;
   state.hardState = { ...state.hardState, term: note.term, vote: note.vote };
   return {
     ...recovered,
     nextNumber: Math.max(nextNumber, note.number),
-    refill: { note, isNew: !isUnfinished },
+    repair: { note, isNew: !isUnfinished },
   };
 }
 
@@ -75,12 +75,12 @@ function noteOf({ damage, state, nextNumber }: Recovered): RepairNote {
   const summary = damage?.summary;
   if (summary === undefined) throw new LogFault(damage?.trouble ?? { kind: "missing" });
   const { hardState } = state;
-  const { last: floor, isRefilling } = summary;
+  const { last: floor, isRepairing } = summary;
   const isOlder = summary.term < hardState.term;
   const { term, vote } = isOlder ? hardState : summary;
   // The two floors were merged into one that no entry may ever reach, but a new term ends the
   // repair: a leader needs an election above it, and the entries that it then commits suffice.
-  if (isRefilling) return { term: Term(term + 1), vote: noMember, floor, number: nextNumber };
+  if (isRepairing) return { term: Term(term + 1), vote: noMember, floor, number: nextNumber };
   return { term, vote, floor, number: nextNumber };
 }
 

@@ -228,8 +228,8 @@ class Walk {
       case RecordType.snapshot:
         this.#state.reset(this.#metaOf(record, inWindow));
         break;
-      case RecordType.refill:
-        this.#state.refill = record.index === 0 ? undefined : floorOf(record);
+      case RecordType.repair:
+        this.#state.repair = record.index === 0 ? undefined : floorOf(record);
         break;
       case RecordType.base:
         this.#state.trim(this.#metaOf(record, inWindow));
@@ -368,9 +368,9 @@ function belongs(record: RecordHead, last: RecordHead | undefined, head: BatchHe
 }
 
 function endsAsSaid({ index, term }: RecordHead, { summary }: BatchHead): boolean {
-  const { last, isRefilling } = summary;
+  const { last, isRepairing } = summary;
   // During a repair the floor may be higher than the last entry, but an entry above it is wrong.
-  return isRefilling ? index <= last.index : index === last.index && term === last.term;
+  return isRepairing ? index <= last.index : index === last.index && term === last.term;
 }
 
 interface Behind {

@@ -1,6 +1,6 @@
 // Buttons that inject and heal faults on the selected member.
 import { useState } from "preact/hooks";
-import type { Order } from "../../server/inspect/protocol.ts";
+import type { DashboardAction } from "../../server/inspect/protocol.ts";
 import type { Id, Scene, SceneMember } from "../../server/inspect/scene.ts";
 import { Confirm, Select } from "../kit/inputs.tsx";
 import { Problem } from "../kit/parts.tsx";
@@ -32,8 +32,8 @@ export function FaultButtons({
   const peers = scene.members.map(({ id }) => id).filter((id) => id !== member);
   const peer = peers.find((id) => id === chosenPeer) ?? peers[0];
   const nameOf = (id: Id): string => scene.members.find((each) => each.id === id)?.name ?? id;
-  const give = (order: Order): void => action.run(() => session.order(order));
-  const button = (label: string, order: Order, isPossible = true) => (
+  const give = (order: DashboardAction): void => action.run(() => session.order(order));
+  const button = (label: string, order: DashboardAction, isPossible = true) => (
     <button type="button" disabled={!isPossible} onClick={() => give(order)}>
       {label}
     </button>

@@ -5,12 +5,12 @@ import { Client } from "../../client/client.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
 import {
+  type ActiveFaults,
   type ActivitySample,
   type CallName,
-  type Harm,
+  type DashboardAction,
   type Hello,
   type MemberDirectoryEntry,
-  type Order,
   pulseMs,
   type RequestOf,
   type ResponseOf,
@@ -44,7 +44,7 @@ export class Session {
   readonly #closing = new AbortController();
   readonly #timer = setInterval(() => this.#addScene(), pulseMs);
   #roster: readonly MemberDirectoryEntry[] = [];
-  #harm: Harm = { down: [], paused: [], cuts: [] };
+  #harm: ActiveFaults = { down: [], paused: [], cuts: [] };
 
   constructor(credentials: Credentials | undefined) {
     this.links = new Links(credentials, {
@@ -76,7 +76,7 @@ export class Session {
   }
 
   /** Goes through a member that will be able to answer afterwards. */
-  async order(order: Order): Promise<void> {
+  async order(order: DashboardAction): Promise<void> {
     const avoided = [...this.#harm.paused, ...("member" in order ? [order.member] : [])];
     this.#harm = await inspect(this.links.best(avoided).channel, "Order", order);
   }

@@ -32,7 +32,7 @@ function recorder(): { readonly seen: unknown[]; readonly visitor: CallVisitor &
     onHalfClose: note("end"),
     onCredit: note("credit"),
     onPart: note("part"),
-    onAnswer: note("answer"),
+    onResponse: note("answer"),
     onFailure: note("failure"),
     onLeader: note("leader"),
     onEnd: note("end"),

@@ -165,7 +165,7 @@ export class FakeMember implements MemberService {
       dbSizeInUseBytes: 1024,
       isLearner: this.isLearner,
       dbQuotaBytes: 0,
-      isRefilling: false,
+      isRepairing: false,
     };
   }
 

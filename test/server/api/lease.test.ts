@@ -123,8 +123,12 @@ test("time to live: with keys, unknown, refused", () => {
   }
   const [first, second, third] = questions;
   assert.ok(first?.keys && first.id === 5n);
-  first.done.onAnswer({ ttlSec: 7, grantedTtlSec: 10, keys: [Buffer.from("a"), Buffer.from("")] });
-  second?.done.onAnswer({ ttlSec: -1, grantedTtlSec: 0, keys: [] });
+  first.done.onResponse({
+    ttlSec: 7,
+    grantedTtlSec: 10,
+    keys: [Buffer.from("a"), Buffer.from("")],
+  });
+  second?.done.onResponse({ ttlSec: -1, grantedTtlSec: 0, keys: [] });
   third?.done.onRefused(errTooManyRequests);
   const [known, unknown, refused] = calls;
   assert.ok(known && unknown && refused);
@@ -186,7 +190,7 @@ test("very many leases, and keys of one, are sorted and told in steps", () => {
   };
   const asking = new FakeCall();
   service.timeToLive(asking, encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }));
-  questions[0]?.done.onAnswer({ ttlSec: 7, grantedTtlSec: 10, keys: [], manyKeys });
+  questions[0]?.done.onResponse({ ttlSec: 7, grantedTtlSec: 10, keys: [], manyKeys });
   assert.equal(isHeld, false, "it is not its turn yet");
   finish(asking);
   assert.equal(isHeld, false);

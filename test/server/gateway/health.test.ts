@@ -74,7 +74,7 @@ function sourceOf(ailment: Ailment, tally: HealthCounters): HealthSource {
     dbSizeInUseBytes: 0,
     isLearner: ailment.isLearner ?? false,
     dbQuotaBytes: 0,
-    isRefilling: false,
+    isRepairing: false,
   };
   const state: StateReader = {
     revision: Revision(1),

@@ -59,7 +59,7 @@ test("a member with etcd's flags takes no orders, and logs who gave one", async 
     rmSync(dataDir, { recursive: true });
   });
   await child.line({ pattern: /^ready/, timeoutMs: 60_000 });
-  assert.ok(child.output.includes(`Live page: http://${clients}/ui/`));
+  assert.ok(child.output.includes(`Dashboard: http://${clients}/ui/`));
   using channel = pageChannel({ endpoints: [clients] });
   await new Client(channel).put("a", "1");
   await assert.rejects(

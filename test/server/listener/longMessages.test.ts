@@ -98,7 +98,7 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
     onMessage: hear("m"),
     onEnd: hear("."),
     onFailure: hear("!"),
-    onAnswer: hear("a"),
+    onResponse: hear("a"),
     onLeader() {},
   };
   const door = new BatchServer({

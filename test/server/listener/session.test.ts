@@ -24,7 +24,7 @@ function opened(answerBytesMax = defaultSessionLimits.answerBytesMax) {
   };
   const visitor: ResponseVisitor = {
     onPart: (id, bytes) => hear(`part of ${id}`, bytes),
-    onAnswer: (id, bytes) => hear(`end of ${id}`, bytes),
+    onResponse: (id, bytes) => hear(`end of ${id}`, bytes),
     onFailure: (id, { code }) => void heard.push(`${id} failed: ${code}`),
     onLeader: () => {},
     onMessage: () => {},

@@ -1,7 +1,7 @@
 // The applier, command by command: outcomes, revisions, repeats, refusals, what a batch holds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Mistake } from "../../../src/base/assert.ts";
+import { AssertionFailure } from "../../../src/base/assert.ts";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { errNoSpace, errTooManyOps, StatusCode } from "../../../src/base/errors.ts";
 import { type Entry, EntryKind } from "../../../src/raft/types.ts";
@@ -168,7 +168,7 @@ test("entries that were applied are ignored, gaps are a mistake", () => {
   assert.equal(machine.applier.apply(entry, true), undefined);
   assert.equal(machine.applier.revision, 2);
   const later: Entry = { ...entry, index: LogIndex(3) };
-  assert.throws(() => machine.applier.apply(later, true), Mistake);
+  assert.throws(() => machine.applier.apply(later, true), AssertionFailure);
 });
 
 test("entries that are not commands only move the applied index", () => {

@@ -1,7 +1,7 @@
 // Rows in memory: pending, recent, evicted; places in slabs.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Mistake } from "../../../src/base/assert.ts";
+import { AssertionFailure } from "../../../src/base/assert.ts";
 import { noLease } from "../../../src/base/brand.ts";
 import { toLatin1 } from "../../../src/base/bytes.ts";
 import { pairOf, rowValue } from "../../../src/protocol/proto/row.ts";
@@ -132,9 +132,9 @@ test("one batch at a time, and no gaps", () => {
   const rows = new Rows(1e6);
   rows.add(2);
   rows.take();
-  assert.throws(() => rows.take(), Mistake);
-  assert.throws(() => rows.add(4), Mistake, "a revision is missing");
+  assert.throws(() => rows.take(), AssertionFailure);
+  assert.throws(() => rows.add(4), AssertionFailure, "a revision is missing");
   const others = new Rows(1e6);
   others.add(2);
-  assert.throws(() => others.add(2, 2), Mistake, "a sub is missing");
+  assert.throws(() => others.add(2, 2), AssertionFailure, "a sub is missing");
 });

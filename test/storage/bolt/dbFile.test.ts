@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { Mistake } from "../../../src/base/assert.ts";
+import { AssertionFailure } from "../../../src/base/assert.ts";
 import { DbFileWriter, headPages } from "../../../src/storage/bolt/dbFile.ts";
 import { pageBytes } from "../../../src/storage/bolt/page.ts";
 import { type BoltFile, readBolt } from "../../support/boltReader.ts";
@@ -101,6 +101,6 @@ test("keys that do not ascend, or cannot be, are mistakes", () => {
   const value = Buffer.alloc(1);
   for (const keys of [["b", "a"], ["a", "a"], [""], ["k".repeat(32_769)]]) {
     const rows = keys.map((key) => [key, value] as const);
-    assert.throws(() => fileOf({ key: rows }), Mistake, keys.join(" ").slice(0, 9));
+    assert.throws(() => fileOf({ key: rows }), AssertionFailure, keys.join(" ").slice(0, 9));
   }
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { Mistake } from "../../../src/base/assert.ts";
+import { AssertionFailure } from "../../../src/base/assert.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import {
   type Engine,
@@ -176,15 +176,21 @@ onEach("keys of 1 to 511 bytes, values of any length", async (engine) => {
   assert.equal(engine.get(Table.key, bytes("k"))?.length, 0);
   assert.equal(text(engine.get(Table.key, bytes(long))), large);
   for (const key of ["", `${long}k`]) {
-    assert.throws(() => engine.submit({ puts: [put(key, "")], deletes: [] }, () => {}), Mistake);
-    assert.throws(() => engine.submit({ puts: [], deletes: [del(key)] }, () => {}), Mistake);
+    assert.throws(
+      () => engine.submit({ puts: [put(key, "")], deletes: [] }, () => {}),
+      AssertionFailure,
+    );
+    assert.throws(
+      () => engine.submit({ puts: [], deletes: [del(key)] }, () => {}),
+      AssertionFailure,
+    );
   }
   await submit(engine, {});
 });
 
 onEach("one batch at a time", async (engine) => {
   const written = submit(engine, { puts: [put("a", "1")] });
-  assert.throws(() => engine.submit({ puts: [], deletes: [] }, () => {}), Mistake);
+  assert.throws(() => engine.submit({ puts: [], deletes: [] }, () => {}), AssertionFailure);
   await written;
 });
 

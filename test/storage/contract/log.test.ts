@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { Mistake } from "../../../src/base/assert.ts";
+import { AssertionFailure } from "../../../src/base/assert.ts";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { FaultyDisk } from "../../../src/simulator/faultyDisk.ts";
 import { FsLogDisk } from "../../../src/storage/wal/diskFs.ts";
@@ -80,8 +80,8 @@ onEach("a new log is empty and knows its members", ({ log }) => {
   assert.equal(log.lastIndex(), 0);
   assert.equal(log.term(LogIndex(0)), 0);
   assert.equal(log.term(LogIndex(1)), undefined);
-  const refill = undefined;
-  assert.deepEqual(log.initialState(), { hardState: hardState(0, 0n, 0), membership, refill });
+  const repair = undefined;
+  assert.deepEqual(log.initialState(), { hardState: hardState(0, 0n, 0), membership, repair });
   log.close();
 });
 
@@ -131,7 +131,7 @@ onEach("reads stop at the byte limit, but give one entry at least", async ({ log
     [6, 5],
   ] as const) {
     const range = { from: LogIndex(from), to: LogIndex(to), bytesMax: 1 };
-    assert.throws(() => log.entries(range), Mistake, `[${from}, ${to})`);
+    assert.throws(() => log.entries(range), AssertionFailure, `[${from}, ${to})`);
   }
   log.close();
 });
@@ -146,7 +146,7 @@ onEach("entries that do not follow are a mistake", async ({ log }) => {
     { add: [entry(0, 2)], why: "before the first index" },
   ];
   for (const { add, why } of rows) {
-    assert.throws(() => log.save({ entries: add }, true, () => {}), Mistake, why);
+    assert.throws(() => log.save({ entries: add }, true, () => {}), AssertionFailure, why);
   }
   assert.equal(log.lastIndex(), 3);
   log.close();
@@ -179,7 +179,7 @@ onEach("compaction forgets the front and keeps the rest", async ({ log, reopen }
   assert.equal(log.term(LogIndex(39)), undefined);
   log.compact(LogIndex(10), membership);
   assert.equal(log.firstIndex(), 41, "a second, lower compaction changes nothing");
-  assert.throws(() => log.compact(LogIndex(60), membership), Mistake);
+  assert.throws(() => log.compact(LogIndex(60), membership), AssertionFailure);
   const picture = pictureOf(log);
   log.close();
   const again = reopen();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { Mistake } from "../../../src/base/assert.ts";
+import { AssertionFailure } from "../../../src/base/assert.ts";
 import { LogIndex, Term } from "../../../src/base/brand.ts";
 import { type Engine, Table, type TableRow } from "../../../src/storage/engine.ts";
 import { openLmdbBackend } from "../../../src/storage/lmdb/lmdbBackend.ts";
@@ -163,7 +163,7 @@ onEach("a snapshot larger than any map so far", async ({ home }) => {
 onEach("an abandoned store leaves nothing, and another one may begin", async ({ home }) => {
   await submit(home.engine, { puts: [row("a", "old")] });
   const first = await incomingOf(home, row("b", "first"));
-  assert.throws(() => home.begin(), Mistake);
+  assert.throws(() => home.begin(), AssertionFailure);
   first.abandon();
   first.abandon();
   const second = await incomingOf(home, row("c", "second"));
@@ -192,15 +192,15 @@ onEach("an abandoned store calls back no more", async ({ home }) => {
 onEach("steps out of order are mistakes", async ({ home }) => {
   const nop = (): void => {};
   const incoming = home.begin();
-  assert.throws(() => incoming.commit(nop), Mistake);
+  assert.throws(() => incoming.commit(nop), AssertionFailure);
   const added = finished((done) => incoming.add([row("a", "1")], done));
-  assert.throws(() => incoming.add([], nop), Mistake);
-  assert.throws(() => incoming.finish(moment(1), nop), Mistake);
+  assert.throws(() => incoming.add([], nop), AssertionFailure);
+  assert.throws(() => incoming.finish(moment(1), nop), AssertionFailure);
   await added;
   await finished((done) => incoming.finish(moment(1), done));
-  assert.throws(() => incoming.add([], nop), Mistake);
+  assert.throws(() => incoming.add([], nop), AssertionFailure);
   const committed = finished((done) => incoming.commit(done));
-  assert.throws(() => incoming.abandon(), Mistake);
+  assert.throws(() => incoming.abandon(), AssertionFailure);
   await committed;
 });
 

@@ -12,7 +12,7 @@ import { type ChangePolicy, defaultChangePolicy } from "./changeRequest.ts";
 import { Changes, type ChangesParts } from "./changes.ts";
 import { Introduction, type IntroductionParts } from "./introduction.ts";
 import { Transfers } from "./leaderTransfers.ts";
-import { type Births, MemberDirectory } from "./memberDirectory.ts";
+import { MemberDirectory, type PeerLogIds } from "./memberDirectory.ts";
 import type { MemberInfo } from "./memberInfo.ts";
 
 /** Attributes that a member publishes about itself. */
@@ -27,7 +27,7 @@ interface DutiesConfig {
   readonly changePolicy?: Partial<ChangePolicy>;
 }
 
-export class ClusterDuties {
+export class MembershipManager {
   readonly roster: MemberDirectory;
   readonly changes: Changes;
   readonly transfers: Transfers;
@@ -41,7 +41,7 @@ export class ClusterDuties {
       raft: RaftNode;
       applier: Applier;
       waitTicksMax: number;
-      births: Births | undefined;
+      births: PeerLogIds | undefined;
       send: ChangesParts["send"];
       propose: IntroductionParts["propose"];
       tally: ChangesParts["tally"] & { promotions: number };
