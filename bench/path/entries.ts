@@ -14,7 +14,7 @@ type Shape = Pick<ApplyOptions, "keySize" | "valSize" | "keySpace" | "batch" | "
 const sequenceAt = 15;
 
 /** The first `count` numbers of a fixed walk that meets each of `keySpace` once. */
-export function scattered(keySpace: number, seed: number): (i: number) => number {
+function scattered(keySpace: number, seed: number): (i: number) => number {
   // A step without a common divisor visits all of them.
   let step = Math.floor(keySpace * 0.618) + seed;
   while (divisor(step, keySpace) !== 1) step++;

@@ -2,7 +2,7 @@
 // is stuck, or a disk full of logs, must not harm the server.
 
 /** Longest wait for a reader. After a dropped line, the following ones do not wait. */
-export const readerWaitMsMax = 100;
+const readerWaitMsMax = 100;
 const tryEveryMs = 5;
 
 /**

@@ -57,7 +57,7 @@ interface UserFlags {
   readonly password: string;
 }
 
-export async function credentialsOf(
+async function credentialsOf(
   { user, password }: UserFlags,
   io: CommandIo,
 ): Promise<Credentials | undefined> {

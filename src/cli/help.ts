@@ -102,7 +102,7 @@ export function commandHelp(
 }
 
 /** The list of all commands, or of those in a group. */
-export function listText(group: string, tool: Tool): string {
+function listText(group: string, tool: Tool): string {
   const commands = commandsOf(tool);
   const names = Object.keys(commands)
     .filter((name) => group === "" || name.startsWith(`${group} `))

@@ -15,7 +15,7 @@ import { type Format, formats } from "./output/report.ts";
 import { commandsOf } from "./toolCommands.ts";
 import { requireUtf8 } from "./words.ts";
 
-export const helpFlag = {
+const helpFlag = {
   help: { kind: "bool", short: "h", help: "this text" },
 } as const satisfies FlagTable;
 

@@ -7,9 +7,9 @@ import { drainMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
 import { threadFile } from "./threadFile.ts";
 
 /** A thread that has not ended after this time is terminated. */
-export const leaveMsMax = 3_000;
+const leaveMsMax = 3_000;
 /** Longer limit for a thread with a batch under way, since the disk or the machine may be slow. */
-export const batchMsMax = 60_000;
+const batchMsMax = 60_000;
 const insistEveryMs = 50;
 
 export interface MemberThreadHooks {

@@ -11,7 +11,7 @@ export const extendEverySec = 15;
 /**
  * How long systemd waits for the next request; generous, since a machine under load may be late.
  */
-export const extendByUsec = 60_000_000;
+const extendByUsec = 60_000_000;
 /** Longest delay of the process's end for its last message. */
 const lastWordMsMax = 1_000;
 const sendMsMax = 10_000;

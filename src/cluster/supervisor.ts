@@ -20,12 +20,12 @@ import type { MemberState } from "./memberState.ts";
 import { MemberThread } from "./memberThread.ts";
 
 /** Pause before a crashed member is restarted: doubles with each crash, up to the maximum. */
-export const restartDelayMsMin = 100;
-export const restartDelayMsMax = 30_000;
+const restartDelayMsMin = 100;
+const restartDelayMsMax = 30_000;
 /**
  * After running this long, a member counts as healthy, and the next pause is the shortest again.
  */
-export const healthyAfterMs = 60_000;
+const healthyAfterMs = 60_000;
 
 export interface SupervisorHooks {
   /** A thread has bound its port: provide incarnation, peers and clients. */

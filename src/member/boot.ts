@@ -19,12 +19,12 @@ const watchProgressMsDefault = 600_000;
 /** How long a client that does not read its deferred watch events may delay a compaction. */
 const watchStallMsMax = 5_000;
 /** Most data in one append to a peer. A larger entry is sent alone. */
-export const appendBytesMax = 1 << 20;
+const appendBytesMax = 1 << 20;
 /** Most unacknowledged appends to one peer. */
-export const inflightAppendsMax = 256;
-export const inflightBytesMax = 32 << 20;
+const inflightAppendsMax = 256;
+const inflightBytesMax = 32 << 20;
 /** Most bytes that a leader has proposed and not committed yet. */
-export const uncommittedBytesMax = 64 << 20;
+const uncommittedBytesMax = 64 << 20;
 
 /**
  * Builds a member on an opened log and engine. Its first turns apply the committed entries.

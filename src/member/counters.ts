@@ -22,7 +22,7 @@ export const diskBoundsSec: readonly number[] = exponentialBounds(0.001, 2, 14);
  * Commands that wait longer for their outcome are logged; etcd's default of
  * --warning-unary-request-duration.
  */
-export const slowRequestMs = 300;
+const slowRequestMs = 300;
 /** Time after which an unanswered quorum round for reads is repeated. */
 export const readRetryMs = 500;
 const batchBounds: readonly number[] = exponentialBounds(1, 2, 14);

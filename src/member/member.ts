@@ -71,12 +71,12 @@ import { Rounds } from "./turn/rounds.ts";
 import type { Watches } from "./watches.ts";
 
 /** New proposals are refused while more applied bytes than this are not written to the store. */
-export const unflushedBytesMax = 128 << 20;
+const unflushedBytesMax = 128 << 20;
 /** Writes slow down when this much waits behind the rows of a long deletion. */
 const congestedBytesMin = unflushedBytesMax / 4;
 
 /** Time for starting linearizable reads in one turn. The rest waits for the next turn. */
-export const readBudgetMs = 10;
+const readBudgetMs = 10;
 
 /** Time for raft and committed entries in one turn; a part of a backlog that is begun is finished. */
 const raftBudgetMs = 20;

@@ -1,13 +1,6 @@
-// Text for transcripts and logs: one line per message and per step of a Ready, without data.
+// Text for transcripts and logs: one line per message, without data.
 import type { Message } from "./message.ts";
-import type { Ready } from "./ready.ts";
-import {
-  type Entry,
-  EntryKind,
-  type HardState,
-  type Membership,
-  type SnapshotMeta,
-} from "./types.ts";
+import { type Entry, EntryKind, type Membership, type SnapshotMeta } from "./types.ts";
 
 /** "1>2 append term=3 prev=4@2 commit=4 [5@3 12B]": positions are index@term. */
 export function describeMessage(message: Message): string {
@@ -67,10 +60,6 @@ export function describeMembership({ voters, outgoing, learners }: Membership): 
   return parts.join(" ");
 }
 
-export function describeHardState({ term, vote, commit }: HardState): string {
-  return `term=${term} vote=${vote === 0n ? "none" : vote} commit=${commit}`;
-}
-
 /** Shows only the ends of a long run. */
 export function describeEntries(entries: readonly Entry[]): string {
   const last = entries.at(-1);
@@ -84,19 +73,4 @@ function describeEntry({ index, term, kind, data }: Entry): string {
   const place = `${index}@${term}`;
   if (kind === EntryKind.barrier) return `${place} barrier`;
   return `${place}${kind === EntryKind.membership ? " membership" : ""} ${data.length}B`;
-}
-
-/** The steps of a Ready, in the order in which the caller carries them out. */
-export function describeReady(ready: Ready): readonly string[] {
-  const lines = ready.messages.map(describeMessage);
-  const { snapshot, hardState, entries, committed } = ready;
-  if (snapshot) lines.push(`save ${describeSnapshot(snapshot)}`);
-  if (hardState) lines.push(`save ${describeHardState(hardState)}`);
-  if (entries.length > 0) lines.push(`save ${describeEntries(entries)}`);
-  for (const message of ready.messagesAfterPersist)
-    lines.push(`saved: ${describeMessage(message)}`);
-  if (committed.length > 0) lines.push(`apply ${describeEntries(committed)}`);
-  for (const { requestId, index } of ready.readStates) lines.push(`read ${requestId} at ${index}`);
-  for (const requestId of ready.readsLost) lines.push(`read ${requestId} lost`);
-  return lines;
 }

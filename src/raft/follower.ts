@@ -9,7 +9,7 @@ import { type Entry, EntryKind } from "./types.ts";
  * `leader` leads in our term.
  * @returns false for a second leader of one term, which a correct cluster never has.
  */
-export function followLeader(core: Core, leader: MemberId): boolean {
+function followLeader(core: Core, leader: MemberId): boolean {
   if (core.role === "leader") return false;
   const followsAnother = core.leader !== noMember && core.leader !== leader;
   if (core.role === "follower" && followsAnother) return false;

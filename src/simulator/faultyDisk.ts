@@ -270,6 +270,6 @@ class FaultyFile implements SegmentFile {
   }
 }
 
-export function systemError(code: string): Error {
+function systemError(code: string): Error {
   return Object.assign(new Error(`${code}: injected`), { code });
 }

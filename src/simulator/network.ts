@@ -168,7 +168,7 @@ export class Network {
   }
 }
 
-export function describeFrame(from: MemberId, to: MemberId, bytes: Uint8Array): string {
+function describeFrame(from: MemberId, to: MemberId, bytes: Uint8Array): string {
   if (frameKind(bytes) !== FrameKind.raft) return `${bytes.length} bytes of kind ${bytes[1]}`;
   const frame = decodeFrame({ from, to, bytes });
   return frame.kind === "bad"

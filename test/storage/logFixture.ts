@@ -7,7 +7,7 @@ import type { RaftLog } from "../../src/storage/wal/log.ts";
 import type { LogDisk } from "../../src/storage/wal/logDisk.ts";
 import type { RaftLogOptions } from "../../src/storage/wal/openLog.ts";
 
-export const owner = { clusterId: 0xc1n, memberId: 0xa1n };
+const owner = { clusterId: 0xc1n, memberId: 0xa1n };
 export const membership: Membership = {
   voters: [MemberId(0xa1n), MemberId(0xa2n), MemberId(0xa3n)],
   outgoing: [],

@@ -1,7 +1,7 @@
 // One script of etcdctl commands, and its transcript without what may differ from cluster to cluster.
 import { type EtcdctlAnswer, type EtcdctlBinary, etcdctl } from "./etcdctl.ts";
 
-export const formats = ["simple", "json", "table", "fields"] as const;
+const formats = ["simple", "json", "table", "fields"] as const;
 
 interface Step {
   readonly args: readonly string[];

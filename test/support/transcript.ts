@@ -30,7 +30,7 @@ export function runTranscript(path: string, interpret: Interpreter): void {
   if (rewrite) writeFileSync(path, `${after.join("\n")}\n`);
 }
 
-export function parseTranscript(text: string): readonly Block[] {
+function parseTranscript(text: string): readonly Block[] {
   const blocks: Block[] = [];
   const lines = text.replace(/\n+$/, "").split("\n");
   let at = 0;

@@ -4,7 +4,11 @@ import { CallError } from "../../client/callError.ts";
 import { asUser } from "../../client/connection/authChannel.ts";
 import { dialNode } from "../../client/connection/nodeSocket.ts";
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
-import { type ActiveFaults, inspectPath, type DashboardAction } from "../../server/inspect/protocol.ts";
+import {
+  type ActiveFaults,
+  type DashboardAction,
+  inspectPath,
+} from "../../server/inspect/protocol.ts";
 import { settingsOf } from "../clusterSettings.ts";
 import { type Call, type Command, command } from "../command.ts";
 import { parseEndpoint } from "../endpoints.ts";
@@ -103,7 +107,10 @@ async function send(call: Omit<Call, "flags">, order: DashboardAction | undefine
         throw badArguments(`an endpoint must be host:port or an HTTP URL, got "${text}"`);
       return `${endpoint.origin.replace(/^http/, "ws")}/ui/ws`;
     });
-  async function request(addresses: readonly string[], body?: DashboardAction): Promise<ActiveFaults> {
+  async function request(
+    addresses: readonly string[],
+    body?: DashboardAction,
+  ): Promise<ActiveFaults> {
     const channel = asUser(
       new SocketChannel(urlsOf(addresses), dialNode(tls), {}),
       credentials ?? {},

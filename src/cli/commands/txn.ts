@@ -74,7 +74,7 @@ const targets: Readonly<Record<string, keyof typeof CompareTarget>> = {
  * Parses a comparison: `mod("key") > "5"`
  * @throws {Failure}
  */
-export function compareOf(line: string): Compare {
+function compareOf(line: string): Compare {
   const [, name, rest] = /^([^(]*)\((.*)$/s.exec(line) ?? [];
   if (name === undefined || rest === undefined) throw invalid(`malformed comparison: ${line}`);
   const [, key = "", operator = "", text = ""] =
@@ -124,7 +124,7 @@ function operandOf(
  * Parses an operation: `put key "a value"`
  * @throws {Failure}
  */
-export async function operationOf(line: string): Promise<RequestOp> {
+async function operationOf(line: string): Promise<RequestOp> {
   const [name = "", ...args] = wordsOf(line);
   if (args.length === 0) throw invalid(`invalid txn compare request: ${line}`);
   const read = <Table extends FlagTable>(table: Table) => {

@@ -105,7 +105,7 @@ function setFlag(said: Map<string, string>, { name, flag, text }: FlagArgument):
 
 const usage = (message: string): UsageError => new UsageError(message, ExitCode.error);
 
-export const flagOf = (table: FlagTable, name: string): Flag | undefined =>
+const flagOf = (table: FlagTable, name: string): Flag | undefined =>
   Object.hasOwn(table, name) ? table[name] : undefined;
 
 const switches: ReadonlyMap<string, boolean> = new Map([

@@ -46,4 +46,4 @@ export class HotPrefixes {
 }
 
 /** @returns the key up to its last slash; the whole key if it has none. */
-export const prefixOf = (key: string): string => key.slice(0, key.lastIndexOf("/") + 1) || key;
+const prefixOf = (key: string): string => key.slice(0, key.lastIndexOf("/") + 1) || key;

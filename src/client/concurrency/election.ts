@@ -25,7 +25,7 @@ import { Ownership } from "./ownership.ts";
 import { awaitFirst, enterQueue } from "./queue.ts";
 
 /** The same message as in etcd's Go client. */
-export const errNotElected = new EtcdError(StatusCode.failedPrecondition, "election: not leader");
+const errNotElected = new EtcdError(StatusCode.failedPrecondition, "election: not leader");
 
 export class Election {
   readonly #client: KeyStore;

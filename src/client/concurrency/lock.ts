@@ -27,7 +27,7 @@ export interface LockOptions extends WaitOptions {
 const tryTimeoutMsDefault = 5_000;
 const leaveMsMax = 2_000;
 /** Seconds. */
-export const ttlDefault = 10;
+const ttlDefault = 10;
 
 export class Lock implements AsyncDisposable {
   readonly key: Uint8Array;

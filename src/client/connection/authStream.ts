@@ -15,7 +15,7 @@ export interface StreamLogin {
 
 const opensMax = 5;
 /** Most bytes kept until the first message arrives. More end the stream. */
-export const earlyBytesMax = 64 << 20;
+const earlyBytesMax = 64 << 20;
 /** The member refused the login after the first message. The reader must open a new stream. */
 const errLoggedOut = new EtcdError(StatusCode.unavailable, "the auth token is no longer valid");
 

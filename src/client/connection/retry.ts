@@ -6,8 +6,8 @@ import { timeoutMsOf } from "../numbers.ts";
 import { realTime, timer } from "../platform.ts";
 import type { CallOptions } from "./channel.ts";
 
-export const retryMsMin = 20;
-export const retryMsMax = 1_000;
+const retryMsMin = 20;
+const retryMsMax = 1_000;
 
 /**
  * Whether the error is temporary: the member is unreachable, has no leader or is overloaded.

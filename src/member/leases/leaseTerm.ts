@@ -20,9 +20,9 @@ const toldKeysMax = 2_048;
 /** Most leases in one expiry command ... */
 export const expiryLeasesMax = 512;
 /** ... which contains fewer if together they have more keys than this, but at least one. */
-export const expiryKeysMax = 1_024;
+const expiryKeysMax = 1_024;
 /** Most expiry commands that are proposed and not applied yet. */
-export const expiriesInFlightMax = 2;
+const expiriesInFlightMax = 2;
 
 export interface LeaseTermParts {
   readonly term: Term;

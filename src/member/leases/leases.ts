@@ -42,7 +42,7 @@ import { LeaseTerm } from "./leaseTerm.ts";
 import type { LeaseView } from "./leaseView.ts";
 
 /** Most unanswered requests, from this member's clients and its peers together. */
-export const leaseRequestsMax = 200_000;
+const leaseRequestsMax = 200_000;
 /** Time before a silent leader is asked again, as for linearizable reads. */
 const retryMs = 500;
 const notLed = { led: false, ttlSec: 0, grantedTtlSec: 0 };

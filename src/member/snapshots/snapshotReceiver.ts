@@ -21,8 +21,8 @@ import { ChunksToRows, RowsFault } from "./snapshotRows.ts";
 import { ackTicks, stalledTicksMax, windowFramesMax } from "./snapshotSender.ts";
 
 /** Limits of one batch for the new store, and thus of the rows decoded per turn. */
-export const addRowsMax = 1_024;
-export const addBytesMax = 1 << 20;
+const addRowsMax = 1_024;
+const addBytesMax = 1 << 20;
 /** Rows that are indexed per turn. A whole batch takes too long while the code is still cold. */
 export const indexedRowsMax = 256;
 /** Ticks without a chunk after which the leader counts as gone. Slow links may need long. */

@@ -7,7 +7,7 @@ import { type PinnedRows, type Table, type TableRow, tableCount } from "../../st
 import { chunkBytesMax, snapshotHeadBytes } from "./snapshotFrames.ts";
 
 /** Largest value in a row: the longest request and the data stored with it. */
-export const valueBytesMax = requestBytesCeiling + 65_536;
+const valueBytesMax = requestBytesCeiling + 65_536;
 const keyBytesMax = 511;
 const rowHeadBytes = 7;
 

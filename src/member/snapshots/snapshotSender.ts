@@ -32,12 +32,12 @@ export const ackTicks = 5;
  * the second value.
  */
 export const resendTicksMin = 5;
-export const resendTicksMax = 80;
+const resendTicksMax = 80;
 /**
  * Ticks of silence before the last frame is repeated. A receiver normally sends several
  * acknowledgements in this time; one that is silent may itself be waiting for an answer.
  */
-export const askTicks = 4 * ackTicks;
+const askTicks = 4 * ackTicks;
 /**
  * Ticks after which a transfer is cancelled: without any frame from the peer, and without progress,
  * since the transfer keeps the store pinned.

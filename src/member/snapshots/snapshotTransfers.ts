@@ -28,7 +28,7 @@ import { SnapshotSender } from "./snapshotSender.ts";
 import { takeSnapshot } from "./stateSnapshot.ts";
 
 /** Most peers to which snapshots are sent at the same time. Others wait until raft asks again. */
-export const snapshotTransfersMax = 2;
+const snapshotTransfersMax = 2;
 
 /** Transfer numbers per start of a member. They repeat after `livesApart` starts. */
 const idsPerLife = 2 ** 32;

@@ -12,7 +12,7 @@ const hourMs = 3_600_000;
 /** Checks per period, or per hour if the period is longer. */
 const looksPerGap = 10;
 /** Time between two checks in revision mode. */
-export const revisionGapMs = 300_000;
+const revisionGapMs = 300_000;
 
 export interface AutoCompactorParts {
   readonly clock: Clock;

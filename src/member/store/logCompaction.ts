@@ -30,9 +30,9 @@ export const defaultCompactionBounds: CompactionBounds = {
 };
 
 /** Responding peers can make the log grow to this multiple of its normal size. */
-export const laggingFactorMax = 2;
+const laggingFactorMax = 2;
 /** Distance of the positions at which the size of the log is recorded. */
-export const checkpointBytes = 1 << 20;
+const checkpointBytes = 1 << 20;
 
 interface Checkpoint {
   readonly index: number;

@@ -17,7 +17,7 @@ import type { StoreLocks } from "./storeLocks.ts";
  * reached applies.
  */
 export const copyRowsMax = 1_024;
-export const copyBytesMax = 1 << 20;
+const copyBytesMax = 1 << 20;
 /**
  * Most changed keys that are recorded for a second look-up. Above this, the copy restarts or writes
  * pause.

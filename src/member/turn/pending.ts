@@ -40,7 +40,7 @@ export const proposalBytesMax = 8 << 20;
  * exceed the limit.
  */
 export const pendingBytesMax = 128 << 20;
-export const pendingCommandsMax = 200_000;
+const pendingCommandsMax = 200_000;
 /** Bytes per tick on a slow link to the leader: 4 Mbit/s with ticks of 100 ms. */
 export const forwardBytesPerTick = 50_000;
 

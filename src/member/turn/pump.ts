@@ -13,7 +13,7 @@ import type { Outbox } from "./outbox.ts";
  * Raft needs some hundred rounds to apply a log of gigabytes. More than this means that it never
  * ends.
  */
-export const drainRoundsMax = 20_000;
+const drainRoundsMax = 20_000;
 
 /** A write to the log that is not durable yet. */
 interface Unsaved {

@@ -7,7 +7,7 @@ import type { ReadState } from "../../raft/ready.ts";
 import type { ReadCompletion } from "../service.ts";
 
 /** Most unanswered reads; further ones are refused. */
-export const readsMax = 200_000;
+const readsMax = 200_000;
 
 /**
  * Ids per start of a member. They repeat after `livesApart` starts. A leader may still have a round

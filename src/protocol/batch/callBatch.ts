@@ -45,7 +45,6 @@ const capacityBytesMin = 16_384;
 const keptBytesMax = 1_048_576;
 /** Longest record, not counting its message or text. */
 const headBytesMax = 32;
-const u32Max = 0xffff_ffff;
 
 export interface BatchedCallHead {
   /** u32, unique among the open calls and streams. */
@@ -490,6 +489,3 @@ class BatchReader {
     return 0;
   }
 }
-
-/** Ids start again after this one. */
-export const idMax = u32Max;

@@ -76,8 +76,8 @@ export type Ending =
   | { readonly kind: "plain" }
   | { readonly kind: "fields"; readonly status: number; readonly fields: Uint8Array };
 
-export const usualEnding: Ending = { kind: "usual" };
-export const plainEnding: Ending = { kind: "plain" };
+const usualEnding: Ending = { kind: "usual" };
+const plainEnding: Ending = { kind: "plain" };
 
 export const Schedule = { none: 0, ready: 1, parked: 2 } as const;
 export type Schedule = (typeof Schedule)[keyof typeof Schedule];

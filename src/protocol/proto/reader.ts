@@ -20,7 +20,7 @@ export const nestedTooDeep = new Malformed("proto: exceeded the nesting limit");
  * 129 nested txns. The limit stays the same if more operations are allowed, since every member must
  * be able to read what another one accepted.
  */
-export const nestingMax = 300;
+const nestingMax = 300;
 
 const truncated = new Malformed("unexpected EOF");
 const varintTooLong = new Malformed("proto: integer overflow");

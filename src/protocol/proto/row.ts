@@ -150,7 +150,7 @@ function bytesAt(row: Uint8Array, at: number): Uint8Array {
   return row.subarray(from, from + integerFrom(row, at));
 }
 
-export function afterField(row: Uint8Array, tag: number, at: number): number {
+function afterField(row: Uint8Array, tag: number, at: number): number {
   const after = afterVarint(row, at);
   return (tag & 7) === 2 ? after + integerFrom(row, at) : after;
 }
@@ -167,7 +167,7 @@ function integerAt(row: Uint8Array, tag: number): number {
 }
 
 /** Reads a varint that contains a non-negative safe integer. */
-export function integerFrom(row: Uint8Array, offset: number): number {
+function integerFrom(row: Uint8Array, offset: number): number {
   let value = 0;
   let scale = 1;
   for (let at = offset; at < row.length; at++) {

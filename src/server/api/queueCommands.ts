@@ -25,7 +25,7 @@ import { memberItself } from "../../state/auth/access.ts";
 import { checkDeleteRange, checkSize } from "./validate.ts";
 
 /** TTL of the lease that is granted if a call has none, as in etcd. Nobody renews it. */
-export const sessionTtlSec = 60;
+const sessionTtlSec = 60;
 
 /** Exactly one of the two methods is called, once. Errors are those of the member; see `letOut`. */
 export interface CommandCompletion<Kind extends Outcome["kind"]> {

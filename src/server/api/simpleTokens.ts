@@ -11,7 +11,7 @@ import { CommandKind } from "../../state/apply/command.ts";
 import { encodeTokenChange, type TokenRecord } from "../../state/auth/changes.ts";
 import type { TokenCompletion, TokenLookup, Tokens } from "./tokens.ts";
 
-export const tokenTtlSecDefault = 300;
+const tokenTtlSecDefault = 300;
 /**
  * A token is granted this multiple of its TTL and renewed once less than the TTL remains. So it
  * stays valid for a full TTL after every use, at the cost of at most ten log entries per TTL.

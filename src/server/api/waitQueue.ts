@@ -43,7 +43,7 @@ import { type KeyGeneration, letOut, plainRange, type QueueCommands } from "./qu
 import { type QueueStanding, QueueView } from "./queueView.ts";
 
 /** Most waiting calls on one member; further ones are refused. */
-export const waitingCallsMax = 100_000;
+const waitingCallsMax = 100_000;
 
 const changes = {
   prevKv: false,

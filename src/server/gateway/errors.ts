@@ -37,12 +37,12 @@ export const badRequest =
 export const errBadTimeout = (text: string): EtcdError =>
   new EtcdError(StatusCode.invalidArgument, `invalid grpc-timeout: ${text}`);
 
-export function httpStatusOf(error: EtcdError): number {
+function httpStatusOf(error: EtcdError): number {
   return httpStatuses[error.code];
 }
 
 /** Clients of 3.4 read `error`, later ones `message`. */
-export function refusalBody({ code, message }: EtcdError): string {
+function refusalBody({ code, message }: EtcdError): string {
   return JSON.stringify({ error: message, message, code });
 }
 

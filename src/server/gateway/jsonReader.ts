@@ -12,7 +12,7 @@ import { JsonTokens, jsonRefusal, type Scalar } from "./jsonTokens.ts";
 import { ProtoBytes } from "./protoBytes.ts";
 
 /** Most levels of nested messages; etcd's 10,000 would exceed our stack. */
-export const messageDepthMax = 1000;
+const messageDepthMax = 1000;
 
 export interface JsonReadOptions {
   /** Bytes fields are plain text; those whose name ends in `_base64` are base64. */

@@ -12,7 +12,7 @@ export type Scanned =
 
 export const unexpectedEnd = "unexpected EOF";
 /** The limit of encoding/json. */
-export const jsonNestingMax = 10_000;
+const jsonNestingMax = 10_000;
 
 const code = (text: string): number => text.charCodeAt(0);
 const quote = code('"');

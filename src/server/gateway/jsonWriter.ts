@@ -12,7 +12,7 @@ import {
 import { Reader, WireType } from "../../protocol/proto/reader.ts";
 
 /** JSON text may be six times as long as its bytes, and V8's strings end at 512 MiB. */
-export const textBytesMax = 32 << 20;
+const textBytesMax = 32 << 20;
 
 export interface JsonWriteOptions {
   /**

@@ -22,16 +22,16 @@ import type { ResponseHeads } from "./responseHead.ts";
 import type { Gateway } from "./server.ts";
 
 /** Longest body of a plain request. */
-export const quickBodyBytesMax = 65_536;
+const quickBodyBytesMax = 65_536;
 /** A request in more pieces than this arrives too slowly; node:http handles such clients. */
-export const quickPiecesMax = 8;
+const quickPiecesMax = 8;
 /**
  * Bytes of pipelined requests above which the socket is not read until the present request is
  * answered.
  */
-export const quickAheadBytesMax = 65_536;
+const quickAheadBytesMax = 65_536;
 /** Unread bytes of answers above which no further request of the client is handled. */
-export const quickBehindBytesMax = 1_048_576;
+const quickBehindBytesMax = 1_048_576;
 
 /** Shared by all connections. */
 export interface QuickHost {

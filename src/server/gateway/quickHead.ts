@@ -9,7 +9,7 @@ import type { HttpRequest } from "./exchange.ts";
  * plain.
  */
 export const quickHeadBytesMax = 8_192;
-export const quickFieldsMax = 64;
+const quickFieldsMax = 64;
 
 const requestLine = /^POST (\/[!-~]*) HTTP\/1\.1$/;
 // No white space before the colon or at the start of a line: request smuggling has used both.

@@ -6,7 +6,7 @@ import { isFiniteMethod } from "../api/finiteMethods.ts";
 
 const statusCodes = 17;
 /** Most values of the client's version header that get their own series. */
-export const clientVersionsMax = 32;
+const clientVersionsMax = 32;
 /** Default buckets of the Prometheus library, in seconds. */
 const handlingBounds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 /** Methods that are reported before their first call. */

@@ -8,7 +8,7 @@ import { type Address, addressText } from "./address.ts";
 import { BindError, binding } from "./bindError.ts";
 
 /** Attempts to find a port that is free on every address of a name. */
-export const anyPortTriesMax = 20;
+const anyPortTriesMax = 20;
 
 export interface Bound {
   readonly port: number;

@@ -26,14 +26,14 @@ import type { MeshAddress, MeshEndpoint } from "./control.ts";
 /**
  * Longest pause before a member that comes back is dialled; below the shortest election timeout.
  */
-export const redialMsMax = 1_000;
+const redialMsMax = 1_000;
 
 /**
  * Limit of unknown members that know the cluster. A member that was away does not know which
  * members joined meanwhile, and one of these may lead. They are dropped when the list contains
  * them, or to make room for newer ones.
  */
-export const guestsMax = 16;
+const guestsMax = 16;
 
 export interface MeshOptions {
   readonly self: PeerIdentity;

@@ -4,7 +4,7 @@ import type { Clock, OnProgress } from "../../base/ports.ts";
 import type { StartProgress, StartStep } from "./startProgress.ts";
 
 /** Interval between two reports of one step. */
-export const reportEveryMs = 500;
+const reportEveryMs = 500;
 
 export class StartReports {
   readonly #clock: Clock;

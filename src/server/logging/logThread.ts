@@ -5,7 +5,7 @@ import { LogWriter } from "./logWriter.ts";
 import { type LogFeed, type LogOutputs, waitingBytesAt } from "./outputs.ts";
 
 /** Longest delay of the process's end for writing its last lines. */
-export const flushMsMax = 500;
+const flushMsMax = 500;
 
 /** Message to the log thread. */
 export interface NewFeed extends Pick<LogFeed, "gauge"> {

@@ -19,7 +19,7 @@ import { refuse } from "./socket.ts";
 
 export const membersPath = "/quorlet/members";
 /** Most connections at once, including those that have not identified themselves. */
-export const peerConnectionsMax = 256;
+const peerConnectionsMax = 256;
 /** Time for the TLS hello and the headers; then the connection is closed. */
 const helloMsMax = 5_000;
 /** Time for a caller with a rejected certificate to send its request and receive the reason. */

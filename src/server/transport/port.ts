@@ -21,7 +21,7 @@ export interface PortLinkLimits {
   readonly bulkBacklogBytesMax: number;
 }
 
-export const defaultPortLinkLimits: PortLinkLimits = {
+const defaultPortLinkLimits: PortLinkLimits = {
   backlogBytesMax: 16 * 1_048_576,
   bulkBacklogBytesMax: 8 * 1_048_576,
 };

@@ -7,7 +7,7 @@ import type { AppliedChange } from "./history.ts";
 const name = "leases";
 
 /** Keys of leases are in [leaseKeysFrom, leaseKeysTo); no other operation touches these. */
-export const leaseKeysFrom = "n";
+const leaseKeysFrom = "n";
 const leaseKeysTo = "o";
 
 export class LeaseChecker {

@@ -6,7 +6,7 @@ import { Violation } from "../violation.ts";
 
 const name = "registers";
 /** Orders looked at for one key; beyond these it is undecided, which is a failure. */
-export const searchStepsMax = 1_000_000;
+const searchStepsMax = 1_000_000;
 
 /** What an operation asks of a register and does to it; undefined is "no pair". */
 export interface RegisterCall {

@@ -175,7 +175,7 @@ export class ResponseChecker {
   }
 }
 
-export function holds(guard: Guard, pair: Pair | undefined): boolean {
+function holds(guard: Guard, pair: Pair | undefined): boolean {
   switch (guard.kind) {
     case "value":
       return pair?.value === guard.value;

@@ -17,7 +17,7 @@ import type { ReadBounds } from "./readBounds.ts";
 const rowsAtOnce = 8;
 
 /** Most failed keys of a finding. One is enough, unless it changes before the txn is applied. */
-export const failedKeysMax = 8;
+const failedKeysMax = 8;
 
 /** False for the usual txn, which compares single keys. Needs no state and allocates nothing. */
 export const mayHaveLongCompares = (request: TxnRequest): boolean =>

@@ -82,7 +82,7 @@ export class Origins {
 }
 
 /** Whether `origin` has a later incarnation, or a later sequence number in the same one. */
-export function isNewer(origin: BatchOrigin, last: BatchOrigin): boolean {
+function isNewer(origin: BatchOrigin, last: BatchOrigin): boolean {
   if (origin.incarnation !== last.incarnation) return origin.incarnation > last.incarnation;
   return origin.sequence > last.sequence;
 }

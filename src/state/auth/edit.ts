@@ -33,7 +33,7 @@ import { intervalOf } from "./keySet.ts";
 /** The user and the role that may do everything. */
 export const rootName = "root";
 /** Longer names do not fit into the key of a row. */
-export const nameBytesMax = 500;
+const nameBytesMax = 500;
 
 export interface AuthTables {
   readonly isEnabled: boolean;

@@ -6,7 +6,7 @@ import type { Caller } from "./access.ts";
 import type { TokenChange, TokenRecord } from "./changes.ts";
 
 /** Most tokens. A new one then replaces the oldest. */
-export const tokensMax = 100_000;
+const tokensMax = 100_000;
 
 export interface Token extends TokenRecord {
   /** The caller that the token identifies. */

@@ -21,7 +21,7 @@ export function compareRevisions(a: RevisionPair, b: RevisionPair): number {
 }
 
 /** Writes `revisionKeyBytes` bytes to `target` at `offset`. */
-export function writeRevisionKey(target: Buffer, offset: number, revision: RevisionPair): void {
+function writeRevisionKey(target: Buffer, offset: number, revision: RevisionPair): void {
   writeKeyOf(target, offset, revision.main, revision.sub);
 }
 

@@ -32,7 +32,7 @@ import { type ChangeSink, defaultLongDeletes, type LongDeleteBounds, StoreState 
 import { WriteTxn } from "./writeTxn.ts";
 
 /** Size limit of written rows that stay in memory for reads, including overhead. */
-export const recentBytesMax = 12 << 20;
+const recentBytesMax = 12 << 20;
 
 export interface StoreOptions {
   readonly leases?: LeaseIndex;

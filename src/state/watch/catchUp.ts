@@ -12,15 +12,15 @@ import { Pace, type WatchedRange, type Watcher } from "./watcher.ts";
 
 /** A round ends with the revision in which it reaches one of these limits. */
 export const roundRowsMax = 8192;
-export const roundBytesMax = 1 << 20;
+const roundBytesMax = 1 << 20;
 /** A revision with more rows is long, and a round reads and encodes this many of them. */
-export const longRoundRowsMax = 256;
+const longRoundRowsMax = 256;
 /** A revision with more bytes, previous pairs included, is long as well. */
 export const bytesAtOnceMax = 4 << 20;
 /** Limit of events in a round, each counted once for every span that contains its key. */
-export const roundFindsMax = 65_536;
+const roundFindsMax = 65_536;
 /** Most bytes that a round sends to streams; the remaining watchers wait for the next one. */
-export const roundSentBytesMax = 16 << 20;
+const roundSentBytesMax = 16 << 20;
 
 export interface CatchUpHost {
   readonly roundRowsMax: number;

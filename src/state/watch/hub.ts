@@ -37,7 +37,7 @@ export interface WatchLimits {
   readonly keyBytesMax: number;
 }
 
-export const defaultWatchLimits: WatchLimits = {
+const defaultWatchLimits: WatchLimits = {
   watchersMax: 1_000_000,
   watchersPerStreamMax: 250_000,
   keyBytesMax: 256 << 20,

@@ -9,7 +9,7 @@ import { sharedWants, Want } from "./wants.ts";
 /** Most revisions in one message (etcd's limit for watchers that catch up). */
 export const messageRevisionsMax = 1000;
 /** A message of this size or more gets no further revision. */
-export const eventMessageBytesMax = 1 << 20;
+const eventMessageBytesMax = 1 << 20;
 
 /**
  * One answer for one or more watchers. Receivers can compare messages by identity to encode each

@@ -5,7 +5,7 @@ import { compareBytes, copyBytes, emptyBytes } from "../../base/bytes.ts";
 import { BoltPageFlag, LeafFlag, PageDraft, pageBytes, writeU64 } from "./page.ts";
 
 /** bbolt's limit for a key. */
-export const keyBytesMax = 32_768;
+const keyBytesMax = 32_768;
 /** bbolt fails if it deletes rows below a branch with a single child. */
 const childrenMin = 2;
 /** A bucket with one leaf of at most this size is stored within the entry that names it. */

@@ -154,7 +154,7 @@ interface PageHead {
   readonly overflow: number;
 }
 
-export function writePageHead(page: Buffer, { id, flag, count, overflow }: PageHead): void {
+function writePageHead(page: Buffer, { id, flag, count, overflow }: PageHead): void {
   writeU64(page, 0, id);
   page.writeUInt16LE(flag, 8);
   page.writeUInt16LE(count, 10);

@@ -26,7 +26,7 @@ export const sectorBytes = 512;
 export const batchHeadBytes = 64;
 export const recordHeadBytes = 32;
 /** Far above any save, since raft limits its appends. */
-export const recordBatchBytesMax = 1 << 30;
+const recordBatchBytesMax = 1 << 30;
 
 const batchMagic = 0x32424c51;
 const repairBit = 0x8000_0000;

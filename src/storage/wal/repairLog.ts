@@ -19,7 +19,7 @@ import type { OpenSegment, Recovered } from "./replay.ts";
 import { segmentHeadBytes } from "./segment.ts";
 
 /** More files set aside than this are removed, lowest names first. */
-export const asideFilesMax = 8;
+const asideFilesMax = 8;
 const noteName = "refill.note";
 const asideEnding = ".damaged";
 const copyBytes = 1024 * 1024;

@@ -15,7 +15,7 @@ import { dataViewOf } from "./record.ts";
 
 /** Offset of the first batch: a whole page, so that writing batches never rewrites the head. */
 export const segmentHeadBytes = 4096;
-export const logFormatVersion = 2;
+const logFormatVersion = 2;
 const fieldsBytes = 64;
 const copyOffset = 2048;
 

@@ -11,7 +11,7 @@ export interface Step {
 /** Faults begin within this time; then everything heals. */
 export const faultsMs = 900;
 /** Of every so many seeds, one kills the whole process. */
-export const processKillEvery = 10;
+const processKillEvery = 10;
 const faultsMin = 2;
 const faultsSpread = 4;
 const downMsMax = 500;

@@ -9,7 +9,7 @@ import type {
 } from "../../../src/server/api/call.ts";
 import { Listener, type ListenerOptions } from "../../../src/server/listener/listener.ts";
 
-export const errRefused = new EtcdError(StatusCode.notFound, "test: 100 % refusé");
+const errRefused = new EtcdError(StatusCode.notFound, "test: 100 % refusé");
 
 /** What the methods saw; tests read it. */
 export interface Seen {
@@ -46,7 +46,7 @@ export async function openLastingDoor(options: ListenerOptions = {}): Promise<Te
 }
 
 /** Byte `i` of every large answer. */
-export const patternByte = (i: number): number => (i * 7 + (i >> 8)) & 0xff;
+const patternByte = (i: number): number => (i * 7 + (i >> 8)) & 0xff;
 
 export function pattern(length: number): Buffer {
   const bytes = Buffer.alloc(length);

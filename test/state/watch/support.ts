@@ -23,7 +23,7 @@ export interface SentEvent {
 }
 
 /** Events as text: tests read them back. */
-export function encodeAsText(
+function encodeAsText(
   kind: "put" | "delete",
   row: Uint8Array,
   prevRow: Uint8Array | undefined,

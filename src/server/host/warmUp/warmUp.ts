@@ -12,7 +12,7 @@ export interface WarmUpBounds {
   readonly msMax: number;
 }
 
-export const defaultWarmUpBounds: WarmUpBounds = { afterMs: 1_000, roundsMax: 400, msMax: 6_000 };
+const defaultWarmUpBounds: WarmUpBounds = { afterMs: 1_000, roundsMax: 400, msMax: 6_000 };
 
 /** Rounds have from one request to this many for each member, so that no turn is long. */
 const requestsMax = 29;

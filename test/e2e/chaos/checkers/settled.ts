@@ -6,7 +6,7 @@ import { type Call, describePair, isSamePair, type KeySpace, type SeenPair } fro
 const name = "settled";
 
 /** Rounds that are remembered; older ones are no longer looked at. */
-export const settledRoundsMax = 50;
+const settledRoundsMax = 50;
 
 interface SettledRound {
   readonly space: KeySpace;
