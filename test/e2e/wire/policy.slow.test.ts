@@ -79,7 +79,7 @@ test("learners are promoted by themselves, lax changes made, a lone survivor for
     for (const name of ["n1", "n2", "n4"]) await children.get(name)?.kill9();
     await start("n1", names.slice(0, 3), "--force-new-cluster");
     const output = children.get("n1")?.output ?? "";
-    assert.match(output, /^Continuing alone: all other members are removed\.$/m);
+    assert.match(output, /"msg":"Continuing alone: all other members are removed\."/);
     assert.doesNotMatch(output, /must be running/);
     assert.equal(await say("n1", "get", "kept"), "kept\nyes\n");
     const left = (await say("n1", "member", "list")).trim().split("\n");
