@@ -353,3 +353,11 @@ test("data without its marker is not initialized again", async () => {
     assert.match((await refusal(claimDataDir(directory, marker, nested))).message, /but no .*json/);
   }
 });
+
+test("the member directory of an etcd is rejected unchanged", async () => {
+  const directory = freshPath();
+  for (const name of ["snap", "wal"]) fs.mkdirSync(path.join(directory, name), { recursive: true });
+  fs.writeFileSync(path.join(directory, "snap", "db"), "");
+  assert.match((await refusal(claimDataDir(directory, marker, nested))).message, /--from-etcd/);
+  assert.deepEqual(fs.readdirSync(directory).sort(), ["snap", "wal"]);
+});

@@ -188,8 +188,12 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
   if (root !== directory || names.includes(markerName))
     return { kind: "ours", ...(await readMarker(root)) };
   // A member must not start empty where data was being restored, or where only the marker is lost.
-  if (names.includes(restoringName) || names.includes(importingName)) {
-    throw foreign("an unfinished restore; run the restore again");
+  if (names.includes(restoringName)) throw foreign("an unfinished restore; run the restore again");
+  if (names.includes(importingName)) {
+    throw foreign(`an unfinished import; to discard it, remove ${importingName}`);
+  }
+  if (names.includes("wal") && existsSync(path.join(directory, "snap", "db"))) {
+    throw foreign("etcd's snap and wal; use --from-etcd to import them into another directory");
   }
   const orphan = names.find((name) => /^member-[0-9a-f]{16}$/.test(name));
   if (orphan !== undefined) throw foreign(`${orphan}, but no ${markerName}`);

@@ -38,7 +38,7 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
     fs.mkdirSync(at(".importing"));
     fs.renameSync(at("member"), at(".importing/member"));
     if (!isOriginalRenamed) fs.renameSync(at("member.etcd"), at("member"));
-    await assert.rejects(inspectDataDir(dataDir), /unfinished restore/);
+    await assert.rejects(inspectDataDir(dataDir), /unfinished import.*remove \.importing/);
     await importAndCheck();
   }
 
