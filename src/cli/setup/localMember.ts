@@ -27,6 +27,8 @@ interface SetupRecord {
   readonly clientUrls?: readonly string[];
   /** Where commands on this host reach the peer port. */
   readonly localUrl?: string;
+  /** Set when the member first has a leader. From then on, `init` never replaces the CAs. */
+  readonly hasServed?: boolean;
   readonly removed?: boolean;
 }
 

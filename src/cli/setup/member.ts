@@ -27,10 +27,15 @@ const promotionPollMs = 250;
 export async function initMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
   const tokenMs = lifetimeMs(line.settings, "token-ttl", 0);
   const launch = await Launch.open(local, line);
-  const { joinId, localUrl } = await local.record();
+  const { joinId, localUrl, hasServed } = await local.record();
   const found = await inspectDataDir(local.dataDir);
   const isNew = found.kind === "empty" || localUrl === undefined;
   if (isNew) {
+    if (hasServed === true) {
+      throw new StartError(
+        `${local.dataDir} has the keys of a cluster but not its data: restore the data, use join --replace, or remove ${local.pki.path} to create a new cluster`,
+      );
+    }
     if (joinId !== undefined && local.pki.hasAuthorities) {
       throw new StartError(`${local.dataDir} holds an unfinished join: repeat the join command`);
     }
@@ -155,6 +160,7 @@ class Launch {
         changePolicy: { ...changePolicy, addsLearnersWhileDegraded: true },
       },
       beforeReady: async () => {
+        if ((await local.record()).hasServed !== true) await local.update({ hasServed: true });
         while (this.#becomesVoter && !(await this.#isVoter())) await sleep(promotionPollMs);
         await this.#printNextSteps(tokenMs).catch((error) => {
           printError(`cannot create a join token: ${reasonOf(error)}`);

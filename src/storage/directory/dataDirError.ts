@@ -64,7 +64,7 @@ function describeFailure(trouble: DataDirFailure): string {
     case "oldLog":
       return `${trouble.directory} holds an old copy of the log of ${trouble.member}: set --wal-dir to the directory that the member last used`;
     case "foreignLog":
-      return `${trouble.directory} holds ${trouble.found}: each member needs a separate log directory`;
+      return `${trouble.directory} holds ${trouble.found}: each member needs a separate log directory, and a new member needs an empty one`;
     case "damaged":
       return `${trouble.file} is damaged`;
     case "io":

@@ -1,7 +1,7 @@
 // Interrupted joins, restarts, departures and recovery of a cluster on the loopback interface.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -63,6 +63,18 @@ function deleteDataExceptKeys({ dataDir }: SetupHost): void {
 }
 
 let token = printedToken(await ready(start(a, "init")));
+
+test("init keeps the CAs while the member's data is missing", async () => {
+  await a.kill();
+  const [data, moved] = [join(a.dataDir, "member"), join(a.dataDir, "moved")];
+  const authority = (): Buffer => readFileSync(join(a.dataDir, "quorlet-pki/peer-ca.pem"));
+  const before = authority();
+  renameSync(data, moved);
+  await fails(start(a, "init"), /keys of a cluster but not its data/);
+  renameSync(moved, data);
+  await ready(start(a, "init"));
+  assert.deepEqual(authority(), before);
+});
 
 test("an interrupted join resumes, with authentication enabled", async () => {
   for (const line of [
