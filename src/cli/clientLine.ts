@@ -47,7 +47,7 @@ export function clientLine(argv: readonly string[]): ClientLine | undefined {
   const hasSecondWord = second !== undefined && !second.startsWith("-");
   if (first === "member" && !hasSecondWord) return undefined;
   if (first === "help" && hasSecondWord && !serverWords.has(second)) {
-    return { tool: "quorlet", args: [...args.slice(1), "--help"] };
+    return { tool: "quorlet", args };
   }
   const isForServer = first.startsWith("-") ? !clientFlag.test(first) : serverWords.has(first);
   return isForServer ? undefined : { tool: "quorlet", args };
