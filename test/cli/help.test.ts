@@ -9,6 +9,7 @@ for (const [line, expected] of [
   ["help dev", /^Usage: quorlet dev/m],
   ["help lease grant", /^Create a lease/],
   ["help version -- x", /^Print the tool and API versions/],
+  ["help dev -- x", /^Usage: quorlet dev/m],
 ] as const) {
   test(`quorlet ${line}`, () => {
     const args = [serverEntry, ...line.split(" ")];

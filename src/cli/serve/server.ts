@@ -336,8 +336,10 @@ function printVersions(): void {
 
 /** @param args arguments after the name of the command. */
 export async function runServer(args: readonly string[]): Promise<void> {
-  if (args[0] === "help" && /^[a-z]/.test(args[1] ?? ""))
-    return runServer([...args.slice(1), "--help"]);
+  if (args[0] === "help" && /^[a-z]/.test(args[1] ?? "")) {
+    // After `--` or a flag, `--help` could be read as a value, and the command would run.
+    return runServer([...args.slice(1).filter((word) => !word.startsWith("-")), "--help"]);
+  }
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
   tuneThreads();
