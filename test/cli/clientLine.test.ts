@@ -56,7 +56,7 @@ test("only a line whose verb is surely put, get or del runs the short script", (
 });
 
 test("ctl, utl and the names of links are etcd's tools", () => {
-  assert.equal(typed("help put"), "quorlet put --help");
+  assert.equal(typed("help put"), "quorlet help put");
   assert.equal(typed("ctl dev"), "etcdctl dev");
   assert.equal(typed("utl snapshot status f"), "etcdutl snapshot status f");
   assert.equal(typed("get a", "/usr/local/bin/etcdctl"), "etcdctl get a");
