@@ -210,7 +210,11 @@ export class Cluster implements AsyncDisposable {
       return this.#supervisors.some(leads);
     };
     await whileHeld(() => within(this.#waiters.until(isLed), options));
-    return this.member(this.#supervisors.findIndex(leads));
+    // A paused or partitioned leader may not know yet that it has been replaced.
+    const term = Math.max(...this.#supervisors.filter(leads).map((member) => member.term));
+    return this.member(
+      this.#supervisors.findIndex((member) => leads(member) && member.term === term),
+    );
   }
 
   /**

@@ -23,7 +23,10 @@ export async function runDashboardAction(
   order: DashboardAction | undefined,
 ): Promise<ActionOutcome> {
   try {
-    if (order !== undefined) await execute(cluster, order);
+    if (order !== undefined) {
+      await execute(cluster, order);
+      await cluster.faults.applied();
+    }
     return { kind: "done", harm: cluster.faults.inForce() };
   } catch (error) {
     return { kind: "refused", why: error instanceof Error ? error.message : String(error) };

@@ -6,15 +6,16 @@ import { boundOf, describe } from "../client/numbers.ts";
 import { realTime } from "../client/platform.ts";
 import { warnUnknownOptions } from "../client/unknownOptions.ts";
 import type { DiskFault } from "../server/host/diskFaults.ts";
+import { isBlockedOn, newGate, openGate } from "../server/host/pauseGate.ts";
 import type { ActiveFaults } from "../server/inspect/protocol.ts";
 import type { LinkConditions } from "../server/transport/slowLink.ts";
 import { findMember, type MemberSelector } from "./findMember.ts";
-import { whileHeld } from "./heldProcess.ts";
 import { type DirectedLink, LinkFaults } from "./linkFaults.ts";
 import type { Supervisor } from "./supervisor.ts";
 
 /** Longest duration of a pause, a delay or a period. */
 export const pauseMsMax = 60_000;
+const appliedPollMs = 1;
 const flapMsMin = 20;
 const bytesPerSecondMin = 100;
 
@@ -27,12 +28,13 @@ export interface SlowLinkOptions extends LinkConditions {
 
 /**
  * Members are identified by name, such as "m1", or by index. An unknown member is a RangeError.
+ * Faults take effect asynchronously: await `applied` before a request that depends on them.
  */
 export class Faults {
   readonly #supervisors: readonly Supervisor[];
   readonly #links: LinkFaults;
   readonly #disks = new Map<Supervisor, DiskFault>();
-  /** What the threads of paused members wait for; set to 1 to end a pause early. */
+  /** What the threads of paused members wait for. */
   readonly #gates = new Map<MemberId, Int32Array>();
 
   readonly #pausedUntilMs = new Map<MemberId, number>();
@@ -64,7 +66,7 @@ export class Faults {
     checkDuration("pause duration", ms, 1);
     const fromMs = Math.max(realTime.nowMs(), this.#pausedUntilMs.get(supervisor.id) ?? 0);
     this.#pausedUntilMs.set(supervisor.id, fromMs + ms);
-    const gate = this.#gates.get(supervisor.id) ?? new Int32Array(new SharedArrayBuffer(4));
+    const gate = this.#gates.get(supervisor.id) ?? newGate();
     this.#gates.set(supervisor.id, gate);
     supervisor.post({ kind: "pause", ms, gate });
   }
@@ -137,13 +139,16 @@ export class Faults {
     for (const member of this.#disks.keys()) this.#setDisk(member, 0);
   }
 
-  /** Resolves when all running members have applied the faults that were injected or healed so far. */
+  /**
+   * Resolves when all running members have applied the faults that were injected or healed so far.
+   * It waits for a pause to begin, but not to end: a paused member applies later faults on resuming.
+   */
   async applied(): Promise<void> {
-    const running = this.#supervisors.filter(
-      (member) => member.state === "serving" && !this.isPaused(member),
-    );
-    // Members handle control messages in order, and acknowledge this one.
-    await whileHeld(() => Promise.all(running.map((member) => member.advance(0))));
+    const pending = new Set(this.#supervisors);
+    // Members handle control messages in order, and acknowledge this one unless they are blocked.
+    for (const member of pending) void member.advance(0).then(() => pending.delete(member));
+    while (![...pending].every((member) => this.#isBlocked(member)))
+      await new Promise<void>((resolve) => realTime.start(resolve, appliedPollMs));
   }
 
   /** @deprecated Use `partition`. */
@@ -229,13 +234,16 @@ export class Faults {
     return parts.filter(Boolean).map((part) => `${member.name}: ${part}`);
   }
 
+  #isBlocked({ id }: Supervisor): boolean {
+    const gate = this.#gates.get(id);
+    return gate !== undefined && isBlockedOn(gate);
+  }
+
   #open(id: MemberId): void {
     const gate = this.#gates.get(id);
     this.#gates.delete(id);
     this.#pausedUntilMs.delete(id);
-    if (gate === undefined) return;
-    Atomics.store(gate, 0, 1);
-    Atomics.notify(gate, 0);
+    if (gate !== undefined) openGate(gate);
   }
 
   #find(member: MemberSelector): Supervisor {

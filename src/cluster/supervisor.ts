@@ -76,6 +76,7 @@ export class Supervisor {
   #isHeld = true;
   role: RaftRole = "follower";
   leader = 0n;
+  term = 0;
 
   constructor(
     data: Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed">,
@@ -240,6 +241,7 @@ export class Supervisor {
       case "leader":
         this.role = message.role;
         this.leader = message.leader;
+        this.term = message.term;
         this.#hooks.onLeader(this);
         break;
       case "advanced":

@@ -27,8 +27,6 @@ async function take(watch: Watch, count: number): Promise<readonly WatchEvent[]>
   return events;
 }
 
-const leaderOf = (): number => cluster.members.findIndex(({ role }) => role === "leader");
-
 /** Puts until told to stop; a put whose answer is lost is made again. @returns values that were answered. */
 function putSteadily(key: string): { stop(): Promise<number>; readonly done: () => number } {
   let stopped = false;
@@ -79,7 +77,7 @@ test("a killed leader costs a watch nothing: no loss, no repeat", async () => {
   for (let round = 0; round < 2; round++) {
     const before = seen.length;
     await turnsUntil(() => seen.length >= before + 20, "events come");
-    const victim = cluster.member(leaderOf());
+    const victim = await cluster.leader();
     await victim.kill();
     const atKill = seen.length;
     await turnsUntil(
@@ -113,13 +111,14 @@ test("a leader that is cut off does not keep its watches", async () => {
   })();
   const load = putSteadily("paused");
   await turnsUntil(() => seen.length >= 20, "events come");
-  const { name } = cluster.member(leaderOf());
+  const { name } = await cluster.leader();
   for (const other of cluster.members) {
-    if (other.name !== name) cluster.faults.cut(name, other.name);
+    if (other.name !== name) cluster.faults.partition(name, other.name);
   }
+  await cluster.faults.applied();
   const atCut = seen.length;
   await turnsUntil(() => seen.length >= atCut + 20, "events go on elsewhere", 30_000);
-  cluster.faults.mend();
+  cluster.faults.heal();
   const count = await load.stop();
   await turnsUntil(() => seen.at(-1)?.pair.text() === `${count}`, "the last event");
   watch.close();

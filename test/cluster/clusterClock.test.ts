@@ -37,10 +37,11 @@ test("time passes for members that stand still, too, and a new leader goes by it
   await client.put("a", "", { lease: lease.id });
   const leader = await cluster.leader();
   cluster.faults.pause(leader.name, 60_000);
+  await cluster.faults.applied();
   holder.close();
   await cluster.leader({ except: leader.name });
   await cluster.clock.advance("11m");
-  cluster.faults.mend();
+  cluster.faults.heal();
   assert.equal(await client.get("a"), undefined);
 });
 

@@ -1,6 +1,7 @@
 // Fault injection and healing: killed, paused and partitioned members.
 import assert from "node:assert/strict";
 import test from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../../src/quorlet.ts";
 import { KvClient } from "../support/kvClient.ts";
 import { retryTransient } from "../support/turns.ts";
@@ -20,7 +21,7 @@ interface Cast {
 async function play(scene: (cast: Cast) => Promise<void>): Promise<void> {
   await using cluster = await Cluster.start({ members: 3, timing });
   const clients = new Map(cluster.members.map((m) => [m.name, new KvClient(m.endpoint)]));
-  const leader = leaderOf(cluster);
+  const leader = (await cluster.leader()).name;
   const [first, second] = cluster.members.map((m) => m.name).filter((name) => name !== leader);
   assert.ok(leader && first && second, "one member of three leads");
   const at = (name: string) => clients.get(name) ?? assert.fail(`${name} is a member`);
@@ -42,9 +43,11 @@ const soon = <T>(ask: () => Promise<T> | T): Promise<T> => retryTransient(ask, "
 
 test("a leader that stands still is replaced, answers nobody, and obeys when it goes on", () =>
   play(async ({ cluster, leader, followers, at }) => {
-    await at(leader).put("k", "before");
+    await soon(() => at(leader).put("k", "before"));
     cluster.faults.pause(leader, foreverMs);
-    await soon(() => assert.ok(leaderOf(cluster, leader), "another member leads"));
+    await cluster.faults.applied();
+    await cluster.leader({ except: leader });
+    assert.notEqual((await cluster.leader()).name, leader, "the leader of the newest term");
     let answered = false;
     const read = soon(() => at(leader).get("k")).finally(() => {
       answered = true;
@@ -62,16 +65,35 @@ test("a pause ends by itself", () =>
     let pauses = 0;
     for (; leaderOf(cluster, leader) === undefined; pauses++) {
       cluster.faults.pause(leader, 600);
+      await cluster.faults.applied();
       await soon(() => at(leader).put("k", "v"));
     }
     assert.ok(pauses > 0 && pauses < 50, `${pauses} pauses`);
     await soon(() => at(leader).put("k", "v"));
-    assert.equal(cluster.members.filter(({ role }) => role === "leader").length, 1);
+    await soon(() =>
+      assert.equal(cluster.members.filter(({ role }) => role === "leader").length, 1),
+    );
   }));
+
+test("applied() waits for a pause to begin, but not to end", async () => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const { faults } = cluster;
+  const client = cluster.client();
+  for (let round = 0; round < 50; round++) {
+    faults.pause(0, foreverMs);
+    faults.pause(0, foreverMs);
+    await faults.applied();
+    const read = client.get("k", { timeoutMs: foreverMs });
+    assert.equal(await Promise.race([read, sleep(2, "pending")]), "pending");
+    faults.heal();
+    await read;
+  }
+});
 
 test("a paused member can be killed, and comes back", () =>
   play(async ({ cluster, followers: [victim], at }) => {
     cluster.faults.pause(victim, foreverMs);
+    await cluster.faults.applied();
     await cluster.faults.kill(victim);
     assert.equal(handleOf(cluster, victim).state, "down");
     await handleOf(cluster, victim).restart();
@@ -80,8 +102,9 @@ test("a paused member can be killed, and comes back", () =>
 
 test("a leader that is cut off is replaced; healed, it has what the others wrote", () =>
   play(async ({ cluster, leader, followers, at }) => {
-    await at(leader).put("k", "before");
+    await soon(() => at(leader).put("k", "before"));
     for (const peer of followers) cluster.faults.partition(leader, peer);
+    await cluster.faults.applied();
     const lost = assert.rejects(at(leader).put("k", "lost"), "no quorum hears of it");
     for (let i = 0; i < 20; i++) await soon(() => at(followers[1]).put("k", `${i}`));
     await lost;
@@ -96,8 +119,7 @@ test("a cut in one direction lets the other one through, and outlives restarts",
     await cluster.faults.kill(mute);
     await handleOf(cluster, mute).restart();
     // It hears the leader, which alone can have told it who leads.
-    const { id } = handleOf(cluster, leader);
-    await soon(async () => assert.equal(await at(mute).leader(), id));
+    await soon(async () => assert.equal(await at(mute).leader(), (await cluster.leader()).id));
     await soon(() => at(leader).put("k", "v"));
     // It is not heard: with the third one gone the leader has no majority.
     await cluster.faults.kill(other);
@@ -130,5 +152,5 @@ test("names and durations that make no sense are refused", () =>
         /^RangeError: pause duration must be between 1 and 60000 ms/,
       );
     }
-    await at(peer).put("k", "unharmed");
+    await soon(() => at(peer).put("k", "v"));
   }));

@@ -30,6 +30,7 @@ async function askAlone(options: { leaseReads?: boolean }): Promise<Answer> {
     for (const { name } of cluster.members) {
       if (name !== leader.name) cluster.faults.pause(name, foreverMs);
     }
+    await cluster.faults.applied();
     const answer: Answer = { alone: undefined, healed: undefined };
     const read = client.get("k").then((pair) => pair?.value);
     if (options.leaseReads) answer.alone = await read;
@@ -39,7 +40,7 @@ async function askAlone(options: { leaseReads?: boolean }): Promise<Answer> {
       });
       for (let i = 0; i < roundTrips; i++) assert.ok(await client.isLeader());
       const { alone } = answer;
-      cluster.faults.mend();
+      cluster.faults.heal();
       answer.healed = await read;
       answer.alone = alone;
     }

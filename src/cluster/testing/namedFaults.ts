@@ -124,24 +124,19 @@ export async function injectFault(
     );
   }
   const undo = await faults[name](target);
+  const applied = (): Promise<void> => target.cluster.faults.applied();
+  await applied();
   let healed: Promise<void> | undefined;
   const heal = (): Promise<void> => {
-    healed ??= Promise.resolve(undo());
+    healed ??= Promise.resolve(undo()).then(applied);
     return healed;
   };
   return { heal, mend: heal, [Symbol.asyncDispose]: heal };
 }
 
-async function onEachMember(
-  cluster: Cluster,
-  inject: (index: number) => void,
-): Promise<() => Promise<void>> {
+function onEachMember(cluster: Cluster, inject: (index: number) => void): () => void {
   for (const index of cluster.members.keys()) inject(index);
-  await cluster.faults.applied();
-  return () => {
-    cluster.faults.heal();
-    return cluster.faults.applied();
-  };
+  return () => cluster.faults.heal();
 }
 
 /** Waits for a new leader. With one or two members, the others cannot elect one. */

@@ -180,7 +180,7 @@ export type ToMember =
   /** A channel to an embedded client. */
   | { readonly kind: "client"; readonly port: MessagePort; readonly who: ClientKind }
   | { readonly kind: "campaign" }
-  /** Block the thread for `ms`, or until `gate` is not 0. */
+  /** Block the thread for `ms`, or until `gate` is opened. */
   | { readonly kind: "pause"; readonly ms: number; readonly gate: Int32Array }
   /** Advances the member's clock. It answers with "advanced". */
   | { readonly kind: "advance"; readonly ms: number }

@@ -5,6 +5,7 @@ import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
 import { DiskFaults } from "./diskFaults.ts";
 import { EventLoop } from "./eventLoop.ts";
+import { blockOn } from "./pauseGate.ts";
 import { HostResources } from "./resources.ts";
 import { Shutdown } from "./shutdown.ts";
 import { type StartMessage, Startup } from "./startup.ts";
@@ -89,7 +90,7 @@ export class MemberHost {
         this.#host.member?.handle({ kind: "campaign" });
         break;
       case "pause":
-        Atomics.wait(message.gate, 0, 0, message.ms);
+        blockOn(message.gate, message.ms);
         break;
       case "advance":
         this.#host.clock.advance(message.ms);
