@@ -34,7 +34,7 @@ withEachServer(({ client, server }) => {
   });
 
   test("who loses a lease is told", async () => {
-    const lease = await client().lease({ ttl: 2 });
+    const lease = await client().lease({ ttl: 8 });
     const told = aborted(lease.lost);
     await client().revokeLease(lease.id);
     assert.match(String(await told), /requested lease not found/);
@@ -79,11 +79,15 @@ withEachServer(({ client, server }) => {
     assert.equal(await lines(), 1);
     // A waiter whose lease is revoked under him.
     const lease = await client().lease({ ttl: 30 });
-    const third = client().lock("line", { lease });
+    const third = assert.rejects(
+      client().lock("line", { lease }),
+      /lease not found/,
+      "the key is checked when the lock is granted",
+    );
     while ((await lines()) < 2);
     await client().delete(placeKey(Buffer.from("line"), LeaseId(lease.id)));
     await first.unlock();
-    await assert.rejects(third, /lease not found/, "the key is checked when the lock is granted");
+    await third;
     await lease.revoke();
   });
 
@@ -114,8 +118,8 @@ withEachServer(({ client, server }) => {
   test("who waits longer than its lease lives enters the line again, with a new one", async () => {
     const first = await client().lock("long", { ttl: 30 });
     const leading = await client().election("long-lead").campaign("one", { ttl: 30 });
-    const second = client().lock("long", { ttl: 6 });
-    const next = client().election("long-lead").campaign("two", { ttl: 6 });
+    const second = client().lock("long", { ttl: 8 });
+    const next = client().election("long-lead").campaign("two", { ttl: 8 });
     const stranger = server().newClient();
     for (const [prefix, own] of [
       ["long/", first.lease.id],

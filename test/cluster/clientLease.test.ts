@@ -10,11 +10,9 @@ let cluster: Cluster;
 let client: Client;
 before(async () => {
   cluster = await Cluster.start({ members: 3 });
-  client = cluster.client();
+  client = cluster.client({ retryForMs: 60_000 });
 });
 after(() => cluster.close());
-
-const leader = () => cluster.members.find(({ role }) => role === "leader");
 
 /** In seconds: where another leader comes too late for the first, it comes in time for the last. */
 const ttls = [3, 12, 50];
@@ -23,8 +21,8 @@ test("a lease outlives its time and its leader while it is kept, and ends when l
   let lease: Lease | undefined;
   for (const ttl of ttls) {
     lease = await client.lease({ ttl });
-    await client.put("kept", "v", { lease: lease.id });
-    await leader()?.kill();
+    await client.put("kept", "v", { lease: lease.id, repeatable: true });
+    await (await cluster.leader()).kill();
     // Longer than it would live unkept.
     const until = performance.now() + ttl * 1_000 + 500;
     const { lost } = lease;
@@ -34,7 +32,9 @@ test("a lease outlives its time and its leader while it is kept, and ends when l
     if (isKept) break;
     assert.notEqual(ttl, ttls.at(-1), `lost in ${ttl} s`);
   }
-  const watch = client.watch("kept");
+  const { header, count } = await client.getAll("kept");
+  assert.equal(count, 1);
+  const watch = client.watch("kept", { from: header.revision + 1 });
   await watch.ready();
   lease?.letGo();
   for await (const { kind } of watch) {

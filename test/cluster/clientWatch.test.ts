@@ -1,4 +1,5 @@
 // Watches of the typed client while members die and readers are slow. The rest is in test/client/watches.test.ts.
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, before, test } from "node:test";
@@ -6,10 +7,12 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { type EtcdError, StatusCode } from "../../src/base/errors.ts";
 import type { Client } from "../../src/client/client.ts";
+import { compare, op } from "../../src/client/txn.ts";
 import type { Watch } from "../../src/client/watch.ts";
 import type { WatchEvent } from "../../src/client/watchEvent.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { projectRoot } from "../support/paths.ts";
+import { stableTiming as timing } from "../support/timing.ts";
 import { turnsUntil } from "../support/turns.ts";
 
 let cluster: Cluster;
@@ -32,15 +35,20 @@ function putSteadily(key: string): { stop(): Promise<number>; readonly done: () 
   let stopped = false;
   let count = 0;
   const run = async (): Promise<number> => {
-    while (!stopped) {
+    for (;;) {
       try {
-        await client.put(key, `${count + 1}`, { timeoutMs: 2_000 });
+        // The condition keeps an attempt that timed out from being applied after its retry.
+        await client
+          .txn()
+          .if(compare(key).version("=", count))
+          .then(op.put(key, `${count + 1}`))
+          .commit({ timeoutMs: 2_000 });
         count++;
+        if (stopped) return count;
       } catch (error) {
         assert.notEqual((error as EtcdError).code, StatusCode.internal, `${error}`);
       }
     }
-    return count;
   };
   const running = run();
   return {
@@ -52,7 +60,7 @@ function putSteadily(key: string): { stop(): Promise<number>; readonly done: () 
   };
 }
 
-/** Each value once, in order, but for a put whose answer was lost and which was made again. */
+/** Asserts that each value arrives exactly once, in order. */
 function judgeSteady(events: readonly WatchEvent[], key: string): void {
   let revision = 0;
   let value = 0;
@@ -60,7 +68,7 @@ function judgeSteady(events: readonly WatchEvent[], key: string): void {
     assert.equal(pair.keyText(), key);
     assert.ok(pair.modRevision > revision, `revision ${pair.modRevision} after ${revision}`);
     const next = Number(pair.text());
-    assert.ok(next === value || next === value + 1, `value ${next} after ${value}`);
+    assert.equal(next, value + 1);
     revision = pair.modRevision;
     value = next;
   }
@@ -80,11 +88,7 @@ test("a killed leader costs a watch nothing: no loss, no repeat", async () => {
     const victim = await cluster.leader();
     await victim.kill();
     const atKill = seen.length;
-    await turnsUntil(
-      () => seen.length >= atKill + 20,
-      "events go on under the next leader",
-      30_000,
-    );
+    await turnsUntil(() => seen.length >= atKill + 20, "events go on under the next leader");
     await victim.restart();
   }
   const count = await load.stop();
@@ -117,7 +121,7 @@ test("a leader that is cut off does not keep its watches", async () => {
   }
   await cluster.faults.applied();
   const atCut = seen.length;
-  await turnsUntil(() => seen.length >= atCut + 20, "events go on elsewhere", 30_000);
+  await turnsUntil(() => seen.length >= atCut + 20, "events go on elsewhere");
   cluster.faults.heal();
   const count = await load.stop();
   await turnsUntil(() => seen.at(-1)?.pair.text() === `${count}`, "the last event");
@@ -127,7 +131,9 @@ test("a leader that is cut off does not keep its watches", async () => {
 });
 
 test("a reader that does not read holds nobody up, and what waits for it is bounded", async () => {
-  const own = cluster.client();
+  // A member of the shared cluster may still lag, which would inflate `waiting`.
+  await using fresh = await Cluster.start({ timing });
+  const own = fresh.client();
   const bufferBytesMax = 256 << 10;
   const lazy = own.watch({ prefix: "slow/" }, { bufferBytesMax });
   const quick = own.watch({ prefix: "slow/" });

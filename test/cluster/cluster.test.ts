@@ -1,4 +1,5 @@
 // Whole clusters in this process, as programs and tests embed them.
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -7,7 +8,9 @@ import { join } from "node:path";
 import test from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Cluster, EtcdError, type MemberNotice } from "../../src/quorlet.ts";
+import { KvClient } from "../support/kvClient.ts";
 import { projectRoot } from "../support/paths.ts";
+import { stableTiming as timing } from "../support/timing.ts";
 
 function temporaryDir(): Disposable & { readonly path: string } {
   const path = tempDir();
@@ -22,7 +25,7 @@ function leaderOf(cluster: Cluster): number {
 
 test("a cluster in memory answers, loses its leader's thread, goes on, and gets it back", async () => {
   const notices: MemberNotice[] = [];
-  await using cluster = await Cluster.start({ onMember: (notice) => notices.push(notice) });
+  await using cluster = await Cluster.start({ timing, onMember: (notice) => notices.push(notice) });
   const client = cluster.client();
   const acked = new Map<string, number>();
   const put = async (key: string): Promise<void> => {
@@ -59,12 +62,12 @@ test("data on disk outlives the cluster, and revisions continue", async () => {
   const dataDir = join(dir.path, "data");
   let id = 0n;
   {
-    await using cluster = await Cluster.start({ dataDir });
+    await using cluster = await Cluster.start({ timing, dataDir });
     id = cluster.clusterId;
     assert.equal((await cluster.client().put("k", "v")).header.revision, 2);
     assert.equal(statSync(dataDir).mode & 0o777, 0o700);
   }
-  await using again = await Cluster.start({ dataDir });
+  await using again = await Cluster.start({ timing, dataDir });
   assert.equal(again.clusterId, id);
   assert.equal((await again.client().get("k"))?.modRevision, 2);
   assert.equal((await again.client().put("k", "w")).header.revision, 3);
@@ -72,7 +75,7 @@ test("data on disk outlives the cluster, and revisions continue", async () => {
 
 test("a member that was down while others wrote catches up from the leader's log", async () => {
   using dir = temporaryDir();
-  await using cluster = await Cluster.start({ dataDir: join(dir.path, "data") });
+  await using cluster = await Cluster.start({ timing, dataDir: join(dir.path, "data") });
   const client = cluster.client();
   const victim = (leaderOf(cluster) + 1) % 3;
   await cluster.member(victim).kill();
@@ -153,7 +156,7 @@ test("one member with a log that nobody can read stays down with its reason; the
   for (const at of [20, 2068]) bytes[at] = (bytes[at] ?? 0) ^ 1;
   writeFileSync(log, bytes);
   const notices: MemberNotice[] = [];
-  await using cluster = await Cluster.start({ dataDir, onMember: (n) => notices.push(n) });
+  await using cluster = await Cluster.start({ timing, dataDir, onMember: (n) => notices.push(n) });
   assert.deepEqual(
     notices.map(({ kind }) => kind),
     ["failed"],
@@ -167,7 +170,7 @@ test("one member with a damaged log is refilled by the others, and counts again"
   const dataDir = join(dir.path, "data");
   flipBit(await leaveLog(dataDir), "k3");
   const notices: MemberNotice[] = [];
-  await using cluster = await Cluster.start({ dataDir, onMember: (n) => notices.push(n) });
+  await using cluster = await Cluster.start({ timing, dataDir, onMember: (n) => notices.push(n) });
   assert.deepEqual(notices, []);
   await checkPairs(cluster);
 });
@@ -175,9 +178,14 @@ test("one member with a damaged log is refilled by the others, and counts again"
 /** Twenty large pairs on three disks. @returns the log of one of them. */
 async function leaveLog(dataDir: string): Promise<string> {
   {
-    await using cluster = await Cluster.start({ dataDir });
+    await using cluster = await Cluster.start({ timing, dataDir });
     const client = cluster.client();
     for (let i = 0; i < 20; i++) await client.put(`k${i}`, "v".repeat(2_000));
+    // A linearizable read waits until the member has received every entry.
+    for (const endpoint of cluster.endpoints) {
+      const member = new KvClient(endpoint);
+      await member.revision().finally(() => member.close());
+    }
   }
   const [folder] = readdirSync(dataDir).filter((name) => name.startsWith("member-"));
   assert.ok(folder !== undefined, "members have folders");

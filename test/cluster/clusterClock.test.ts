@@ -1,30 +1,38 @@
 // Time that passes at once: what ends with it ends, and nothing else happens.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallError } from "../../src/client/callError.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
+import { graceMsOf } from "../../src/member/leases/leaseDuty.ts";
+import { stableTiming as timing } from "../support/timing.ts";
 
 test("leases end when their time is over, and their holders know it", async () => {
-  await using cluster = await Cluster.start({ members: 3 });
+  await using cluster = await Cluster.start({ members: 3, timing });
   const client = cluster.client();
   const terms = async (): Promise<number> => (await client.getAll("x")).header.term;
   const term = await terms();
+  // Real time passes too, so a lease that must survive has a minute to spare.
+  const startMs = performance.now();
   const [short, long, left] = await Promise.all(
-    [600, 601, 600].map((ttl) => client.lease({ ttl })),
+    [600, 660, 600].map((ttl) => client.lease({ ttl })),
   );
   assert.ok(short && long && left);
   left.letGo();
   await client.put("short", "", { lease: short.id });
-  await cluster.clock.advance("9m59s");
+  await cluster.clock.advance("9m");
   assert.deepEqual(
     [short, long, left].map(({ lost }) => lost.aborted),
     [false, false, false],
   );
-  await cluster.clock.advance(1_000);
+  await cluster.clock.advance(60_000);
   assert.deepEqual(
     [short, long, left].map(({ lost }) => lost.aborted),
     [true, false, true],
   );
+  const { ttl } = await long.timeToLive();
+  const extraMs = performance.now() - startMs + 2 * graceMsOf(timing);
+  assert.ok(ttl >= Math.floor(60 - extraMs / 1_000), `the clock advanced too far: ${ttl} s left`);
   assert.equal(await client.get("short"), undefined);
   assert.equal(await terms(), term, "nobody is elected for it");
 });
@@ -34,7 +42,7 @@ test("time passes for members that stand still, too, and a new leader goes by it
   const client = cluster.client();
   const holder = cluster.client();
   const lease = await holder.lease({ ttl: 600 });
-  await client.put("a", "", { lease: lease.id });
+  await client.put("a", "", { lease: lease.id, retryForMs: 60_000, repeatable: true });
   const leader = await cluster.leader();
   cluster.faults.pause(leader.name, 60_000);
   await cluster.faults.applied();
@@ -42,7 +50,7 @@ test("time passes for members that stand still, too, and a new leader goes by it
   await cluster.leader({ except: leader.name });
   await cluster.clock.advance("11m");
   cluster.faults.heal();
-  assert.equal(await client.get("a"), undefined);
+  assert.equal(await client.get("a", { retryForMs: 60_000 }), undefined);
 });
 
 test("history goes as it would in that time", async () => {

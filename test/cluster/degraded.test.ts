@@ -1,13 +1,15 @@
 // Slow links, bad disks and the chaos schedule. Only lower bounds on time are asserted.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { chaosSchedule } from "../../src/cluster/chaos.ts";
 import { SlowLink } from "../../src/server/transport/slowLink.ts";
 import { testCluster } from "../../src/testing.ts";
+import { stableTiming as timing } from "../support/timing.ts";
 import { turnsUntil } from "../support/turns.ts";
 
 test("link and disk faults affect writes until they are healed", async (t) => {
-  const run = await testCluster(t, { members: 3 });
+  const run = await testCluster(t, { members: 3, timing });
   const client = run.client();
   const write = (): Promise<unknown> =>
     client.put("k", "v", { retryForMs: 60_000, repeatable: true });

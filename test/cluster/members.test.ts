@@ -1,4 +1,5 @@
 // Members of a cluster in this process that come and go: threads, data, names, restarts.
+
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import test from "node:test";
@@ -7,6 +8,7 @@ import { MemberId } from "../../src/base/brand.ts";
 import { parseMembers } from "../../src/cluster/joining.ts";
 import { Cluster, EtcdError, type MemberNotice } from "../../src/quorlet.ts";
 import { memberDirectory } from "../../src/storage/directory/dataDir.ts";
+import { stableTiming as timing } from "../support/timing.ts";
 
 const namesOf = (cluster: Cluster): string => cluster.members.map(({ name }) => name).join(" ");
 
@@ -14,11 +16,13 @@ test("from one to three and back to two, on disk, over a restart", async () => {
   const dataDir = tempDir();
   const notices: MemberNotice[] = [];
   const onMember = (notice: MemberNotice): void => void notices.push(notice);
-  const options = { dataDir, onMember };
+  const options = { dataDir, onMember, timing };
   const first = await Cluster.start({ ...options, members: 1 });
   const client = first.client();
   await client.put("before", "1");
   const second = await first.addMember();
+  // The next change requires that the leader has heard from m2, as this read does.
+  await client.get("before");
   const third = await first.addMember({ learner: true });
   assert.equal(namesOf(first), "m1 m2 m3");
   assert.equal((await client.put("after", "2")).header.revision, 3);
@@ -40,7 +44,7 @@ test("from one to three and back to two, on disk, over a restart", async () => {
   assert.ok(!notices.some(({ kind }) => kind === "failed"), "nobody tried to start it");
   await first.close();
   await assert.rejects(first.member(0).restart(), { message: "the cluster was closed" });
-  await using again = await Cluster.start({ dataDir });
+  await using again = await Cluster.start({ dataDir, timing });
   assert.equal(namesOf(again), "m1 m2");
   assert.equal((await again.client().get("after"))?.modRevision, 3);
   const fresh = await again.addMember();
@@ -69,7 +73,7 @@ test("an answer about the members of another process is read whole or not at all
 test("the policy of a cluster: lax changes, and learners that do not wait to be promoted", async () => {
   const changePolicy = { strict: false, promoteLearners: true };
   await using cluster = await Cluster.start({ changePolicy });
-  await cluster.member(2).kill();
+  await cluster.member((await cluster.leader()).name === "m3" ? "m2" : "m3").kill();
   const added = await cluster.addMember({ learner: true });
   const client = cluster.client();
   for (let isLearner = true; isLearner; ) {

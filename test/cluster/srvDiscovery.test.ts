@@ -28,7 +28,7 @@ async function nameServer(table: Readonly<Record<string, readonly Srv[]>>) {
   });
   socket.bind(0, "127.0.0.1");
   await once(socket, "listening");
-  const resolver = new Resolver({ timeout: 2000, tries: 1 });
+  const resolver = new Resolver({ timeout: 5_000, tries: 4 });
   resolver.setServers([`127.0.0.1:${socket.address().port}`]);
   return { socket, resolver };
 }

@@ -11,6 +11,7 @@ import type { ClusterOptions } from "../../src/cluster/clusterOptions.ts";
 import { memberDirectory } from "../../src/storage/directory/dataDir.ts";
 import { dataVersionOf } from "../../src/storage/lmdb/lmdbPages.ts";
 import { oneEngineReason } from "../storage/storeFixture.ts";
+import { stableTiming as timing } from "../support/timing.ts";
 
 const folder = tempDir();
 
@@ -24,7 +25,11 @@ async function live(
   versions: readonly (number | undefined)[];
   format: number;
 }> {
-  await using cluster = await Cluster.start({ dataDir, ...(storeEngine && { storeEngine }) });
+  await using cluster = await Cluster.start({
+    timing,
+    dataDir,
+    ...(storeEngine && { storeEngine }),
+  });
   const client = cluster.client();
   await client.put(`lived/${name}`, "");
   const { pairs } = await client.getAll({ prefix: "lived/" });

@@ -1,10 +1,12 @@
 // Where the typed client's own tests run: beside the members in one process, and over gRPC against a real etcd.
+
 import assert from "node:assert/strict";
 import { after, before, describe } from "node:test";
 import type { Client } from "../../src/client/client.ts";
 import { connect } from "../../src/client/connect.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { Etcd, findEtcd, noEtcdReason } from "./etcd.ts";
+import { stableTiming } from "./timing.ts";
 
 export interface ClientServer {
   newClient(): Client;
@@ -19,7 +21,7 @@ const servers = [
     name: "Quorlet",
     skip: false,
     start: async () => {
-      const cluster = await Cluster.start({ members: 3 });
+      const cluster = await Cluster.start({ members: 3, timing: stableTiming });
       return { cluster, newClient: () => cluster.client(), close: () => cluster.close() };
     },
   },

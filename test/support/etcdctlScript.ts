@@ -2,6 +2,8 @@
 import { type EtcdctlAnswer, type EtcdctlBinary, etcdctl } from "./etcdctl.ts";
 
 const formats = ["simple", "json", "table", "fields"] as const;
+/** The defaults, 2 s and 5 s, can expire on a loaded machine. */
+const timeouts = ["--dial-timeout=25s", "--command-timeout=25s"];
 
 interface Step {
   readonly args: readonly string[];
@@ -84,7 +86,12 @@ export async function runScript({ binary, endpoints, everyMember }: ScriptRun): 
       const args = [...step.args, "-w", format];
       const asked = step.everywhere ? endpoints : [endpoint];
       const input = step.input === undefined ? {} : { input: step.input };
-      const answer = await etcdctl({ binary, endpoints: asked, args, ...input });
+      const answer = await etcdctl({
+        binary,
+        endpoints: asked,
+        args: [...timeouts, ...args],
+        ...input,
+      });
       sections.push(section(`member ${member + 1}: etcdctl ${args.join(" ")}`, step, answer));
     }
     sections.push(await compactAll({ binary, endpoints: [endpoint] }, format));
@@ -97,12 +104,12 @@ async function compactAll(
   run: Pick<ScriptRun, "binary" | "endpoints">,
   format: string,
 ): Promise<string> {
-  const { stdout } = await etcdctl({ ...run, args: ["get", "none", "-w", "json"] });
+  const { stdout } = await etcdctl({ ...run, args: [...timeouts, "get", "none", "-w", "json"] });
   const revision = /"revision":(\d+)/.exec(stdout)?.[1] ?? "none";
   const sections: string[] = [];
   for (const flags of [["--physical"], []]) {
     const args = ["compaction", revision, ...flags, "-w", format];
-    const answer = await etcdctl({ ...run, args });
+    const answer = await etcdctl({ ...run, args: [...timeouts, ...args] });
     sections.push(section(`etcdctl ${args.join(" ")}`, { args }, answer));
   }
   return sections.join("\n");

@@ -1,4 +1,5 @@
 // Three members that began with the snapshot of a real etcd, beside an etcd that began with it as well.
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import { base64, everything, fill, Gateway, toldOf } from "../../support/manifol
 import { MemberProcesses } from "../../support/memberProcesses.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { scaled } from "../../support/scale.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const etcd = findEtcd();
 const client = findEtcdctls().at(0);
@@ -82,7 +84,11 @@ test("members of a new cluster go on from an etcd's snapshot", { skip }, async (
   await first.ask("/v3/cluster/member/add", { peerURLs: [added.peerUrl] });
   const late = new Gateway((await processes.run(added.name)).endpoint);
   t.after(() => late.close());
-  assert.deepEqual(await late.ask("/v3/kv/range", count).then(({ count: all }) => all), total);
+  const caughtUp = await retryTransient(
+    () => late.ask("/v3/kv/range", count),
+    "the snapshot is installed",
+  );
+  assert.equal(caughtUp.count, total);
 
   // And back: etcd finds the same content in what came from it.
   const copy = join(processes.folder, "back.db");

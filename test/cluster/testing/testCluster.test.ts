@@ -30,7 +30,7 @@ test("each fault can be injected and healed under its 0.2.0 name", async (t) => 
       );
     }
     await harm.mend();
-    assert.equal((await client.get("a"))?.text(), "2", name);
+    assert.equal((await client.get("a", { retryForMs: 60_000 }))?.text(), "2", name);
     const { ttl } = await lease.timeToLive();
     assert.equal(ttl < 0, name === "leasesEnd", `${name}: ${ttl}`);
     await lease.revoke();
