@@ -73,17 +73,18 @@ async function compareAll(
   const members = new Prng(run.seed + 1);
   const counts = new Map<string, number>();
   let aim = { revision: 1, compacted: -1 };
-  let [subject] = subjects;
+  let [upToDate] = subjects;
   for (let number = 1; number <= run.requestCount; number++) {
     const request = generator.next(aim);
-    // A serializable read may lag anywhere but on the member that answered last.
-    if (!mayBeStale(request)) subject = subjects[members.integer(subjects.length)];
+    // A serializable read may be stale, except on the member of the last successful request.
+    const subject = mayBeStale(request) ? upToDate : subjects[members.integer(subjects.length)];
     if (subject === undefined) throw new Error("the subject has no endpoints");
     const path = `/etcdserverpb.KV/${request.method}`;
     const [wanted, got] = await Promise.all([
       oracle.call(path, request.bytes),
       subject.call(path, request.bytes),
     ]);
+    if (got.kind === "ok") upToDate = subject;
     const judged = run.tamper?.(request, got, number) ?? got;
     judge({ run, number, request, endpoint: subject.endpoint, wanted, got: judged });
     const label = `${request.method} ${wanted.kind === "ok" ? "ok" : `error ${wanted.code}`}`;

@@ -56,7 +56,7 @@ export async function strike(
 ): Promise<void> {
   const leader = blow.target === "leader" ? await cluster.leader() : 0;
   const hosts = cluster.inhabited;
-  const target = blow.target === "leader" ? leader || (hosts[0] ?? 1) : blow.target;
+  const target = blow.target === "leader" ? leader : blow.target;
   const others = hosts.filter((host) => host !== target);
   const peer = blow.peer === target ? (others[0] ?? 1) : blow.peer;
   note(`${blow.kind} h${target}${target === leader ? ", the leader," : ""} for ${blow.ms} ms`);

@@ -7,6 +7,7 @@ import { Child, type Environment } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { serverEntry } from "../../support/paths.ts";
+import { retryTransient } from "../../support/turns.ts";
 import { fieldsOf, listOf } from "../chaos/call.ts";
 import { GrpcSession } from "../chaos/grpcSession.ts";
 import type { Reachable } from "../chaos/reachable.ts";
@@ -164,14 +165,19 @@ export class HostCluster implements Reachable, AsyncDisposable {
     return this.#child(host).output;
   }
 
-  /** Who leads, as most of those that answer believe; 0: nobody. */
-  async leader(): Promise<number> {
+  /** The host that most members report as the leader. Waits until there is one. */
+  leader(): Promise<number> {
+    return retryTransient(() => this.#findLeader(), "a leader is elected");
+  }
+
+  async #findLeader(): Promise<number> {
     // The list comes first, since it waits for an election to end.
     const members = await this.members();
     const said = await Promise.all(this.inhabited.map((host) => this.#leaderAt(host)));
     const votes = members.map(({ id, host }) => [said.filter((one) => one === id).length, host]);
     const [count = 0, host = 0] = votes.toSorted(([a = 0], [b = 0]) => b - a)[0] ?? [];
-    return count > 0 ? host : 0;
+    assert.ok(count > 0, "no member reports a leader");
+    return host;
   }
 
   /** Whether the member on this host considers itself the leader. */

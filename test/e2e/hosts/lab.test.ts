@@ -48,6 +48,9 @@ suite("a lab", { skip: noLabReason() }, () => {
       assert.doesNotMatch(two.output, /heard lost/, "what came later is there, this is not");
       await lab.lose(1, 50);
       for (let i = 0; i < 200; i++) await tell(1, `${lab.address(2)} many`);
+      // Host 1 must have forwarded every datagram before the loss ends.
+      await tell(1, "forwarded");
+      await one.line({ pattern: /^heard forwarded$/, timeoutMs: waitMsMax });
       await lab.mend();
       await tell(1, `${lab.address(2)} end`);
       await two.line({ pattern: /^heard end$/, timeoutMs: waitMsMax });

@@ -57,15 +57,16 @@ suite("containers with one volume", { skip: noLabReason() }, () => {
         const serving = members[i];
         assert.ok(serving);
         let killed: Promise<void> | undefined;
+        let readyCount = 0;
         await load.write([lab.endpoint(i + 1)], (count) => {
-          if (count >= writesPerLife) killed ??= serving.kill9();
+          if (count < writesPerLife || killed !== undefined) return true;
+          // Count before the kill, after which another member takes over.
+          readyCount = members.filter(({ output }) => /^ready /m.test(output)).length;
+          killed = serving.kill9();
           return true;
         });
         assert.ok(killed, `its calls failed while it lived:\n${serving.output}`);
-        const others = members.filter((member) => member !== serving);
-        for (const other of others) {
-          assert.doesNotMatch(other.output, /^ready /m, `two served before kill ${kill}`);
-        }
+        assert.equal(readyCount, 1, `members serving before kill ${kill}`);
         await killed;
         members[i] = startOn(lab, i + 1, dataDir);
       }

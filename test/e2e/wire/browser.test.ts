@@ -1,7 +1,7 @@
 // The built client in a real browser: a page of another origin puts and watches over WebSockets, and asks
 // the JSON gateway as pages may, with TLS and without.
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join, normalize } from "node:path";
@@ -62,7 +62,6 @@ test("a page puts, watches and asks", { skip }, async () => {
   );
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const profile = tempDir();
   try {
     await using both = await BothDoors.start(["--cors", origin]);
     await using strict = await BothDoors.start(["--cors", "http://other.example"]);
@@ -81,7 +80,7 @@ test("a page puts, watches and asks", { skip }, async () => {
           "--disable-dev-shm-usage",
           "--no-first-run",
           "--ignore-certificate-errors",
-          `--user-data-dir=${profile}`,
+          `--user-data-dir=${tempDir()}`,
           `${origin}/page?${query.join("&")}`,
         ],
       });
@@ -101,7 +100,6 @@ test("a page puts, watches and asks", { skip }, async () => {
   } finally {
     server.close();
     server.closeAllConnections();
-    rmSync(profile, { recursive: true, force: true, maxRetries: 10 });
   }
 });
 

@@ -125,7 +125,6 @@ test("a cluster with users starts again, and its owner adds and removes members"
   await cluster.removeMember(added.id);
   await assert.rejects(cluster.client().put("a", "1"), /user name is empty/);
   await cluster.client(ann).put("a", "1");
-  rmSync(dataDir, { recursive: true, force: true });
 });
 
 test("a user without a password is a mistake of the program", () => {

@@ -129,7 +129,7 @@ test("a member that is killed costs a read and a watch over gRPC nothing", async
   await cluster.member(0).kill();
   await turnsUntil(() => cluster.members.some(({ role }) => role === "leader"), "a leader");
   assert.equal((await client.get("k"))?.text(), "1");
-  await cluster.member(1).restart();
+  await cluster.member(0).restart();
   const writer = cluster.client();
   await writer.put("k", "2");
   assert.deepEqual(await take(watch, 2), ["put k=1", "put k=2"]);

@@ -1,18 +1,30 @@
 // SIGTERM while requests are in progress, on every client protocol.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { request } from "node:http";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { connect } from "../../../src/quorlet.ts";
 import { KvClient } from "../../support/kvClient.ts";
+import { turnsUntil } from "../../support/turns.ts";
 
 /** Longer than a connection without open requests is kept. */
 const delayMs = 1_500;
 const body = JSON.stringify({ key: btoa("json"), value: btoa("v") });
 const metricsOf = async (endpoint: string): Promise<string> =>
   (await fetch(`http://${endpoint}/metrics`)).text();
+
+/** SIGSTOP takes effect only when the process is next scheduled. Linux reports when it has. */
+async function suspend(pid: number): Promise<void> {
+  process.kill(pid, "SIGSTOP");
+  if (process.platform !== "linux") return;
+  await turnsUntil(
+    () => /^State:\s+T/m.test(readFileSync(`/proc/${pid}/status`, "utf8")),
+    "the process is stopped",
+  );
+}
 
 test("a follower finishes its open writes before it exits", {
   timeout: 120_000,
@@ -33,7 +45,7 @@ test("a follower finishes its open writes before it exits", {
     /^quorlet_peer_link_state\{peer="\w+",state="direct"\} 1/m,
   );
 
-  process.kill(cluster.pid(leader), "SIGSTOP");
+  await suspend(cluster.pid(leader));
   const writes = Promise.all([
     fetch(`http://${endpoint}/v3/kv/put`, { method: "POST", body }),
     grpc.put("grpc", "v"),

@@ -84,6 +84,10 @@ test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
     const read = { ...query, serializable: true };
     const { header } = await atLearner.ask("/v3/kv/range", read);
     assert.equal(Number(header.revision), filled.revision + 1);
+    assert.match(
+      JSON.stringify(await atLearner.ask("/v3/maintenance/status", {})),
+      /"isLearner":true/,
+    );
   }, "the learner has it all");
   const { buckets } = readBolt(await saved(learner.endpoint, join(folder, "learner.db")));
   assert.equal(buckets.get("key")?.length, (state.buckets.get("key")?.length ?? 0) + 1);

@@ -11,6 +11,7 @@ import { DelayProxy } from "../../../bench/harness/proxy.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { KvClient } from "../../support/kvClient.ts";
 import { serverEntry } from "../../support/paths.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const startMsMax = 60_000;
 const names = ["n1", "n2", "n3"];
@@ -20,7 +21,9 @@ const roundTripMs = 2 * delayMs;
 /** A busy moment of the machine may spoil a measurement; two round trips would show in each. */
 const attemptsMax = 6;
 
-async function withFarHosts(run: (leader: KvClient) => Promise<void>): Promise<void> {
+async function withFarHosts(
+  run: (leader: () => Promise<KvClient>) => Promise<void>,
+): Promise<void> {
   const folder = tempDir();
   const ports = await freePorts(9);
   const at = (i: number, kind: number): number => ports[3 * i + kind] ?? 0;
@@ -53,10 +56,11 @@ async function withFarHosts(run: (leader: KvClient) => Promise<void>): Promise<v
   try {
     const ready = { pattern: /^ready /, timeoutMs: startMsMax };
     await Promise.all(children.map((child) => child.line(ready)));
-    const leads = await Promise.all(clients.map((client) => client.isLeader()));
-    const leader = clients[leads.indexOf(true)];
-    assert.ok(leader, "somebody leads");
-    await run(leader);
+    const findLeader = async (): Promise<KvClient> => {
+      const leads = await Promise.all(clients.map((client) => client.isLeader()));
+      return clients[leads.indexOf(true)] ?? assert.fail("no leader");
+    };
+    await run(() => retryTransient(findLeader, "a leader is elected"));
   } finally {
     for (const client of clients) client.close();
     await Promise.all(children.map((child) => child.kill9()));
@@ -96,7 +100,7 @@ async function measure(leader: KvClient, name: string): Promise<Medians> {
 test("a put among far hosts waits for one round trip, alone or among many", async (t) => {
   await withFarHosts(async (leader) => {
     for (let attempt = 1; ; attempt++) {
-      const { aloneMs, manyMs } = await measure(leader, `${attempt}`);
+      const { aloneMs, manyMs } = await measure(await leader(), `${attempt}`);
       const shown = `${aloneMs.toFixed(1)} ms alone, ${manyMs.toFixed(1)} among many`;
       t.diagnostic(`${delayMs} ms each way: ${shown}`);
       assert.ok(aloneMs >= roundTripMs, `${shown}: it waits for a majority`);

@@ -234,7 +234,8 @@ test("watches give etcd's lines", { skip }, async () => {
   const create = `{"create_request":{"key":"d2F0Y2g=","start_revision":${start},"watch_id":"5"}}`;
   const rows: readonly (readonly [body: string, lineCount: number])[] = [
     [create, 2],
-    [`${create}{"cancel_request":{"watch_id":5}}`, 2],
+    // No start revision: etcd sends past events on a timer, before or after the cancellation.
+    ['{"create_request":{"key":"d2F0Y2g=","watch_id":"5"}}{"cancel_request":{"watch_id":5}}', 2],
     [`${create}\n{"progressRequest":{}}`, 2],
     ['{"createRequest":{"key":"AA==","startRevision":-1}}', 1],
     ['{"create_request":{"key":"Yg==","range_end":"YQ=="}}', 1],

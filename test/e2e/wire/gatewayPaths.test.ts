@@ -140,7 +140,12 @@ const story: readonly Row[] = [
   ["/v3/cluster/member/list", '{"linearizable":true}'],
   ["/v3/cluster/member/list", '{"linearizable":1}'],
   ["/v3/cluster/member/add", '{"peerURLs":["http://127.0.0.1:39991"],"isLearner":true}'],
-  ["/v3/cluster/member/add", '{"peerURLs":["http://127.0.0.1:39991"],"isLearner":true}'],
+  // A member ID is derived from the URLs and the current second, so repeating the same list would
+  // fail with either of two errors.
+  [
+    "/v3/cluster/member/add",
+    '{"peerURLs":["http://127.0.0.1:39991","http://127.0.0.1:39994"],"isLearner":true}',
+  ],
   ["/v3/cluster/member/add", '{"peerURLs":["nope"]}'],
   ["/v3/cluster/member/add", "{}"],
   ["/v3/cluster/member/promote", ({ added }) => ({ ID: added })],

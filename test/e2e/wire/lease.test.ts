@@ -251,13 +251,15 @@ async function compare(
   const judge = new WireClient(oracle.endpoints[0] ?? "");
   const clients = subject.endpoints.map((endpoint) => new WireClient(endpoint));
   try {
-    let last = clients[0];
+    let last = clients[0] ?? assert.fail("the cluster has no members");
+    await ask(last, everything);
     for (const [i, { call, member }] of calls.entries()) {
       const client = isLocal(call) ? last : clients[member];
       assert.ok(client);
-      last = client;
       const [want, got] = [await wanted.ask(judge, call), await given.ask(client, call)];
       assert.equal(got, want, `seed ${seed}, request ${i}: ${JSON.stringify(call)}`);
+      // A member can reject a request without having caught up.
+      if (got.startsWith("@")) last = client;
     }
   } finally {
     for (const client of [judge, ...clients]) client.close();

@@ -4,10 +4,8 @@ import { test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 
-const timing = { tickMs: 20, electionTicks: 10, heartbeatTicks: 1 };
-
 test("a member without the majority is alive and not ready, and is both when the others are back", async () => {
-  await using cluster = await Cluster.start({ members: 3, timing });
+  await using cluster = await Cluster.start({ members: 3 });
   const [first, ...others] = cluster.members;
   assert.ok(first);
   const get = async (path: string): Promise<string> => {

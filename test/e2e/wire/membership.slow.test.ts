@@ -12,6 +12,7 @@ import {
 } from "../../support/etcdctl.ts";
 import { KvClient } from "../../support/kvClient.ts";
 import { MemberProcesses } from "../../support/memberProcesses.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const waitMsMax = 60_000;
 const thinkMs = 5;
@@ -50,7 +51,18 @@ class Subject {
     this.plan = plan;
   }
 
+  /** etcdctl picks any endpoint, so every member must have applied the previous command. */
+  async #catchUp(): Promise<void> {
+    for (const endpoint of this.endpoints) {
+      const client = new KvClient(endpoint);
+      await retryTransient(() => client.revision(), `${endpoint} catches up`).finally(() =>
+        client.close(),
+      );
+    }
+  }
+
   async say(...args: readonly string[]): Promise<Said> {
+    await this.#catchUp();
     const { code, stdout, stderr } = await etcdctl({
       binary: this.#binary,
       endpoints: this.endpoints,
@@ -70,6 +82,7 @@ class Subject {
   }
 
   async members(): Promise<readonly { id: string; name: string; learner: boolean }[]> {
+    await this.#catchUp();
     const { stdout } = await etcdctl({
       binary: this.#binary,
       endpoints: this.endpoints,
@@ -84,6 +97,7 @@ class Subject {
 
   /** The endpoint of the leader, its id and another's. */
   async leader(): Promise<{ endpoint: string; id: string; other: string }> {
+    await this.#catchUp();
     const args = ["endpoint", "status", "-w", "simple"];
     const { stdout } = await etcdctl({
       binary: this.#binary,
@@ -128,13 +142,13 @@ async function play(subject: Subject): Promise<Readonly<Record<string, Said>>> {
   const add = ["member", "add", "l1", `--peer-urls=${taken}`];
   told["add a learner"] = await subject.sayWhenHealthy(...add, "--learner");
   // With another beside it: the same URLs within the same second would have the same id.
-  told["its URL again"] = await subject.say(
+  told["its URL again"] = await subject.sayWhenHealthy(
     "member",
     "add",
     "l1",
     `--peer-urls=${taken},http://127.0.0.1:39094`,
   );
-  told["a second learner"] = await subject.say(
+  told["a second learner"] = await subject.sayWhenHealthy(
     "member",
     "add",
     "l2",

@@ -8,6 +8,7 @@ import { after, before, suite, test } from "node:test";
 import { KvClient } from "../../support/kvClient.ts";
 import { MemberProcesses } from "../../support/memberProcesses.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
+import { retryTransient } from "../../support/turns.ts";
 import { WireClient } from "../../support/wireClient.ts";
 
 /** Far above two election timeouts, for a loaded machine. */
@@ -75,7 +76,9 @@ suite("three members in three processes", () => {
   const endpoints = (): readonly string[] =>
     cluster.names.map((name) => cluster.member(name).endpoint);
 
-  async function leaderName(): Promise<string> {
+  const leaderName = (): Promise<string> => retryTransient(findLeader, "a leader is elected");
+
+  async function findLeader(): Promise<string> {
     for (const name of cluster.names) {
       const { header, leader } = await statusOf(cluster.member(name).endpoint);
       assert.ok(typeof header === "object" && header !== null && "member_id" in header);

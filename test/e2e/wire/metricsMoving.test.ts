@@ -10,6 +10,7 @@ import { writeGrpc } from "../../../src/server/metrics/grpcFamilies.ts";
 import { MetricsText } from "../../../src/server/metrics/text.ts";
 import { type GatewayAnswer, GatewayClient } from "../../support/gatewayClient.ts";
 import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";
+import { retryTransient } from "../../support/turns.ts";
 import { WatchClient } from "../../support/watchClient.ts";
 
 const waitMsMax = 60_000;
@@ -97,7 +98,9 @@ class Pages {
         .filter(({ value }) => value !== 0)
         .map((sample) => Object.values(sample));
       const now = JSON.stringify(values);
-      const before = this.#first.get(`${member} ${name}`) ?? (isFirst ? now : "[]");
+      // A new member may have received its snapshot before the first scrape.
+      const initial = isFirst && !name.includes("snap") ? now : "[]";
+      const before = this.#first.get(`${member} ${name}`) ?? initial;
       this.#first.set(`${member} ${name}`, before);
       if (before !== now) this.moved.add(name);
     }
@@ -244,8 +247,11 @@ async function slowWatcher(pages: Pages, leader: MemberHandle, ask: GatewayClien
 /** It is given a snapshot, for the log no longer begins at the beginning, is promoted, and leads. */
 async function newMember(pages: Pages, cluster: Cluster, ask: GatewayClient): Promise<void> {
   const added = await cluster.addMember({ learner: true });
-  // It does not know what it is before it has caught up.
-  await untilMoved(pages, [added], "etcd_server_is_learner");
+  await retryTransient(async () => {
+    const page = parseMetrics(await (await fetch(`http://${added.endpoint}/metrics`)).text());
+    assert.equal(numberOf(page, "etcd_server_is_learner"), 1);
+  }, "the learner has caught up");
+  await pages.look([added]);
   const [first] = cluster.members;
   assert.ok(first);
   const promote = (id: bigint): Promise<GatewayAnswer> =>
@@ -256,7 +262,15 @@ async function newMember(pages: Pages, cluster: Cluster, ask: GatewayClient): Pr
     if (status === 200) break;
     assert.ok(performance.now() < endMs, text);
   }
-  await good(ask.post("/v3/maintenance/transfer-leadership", { targetID: `${added.id}` }));
+  // Only the leader accepts a transfer, and the earlier pause may have caused an election.
+  await retryTransient(async () => {
+    const leader =
+      cluster.members.find(({ role }) => role === "leader") ?? assert.fail("no leader");
+    const client = new GatewayClient(leader.endpoint);
+    await good(
+      client.post("/v3/maintenance/transfer-leadership", { targetID: `${added.id}` }),
+    ).finally(() => client.close());
+  }, "the new member is the leader");
   await untilMoved(pages, cluster.members, "etcd_server_leader_changes_seen_total");
 }
 

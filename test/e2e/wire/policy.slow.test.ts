@@ -9,6 +9,7 @@ import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
 import { serverEntry } from "../../support/paths.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const waitMsMax = 60_000;
 const binary = findEtcdctls().at(0);
@@ -67,6 +68,7 @@ test("learners are promoted by themselves, lax changes made, a lone survivor for
     await Promise.all(first.map((name) => start(name, first)));
     await say("n1", "put", "kept", "yes");
     await children.get("n3")?.kill9();
+    await retryTransient(() => say("n1", "get", "kept"), "the remaining members have a leader");
     // With one of three down the strict check refuses even a learner.
     await say("n1", "member", "add", "n4", "--learner", `--peer-urls=${peer("n4")}`);
     await start("n4", names, "--initial-cluster-state", "existing");
@@ -78,9 +80,10 @@ test("learners are promoted by themselves, lax changes made, a lone survivor for
     }
     for (const name of ["n1", "n2", "n4"]) await children.get(name)?.kill9();
     await start("n1", names.slice(0, 3), "--force-new-cluster");
-    const output = children.get("n1")?.output ?? "";
-    assert.match(output, /"msg":"Continuing alone: all other members are removed\."/);
-    assert.doesNotMatch(output, /must be running/);
+    const survivor = children.get("n1") ?? assert.fail("n1 was started");
+    const pattern = /"msg":"Continuing alone: all other members are removed\."/;
+    await survivor.line({ pattern, timeoutMs: waitMsMax });
+    assert.doesNotMatch(survivor.output, /must be running/);
     assert.equal(await say("n1", "get", "kept"), "kept\nyes\n");
     const left = (await say("n1", "member", "list")).trim().split("\n");
     assert.equal(left.length, 1);

@@ -81,7 +81,10 @@ test("etcd refuses alike, and waits for its operator", async (t) => {
   assert.ok(acked * value.length > 0.8 * quotaBytes, `${acked} puts`);
   await makeRoom(client);
   assert.equal(await refusalOf(client, "after"), refusal);
-  for (const args of [["defrag"], ["alarm", "disarm"]]) {
+  for (const args of [
+    ["defrag", "--command-timeout=30s"],
+    ["alarm", "disarm"],
+  ]) {
     const answer = await etcdctl({ binary, endpoints: etcd.endpoints, args });
     assert.equal(answer.code, 0, answer.stderr);
   }

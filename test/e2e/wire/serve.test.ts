@@ -100,12 +100,17 @@ test("one member by variables alone, with TLS and client certificates", {
   try {
     await child.line({ pattern: /^ready /, timeoutMs: startTimeoutMs });
     const secure = [`https://127.0.0.1:${client}`];
-    const trust = ["--cacert", files.ca.cert, "--dial-timeout", "2s", "--command-timeout", "2s"];
+    const trust = ["--cacert", files.ca.cert];
+    const timeouts = ["--dial-timeout", "2s", "--command-timeout", "2s"];
     const shown = ["--cert", guest.cert, "--key", guest.key];
     const run = (args: readonly string[], endpoints: readonly string[]) =>
       etcdctl({ binary, endpoints, args });
     assert.equal((await run([...trust, ...shown, "put", "k", "v"], secure)).stdout, "OK\n");
-    assert.notEqual((await run([...trust, "put", "k", "w"], secure)).code, 0, "no certificate");
+    assert.notEqual(
+      (await run([...trust, ...timeouts, "put", "k", "w"], secure)).code,
+      0,
+      "no certificate",
+    );
     const open = await run(["get", "k"], [`127.0.0.1:${plain}`]);
     assert.equal(open.stdout, "k\nv\n", "the plain address beside it, as in etcd");
   } finally {

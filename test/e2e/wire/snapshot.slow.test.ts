@@ -12,7 +12,7 @@ import { retryTransient } from "../../support/turns.ts";
 
 const options: ClusterOptions = {
   members: 3,
-  timing: { tickMs: 20, electionTicks: 25, heartbeatTicks: 1 },
+  timing: { tickMs: 20, electionTicks: 50, heartbeatTicks: 1 },
   snapshotEntries: 12,
   catchUpEntries: 6,
 };

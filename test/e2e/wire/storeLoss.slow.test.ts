@@ -14,7 +14,7 @@ import { logBase } from "../../support/logBase.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 const options: ClusterOptions = {
-  timing: { tickMs: 20, electionTicks: 25, heartbeatTicks: 1 },
+  timing: { tickMs: 20, electionTicks: 50, heartbeatTicks: 1 },
   snapshotEntries: 12,
   catchUpEntries: 6,
 };

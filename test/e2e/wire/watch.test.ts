@@ -82,7 +82,7 @@ const cases: readonly Case[] = [
       create({ key: k, start_revision: 4 }, 2),
       create({ key: k, start_revision: 6, prev_kv: true }, 2),
       create({ key: k, start_revision: 7, watch_id: 50 }),
-      cancel(0, 0),
+      cancel(0),
       create({ key: bytes("other") }),
     ],
   },
@@ -248,6 +248,7 @@ test("bytes that are no request end the stream, and no other", async () => {
   const endpoint = server.endpoints[0] ?? "";
   const [bad, good] = [new WatchClient(endpoint), new WatchClient(endpoint)];
   good.create({ key: k });
+  await good.until("created", () => good.answers.length === 1);
   bad.sendBytes(Buffer.from("0a7f", "hex"));
   assert.equal((await bad.ended()).code, 13);
   const kv = new WireClient(endpoint);

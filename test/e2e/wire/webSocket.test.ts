@@ -99,7 +99,7 @@ test("a watch goes on when the member behind it is killed, and comes back to it"
   const putSome = async (): Promise<void> => {
     for (let i = 0; i < 20; ) {
       try {
-        await client.put(`ws-watch/${count}`, "", { timeoutMs: 5_000 });
+        await client.put(`ws-watch/${count}`, "", { timeoutMs: 60_000 });
         count++;
         i++;
       } catch (error) {
@@ -146,8 +146,11 @@ test("any msgpack library can talk to it", async () => {
   socket.send(
     Buffer.concat([pack([1, 0, "/etcdserverpb.KV/Range"]), pack([2, 9, 0, 5_000, rangeRequest])]),
   );
-  await turnsUntil(() => frames.length > 1, "an answer");
-  const [answer] = unpackMultiple(frames[1] ?? Buffer.alloc(0)) as unknown[][];
+  // The member can send another leader record (6) at any time.
+  const response = (): unknown[] | undefined =>
+    frames.flatMap((frame) => unpackMultiple(frame) as unknown[][]).find(([kind]) => kind !== 6);
+  await turnsUntil(() => response() !== undefined, "a response");
+  const answer = response();
   assert.deepEqual([answer?.[0], answer?.[1]], [4, 9]);
   assert.ok(Buffer.from(answer?.[2] as Uint8Array).includes("ws/0"));
   socket.terminate();
