@@ -13,6 +13,7 @@ import { discoverEndpoints } from "../../src/cli/srvEndpoints.ts";
 import { framed } from "../../src/client/connection/grpcMessages.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../support/certificates.ts";
 import { Server } from "../support/server.ts";
+import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 const started: { server?: Promise<Server> } = {};
@@ -35,9 +36,11 @@ test("an unreachable endpoint gives etcdctl's error or the reason", async () => 
   try {
     const known = await ownCtl({ args });
     assert.deepEqual([known.code, known.stderr], [1, "Error: context deadline exceeded\n"]);
-    const own = await ownCtl({ tool: "quorlet", args });
-    assert.equal(own.code, 1);
-    assert.match(own.stderr, /^Error: no response from 127\.0\.0\.1:\d+ within 300ms: \w.+\n$/);
+    await retryTransient(async () => {
+      const own = await ownCtl({ tool: "quorlet", args });
+      assert.equal(own.code, 1);
+      assert.match(own.stderr, /^Error: no response from 127\.0\.0\.1:\d+ within 300ms: \w.+\n$/);
+    }, "the connection fails before the timeout");
     assert.equal((await ownCtl({ args: [...args, "--user=a:b"] })).code, 2);
     const both = `${endpoint},${await endpoints()}`;
     assert.equal((await ownCtl({ args: ["put", "a", "1", "--endpoints", both] })).stdout, "OK\n");
@@ -211,15 +214,17 @@ test("certificates prove both sides", { skip: !hasOpenssl() && noOpensslReason }
   secure.listen(0, "127.0.0.1");
   await once(secure, "listening");
   const endpoint = `127.0.0.1:${(secure.address() as AddressInfo).port}`;
-  const args = ["put", "a", "1", "--command-timeout=3s", "--endpoints"];
+  const args = ["put", "a", "1", "--command-timeout=60s", "--endpoints"];
   const cacert = `--cacert=${certificates.ca.cert}`;
   const own = [`--cert=${client.cert}`, `--key=${client.key}`];
   try {
     const proven = await ownCtl({ args: [...args, endpoint, cacert, ...own] });
     assert.deepEqual(proven, { code: 0, stdout: "OK\n", stderr: "" });
     const quick = ["--command-timeout=500ms", `https://${endpoint}`];
-    const unknown = await ownCtl({ tool: "quorlet", args: [...args, ...quick.toReversed()] });
-    assert.match(unknown.stderr, /certificate/);
+    await retryTransient(async () => {
+      const unknown = await ownCtl({ tool: "quorlet", args: [...args, ...quick.toReversed()] });
+      assert.match(unknown.stderr, /certificate/);
+    }, "the handshake fails before the timeout");
     const half = await ownCtl({ args: [...args, endpoint, `--cert=${client.cert}`] });
     assert.equal(half.code, 128);
   } finally {

@@ -13,14 +13,18 @@ import { ownCtl } from "./testEnvironment.ts";
 const file = join(tempDir(), "keys");
 const main = join(projectRoot, ".build/bundle/main.js");
 
-test("commands against a cluster", async (t) => {
-  await using cluster = await Cluster.start({ members: 3, ui: "write" });
-  const client = cluster.client();
-  async function quorlet(line: string, input = ""): Promise<string> {
+function commandLineOf(cluster: Cluster) {
+  return async (line: string, input = ""): Promise<string> => {
     const args = [...line.split(" "), `--endpoints=${cluster.endpoints}`, "--command-timeout=60s"];
     const { stdout, stderr, code } = await ownCtl({ tool: "quorlet", args, input });
     return code === 0 ? stdout : stderr;
-  }
+  };
+}
+
+test("commands against a cluster", async (t) => {
+  await using cluster = await Cluster.start({ members: 1, ui: "write" });
+  const client = cluster.client();
+  const quorlet = commandLineOf(cluster);
 
   await t.test("an invalid file or a dry run writes nothing", async () => {
     const record = '{"key":"a","value":"1"}\n';
@@ -85,23 +89,6 @@ test("commands against a cluster", async (t) => {
     assert.match(await quorlet("history w/z"), /^\d+ put "1"\n$/);
   });
 
-  await t.test("faults are injected, listed and healed", async () => {
-    assert.match(await quorlet("fault kill m9"), /unknown member "m9"; expected one of m1, m2, m3/);
-    assert.equal(await quorlet("fault kill m1"), "m1: down\n");
-    for (const line of [
-      "restart m1",
-      "slow-link m1 m2 --latency 9ms",
-      "flap m2 m3",
-      "hang-disk m3",
-    ])
-      await quorlet(`fault ${line}`);
-    assert.equal(
-      await quorlet("fault list"),
-      "m3: disk hung\nm1 <-> m2: latency 9 ms\nm2 <-> m3: flapping every 4000 ms\n",
-    );
-    assert.equal(await quorlet("fault heal"), "No active faults.\n");
-  });
-
   await t.test("with authentication, only root can inject faults", async () => {
     const users = { root: { password: "r" }, ann: { password: "a" } };
     await cluster.asOwner((channel) => switchUsersOn(channel, users));
@@ -109,6 +96,20 @@ test("commands against a cluster", async (t) => {
     assert.match(await quorlet("fault slow-disk m1 --user=ann:a"), /permission denied/);
     assert.match(await quorlet("fault slow-disk m1 --user=root:r"), /^m1: /);
   });
+});
+
+test("faults are injected, listed and healed", async () => {
+  await using cluster = await Cluster.start({ members: 3, ui: "write" });
+  const quorlet = commandLineOf(cluster);
+  assert.match(await quorlet("fault kill m9"), /unknown member "m9"; expected one of m1, m2, m3/);
+  assert.equal(await quorlet("fault kill m1"), "m1: down\n");
+  for (const line of ["restart m1", "slow-link m1 m2 --latency 9ms", "flap m2 m3", "hang-disk m3"])
+    await quorlet(`fault ${line}`);
+  assert.equal(
+    await quorlet("fault list"),
+    "m3: disk hung\nm1 <-> m2: latency 9 ms\nm2 <-> m3: flapping every 4000 ms\n",
+  );
+  assert.equal(await quorlet("fault heal"), "No active faults.\n");
 });
 
 test("dev forwards signals and keeps the cluster running while the command exits", () => {

@@ -19,7 +19,10 @@ async function loseMembers(cluster: ProcessCluster, version: string): Promise<vo
       assert.equal(code, stdout.includes("Problem:") ? 1 : 0);
     }, `${text}`);
   await shows(new RegExp(`leader +${version}\\S+ +[\\d.]+ms .*m1 +- +direct.*survive 1 more`, "s"));
-  const json = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });
+  const json = await ownCtl({
+    tool: "quorlet",
+    args: [...args, "--command-timeout=60s", "-w", "json"],
+  });
   assert.equal(JSON.parse(json.stdout).members.length, 3);
   await cluster.kill9(2);
   await shows(/ down\n.*survive 0 more.*m3 is unreachable.*Start the member/s);

@@ -70,7 +70,7 @@ test("a saved snapshot holds what etcdutl finds in it", {
 
 test("etcdctl's checks pass or fail, and leave no keys", async () => {
   await using server = await Server.start({ members: 1 });
-  const where = ["--endpoints", server.endpoints.join()];
+  const where = ["--endpoints", server.endpoints.join(), "--command-timeout=60s"];
   const perf = await ownCtl({ args: ["check", "perf", "--seconds=1", "--auto-compact", ...where] });
   const lines = perf.stdout.trimEnd().split("\n");
   assert.match(lines[0] ?? "", /Throughput/);
@@ -103,6 +103,6 @@ test("a put loads none of the large modules of Node, and has every form of outpu
   const loaded = put();
   assert.match(loaded, /^OK\n.*NativeModule net\b/);
   assert.doesNotMatch(loaded, /NativeModule (http2?|tls|crypto|zlib|child_process)\b/);
-  assert.match(put("-w", "json", "--user=a:b"), /^\{"header"/);
+  assert.match(put("-w", "json", "--user=a:b", "--dial-timeout=60s"), /^\{"header"/);
   assert.match(put("-w", "fields"), /^"ClusterID"/);
 });

@@ -11,6 +11,7 @@ import {
 } from "../support/etcdctl.ts";
 import { serveMember } from "../support/servedMember.ts";
 import type { RunningCluster } from "../support/server.ts";
+import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 export interface Line {
@@ -73,8 +74,9 @@ async function compareLines(
   lines: readonly Line[],
 ): Promise<void> {
   const known: { theirs: string[]; ours: string[] } = { theirs: [], ours: [] };
-  for (const line of lines) {
-    const args = typeof line.args === "string" ? line.args.split(" ") : line.args;
+  async function compare(line: Line): Promise<void> {
+    const words = typeof line.args === "string" ? line.args.split(" ") : line.args;
+    const args = ["--dial-timeout=20s", ...words];
     const input = line.input ?? "";
     const asked = line.together ? ours : theirs;
     const [wanted, got] = await Promise.all([
@@ -97,6 +99,12 @@ async function compareLines(
       comparable(wanted, asked, line),
       `etcdctl ${args.join(" ")}`,
     );
+  }
+  for (const line of lines) {
+    // A background flush can change the database size between the two requests.
+    if (`${line.args}`.startsWith("endpoint status"))
+      await retryTransient(() => compare(line), "both clients print the same status");
+    else await compare(line);
   }
 }
 

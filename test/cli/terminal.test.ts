@@ -64,8 +64,10 @@ test("a transaction is asked for part by part", { skip }, async () => {
 
 test("watches begin while others go on", { skip }, async () => {
   using watching = await terminal("watch", "-i");
-  watching.type("watch other\rwatch w --rev=1\rprogress\r");
+  // As in etcd, a progress request gets no response while a watcher is reading history.
+  watching.type("watch other\rprogress\r");
   await watching.shows("progress notify: ");
+  watching.type("watch w --rev=1\r");
   using putting = await terminal("put", "w", "seen");
   await putting.shows("ended: 0");
   await watching.shows("PUT");

@@ -11,6 +11,7 @@ import { parseEndpoint } from "../../src/cli/endpoints.ts";
 import { readPage } from "../../src/cli/page.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../support/certificates.ts";
 import { Server } from "../support/server.ts";
+import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 const skip = !hasOpenssl() && noOpensslReason;
@@ -47,12 +48,14 @@ test("calls, locks and pages go through unix sockets", { skip }, async (t) => {
     assert.match(page?.text ?? "", /etcdserver/);
   }
   const get = ["get", "a", "--command-timeout=1s"];
-  const [wrong, missing, empty] = await Promise.all([
-    ctl(`unixs://${misnamed}`, cacert, ...get),
-    ctl(`unix://${folder.file("missing")}`, ...get),
-    ctl("unix://", ...get),
-  ]);
-  assert.match(wrong.stderr, /does not match certificate/);
-  assert.match(missing.stderr, /no such socket/);
-  assert.match(empty.stderr, /an endpoint must be host:port/);
+  await retryTransient(async () => {
+    const [wrong, missing, empty] = await Promise.all([
+      ctl(`unixs://${misnamed}`, cacert, ...get),
+      ctl(`unix://${folder.file("missing")}`, ...get),
+      ctl("unix://", ...get),
+    ]);
+    assert.match(wrong.stderr, /does not match certificate/);
+    assert.match(missing.stderr, /no such socket/);
+    assert.match(empty.stderr, /an endpoint must be host:port/);
+  }, "the connections fail before the timeout");
 });

@@ -81,6 +81,8 @@ describe("the live cluster", { skip }, () => {
     });
 
     await t.test("a member is added and removed", async () => {
+      // The faults may have caused an election, which would fail the membership change.
+      await cluster.client().put("healed", "1", { retryForMs: 30_000, repeatable: true });
       await tab.button("Add member").click();
       await seat("m4 follower").click();
       await tab.button("Remove").click();

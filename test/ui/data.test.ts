@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { op } from "../../src/client/txn.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { switchUsersOn } from "../../src/cluster/testing/users.ts";
+import { retryTransient } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
 test("the data of a cluster", { skip }, async (t) => {
@@ -17,7 +18,7 @@ test("the data of a cluster", { skip }, async (t) => {
   const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
 
   await t.test("100,000 keys load while one moves through them, and are searched", async () => {
-    const fills = Array.from({ length: 800 }, (_, part) => {
+    const fill = (part: number) => {
       const from = 100_000 + 125 * part;
       const puts = Array.from({ length: 125 }, (_, i) =>
         op.put(`many/${from + i}`, `v${from + i}`),
@@ -26,8 +27,10 @@ test("the data of a cluster", { skip }, async (t) => {
         .txn()
         .then(...puts)
         .commit();
-    });
-    await Promise.all(fills);
+    };
+    // In batches, so that no request times out in the queue.
+    for (let part = 0; part < 800; part += 20)
+      await Promise.all(Array.from({ length: 20 }, (_, i) => fill(part + i)));
     await tab.visit("Keys");
     await row("many/ 100,000").waitFor();
     const tree = page.getByRole("tree");
@@ -109,7 +112,10 @@ test("the data of a cluster", { skip }, async (t) => {
     assert.equal(await tab.card("Value").textContent(), markup.repeat(50));
     await tab.sees(markup, "Difference");
     assert.equal(await page.locator("main script, main img").count(), 0);
-    assert.equal(await page.title(), "Keys · Quorlet");
+    await retryTransient(
+      async () => assert.equal(await page.title(), "Keys · Quorlet"),
+      "the title is updated",
+    );
     await tab.button("Bytes").click();
     await tab.sees("3c 2f 70 72 65 3e", "Value");
   });

@@ -45,7 +45,7 @@ test("two members on Unix sockets", async (t) => {
 
   await t.test("every line is JSON except the ready line", async () => {
     await a.line({ pattern: /established TCP streaming connection with remote peer/, timeoutMs });
-    assert.match(a.output, /ready to serve client requests/);
+    await a.line({ pattern: /ready to serve client requests/, timeoutMs });
     for (const line of a.output.split("\n"))
       assert.ok(line.startsWith("ready ") || JSON.parse(line).msg, line);
   });

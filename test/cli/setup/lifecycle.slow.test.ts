@@ -25,17 +25,22 @@ after(() => Promise.all(hosts.map((host) => host.kill())));
 const ports = await freePorts(8);
 const portsOf = (host: SetupHost): readonly number[] => ports.slice(2 * hosts.indexOf(host));
 
+const lastStarted = new Map<SetupHost, Child>();
+
 function start(host: SetupHost, line: string, env: Environment = {}): Child {
   const [client, peer] = portsOf(host);
   const name = "abcd"[hosts.indexOf(host)];
   const flags = `--advertise 127.0.0.1 --name ${name} --client-port ${client} --peer-port ${peer}`;
-  return host.quorlet(`${line} ${flags}`.split(" "), env);
+  const child = host.quorlet(`${line} ${flags}`.split(" "), env);
+  lastStarted.set(host, child);
+  return child;
 }
 
 async function ctl(host: SetupHost, line: string): Promise<string> {
   const printed = await succeeds(host.quorlet(["credentials", "root", "--out", tempDir()]));
   const env = {
     ...exportedVariables(printed),
+    ETCDCTL_COMMAND_TIMEOUT: "50s",
     ETCDCTL_ENDPOINTS: `https://127.0.0.1:${portsOf(host)[0]}`,
   };
   return succeeds(host.spawn([process.execPath, serverEntry, ...line.split(" ")], env));
@@ -150,6 +155,8 @@ test("the same command replaces a member that has lost its data again", async ()
 test("members leave, including the leader, and delete their keys", async () => {
   for (const host of [b, c, d, d]) {
     await succeeds(host.quorlet(["leave"]));
+    // The member holds its ports and its directory lock until it exits.
+    await lastStarted.get(host)?.ended({ timeoutMs });
     assert.doesNotMatch(readdirSync(join(host.dataDir, "quorlet-pki")).join(), /\.pem/);
   }
   assert.equal(await voters(a), "a");

@@ -1,6 +1,6 @@
 // The same bytes to our own reader of HTTP/1.1 and to Node's: the same answers, the same end.
 import assert from "node:assert/strict";
-import { type TestContext, test } from "node:test";
+import { mock, type TestContext, test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
 import { GrpcStats } from "../../../src/server/grpc/stats.ts";
@@ -14,10 +14,10 @@ const conversations = 300;
 const atOnce = 50;
 /** Whoever waits for more is given up soon. */
 const limits = {
-  headersMsMax: 250,
+  headersMsMax: 60_000,
   requestMsMax: 250,
   idleMsMax: 5_000,
-  checkEveryMs: 20,
+  checkEveryMs: 5,
   bodyBytesMax: 3_000,
   headerBytesMax: 4_000,
 };
@@ -25,6 +25,11 @@ const limits = {
 const breakOff = /HTTP\/1\.1 4\d\d [^\r]*\r\nconnection: close\r\n/;
 /** Ends a connection that was not ended before. */
 const last = "GET /version HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+
+// Time advances by at most one step per event loop iteration, so a stall of this process cannot
+// time out a request that is still being sent.
+mock.timers.enable({ apis: ["setTimeout"] });
+setInterval(() => mock.timers.tick(limits.checkEveryMs), limits.checkEveryMs).unref();
 
 interface Doors {
   readonly quick: number;

@@ -35,7 +35,7 @@ test("a reader that stands still costs lines, which are counted, and holds up no
   reader.on("data", (part) => {
     text += part;
   });
-  await turnsUntil(() => text.includes('"dropped"'), "what is missing is counted");
+  await turnsUntil(() => /"dropped".*\n/.test(text), "what is missing is counted");
   const told = text
     .split("\n")
     .slice(0, -1)

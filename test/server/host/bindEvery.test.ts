@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";
+import { freePorts } from "../../../bench/harness/ports.ts";
 import type { Address } from "../../../src/server/host/address.ts";
 import { BindError } from "../../../src/server/host/bindError.ts";
 import { type Bound, bindEvery } from "../../../src/server/host/bindEvery.ts";
@@ -31,11 +32,13 @@ test("every address of a name gets the same port, and one that this machine has 
   // "::2" stands for IPv6 that is off.
   const addresses = named("::2", "127.0.0.1", "127.0.0.2");
   const bound = await bindEvery({ host: "name", port: 0 }, bind, addresses);
-  const port = bound[0]?.port ?? 0;
+  const chosen = bound[0]?.port ?? 0;
   assert.deepEqual(hostsOf(bound), ["127.0.0.1", "127.0.0.2"]);
-  assert.ok(port > 0 && bound.every((one) => one.port === port));
+  assert.ok(chosen > 0 && bound.every((one) => one.port === chosen));
+  await Promise.all(bound.map((one) => one.close()));
   // Taken on one of them: nothing stays bound on the others.
-  await bound[0]?.close();
+  const [port = 0] = await freePorts(1);
+  const occupant = await bind({ host: "127.0.0.2", port });
   await assert.rejects(
     bindEvery({ host: "name", port }, bind, addresses),
     new BindError(
@@ -43,11 +46,12 @@ test("every address of a name gets the same port, and one that this machine has 
     ),
   );
   await (await bind({ host: "127.0.0.1", port })).close();
-  await bound[1]?.close();
+  await occupant.close();
 });
 
 test("another port is tried when one of any is taken on a further address", async () => {
-  const other = await bind({ host: "127.0.0.2", port: 0 });
+  const [taken = 0] = await freePorts(1);
+  const other = await bind({ host: "127.0.0.2", port: taken });
   let first = true;
   const unlucky = (at: Address): Promise<Bound & Address> => {
     const port = first ? other.port : at.port;
@@ -83,7 +87,8 @@ test("a port for which rights are missing says which", async () => {
 
 test("an address that is named twice for clients is bound once", async () => {
   const listener = new Listener();
-  const port = await bindClientListeners(listener, { host: "127.0.0.1", port: 0 });
+  const [port = 0] = await freePorts(1);
+  await bindClientListeners(listener, { host: "127.0.0.1", port });
   const manner = { secure: false, serves: "all" } as const;
   const again = [{ at: { host: "127.0.0.1", port }, ...manner }];
   const other = new Listener();

@@ -21,16 +21,19 @@ test("a pipe that nobody reads: lines are dropped in no time, and counted when s
   const write = feedWriter(thread.feed({ targets: [{ path: pipe }], format: "json" }));
   const line = `${"x".repeat(1_000)}\n`;
   write(line);
+  let lost = 0;
   for await (const text of createInterface({ input: reader.stdout })) {
     if (text === "open") {
       // The thread waits for its reader, and nobody for the thread.
       for (let bytes = 0; bytes < 2 * waitingBytesMax; bytes += line.length) write(line);
       reader.stdin.write("go\n");
-    } else if (text.includes("lost")) return assert.ok(JSON.parse(text).lines > 1_000, text);
+    } else if (text.includes("lost")) lost += JSON.parse(text).lines;
+    // The loss is reported in several parts if the thread writes during the burst.
+    if (lost > 1_000) return;
     // The one that comes through tells of those that did not.
     write(line);
   }
-  assert.fail("nobody said it");
+  assert.fail(`only ${lost} lines were reported as lost`);
 });
 
 test("two threads write to one file, and the end of the process waits for the last line", (t) => {

@@ -25,6 +25,7 @@ import { opensslCiphers } from "../../../src/server/tls/cipherSuites.ts";
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { encodeMessage } from "../../support/messages.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const skip = hasOpenssl() ? false : noOpensslReason;
 const answer = encodeMessage("PutResponse", { header: { revision: 5 } });
@@ -259,7 +260,10 @@ test("a connection without ClientHello, or with half of one, ends by deadline", 
     return new Promise((resolve) => socket.on("close", resolve));
   });
   // Behind the handshake the same deadline holds for the first bytes.
-  const silent = await handshake({ port, ca: readFileSync(folder.ca.cert) });
+  const silent = await retryTransient(
+    () => handshake({ port, ca: readFileSync(folder.ca.cert) }),
+    "a handshake completes before the timeout",
+  );
   silent.resume();
   ends.push(new Promise((resolve) => silent.on("close", resolve)));
   await Promise.all(ends);

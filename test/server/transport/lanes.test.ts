@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { type WebSocket, WebSocketServer } from "ws";
+import { freePorts } from "../../../bench/harness/ports.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
@@ -40,7 +41,9 @@ async function member(t: TestContext, id: MemberId, told: Told = {}): Promise<Pe
     log,
     limits: { redialMsMin: 1, redialMsMax: 2 },
   });
-  const listener = await listenForPeers(link, { host: "127.0.0.1", port: 0 });
+  // Reserved, so that connections are refused after `stopListening`.
+  const [port = 0] = await freePorts(1);
+  const listener = await listenForPeers(link, { host: "127.0.0.1", port });
   t.after(() => {
     link.close();
     return listener.close();
