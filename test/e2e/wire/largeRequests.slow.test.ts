@@ -14,6 +14,8 @@ import { WireClient } from "../../support/wireClient.ts";
 
 const valueBytes = 50 << 20;
 const value = Buffer.alloc(valueBytes, "large ");
+/** A member that copies such a value on a busy machine is silent for seconds. */
+const limits = { idleTimeoutMs: 60_000 };
 const folder = tempDir();
 let cluster: Cluster;
 
@@ -67,13 +69,19 @@ test("JSON: written by one member, read from another", async () => {
   const put = await client.ask({ method: "POST", path: "/v3/kv/put", body });
   assert.equal(put.status, 200, put.text.slice(0, 500));
   client.close();
-  const leader = cluster.client();
-  assert.ok(value.equals((await leader.get("json"))?.value ?? Buffer.alloc(0)));
-  leader.close();
+  const reader = connect(
+    cluster.endpoints.map((endpoint) => `ws://${endpoint}`),
+    { limits },
+  );
+  assert.ok(value.equals((await reader.get("json"))?.value ?? Buffer.alloc(0)));
+  reader.close();
 });
 
 test("WebSocket: as an event, too; what no member takes is refused by name", async () => {
-  const client = connect(cluster.endpoints.map((endpoint) => `ws://${endpoint}`));
+  const client = connect(
+    cluster.endpoints.map((endpoint) => `ws://${endpoint}`),
+    { limits },
+  );
   try {
     const watch = client.watch("socket");
     await watch.ready();
@@ -91,7 +99,7 @@ test("a member that starts again has them all", async () => {
   assert.ok(member);
   await member.kill();
   await member.restart();
-  const client = connect([`ws://${member.endpoint}`]);
+  const client = connect([`ws://${member.endpoint}`], { limits });
   const lengths = ["grpc", "json", "socket"].map(
     async (key) => (await client.get(key))?.value.length,
   );
