@@ -10,6 +10,8 @@ export interface MemberInternals {
   readonly applier: Applier;
   readonly hub: WatchHub;
   readonly raftLog: RaftLog;
+  /** See raft/deferral.ts. */
+  readonly isDeferring: boolean;
 }
 
 /** Called within the member's turn, a few times for each batch and never for each command. */

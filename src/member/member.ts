@@ -67,7 +67,7 @@ import { Pump } from "./turn/pump.ts";
 import { QuorumLoss } from "./turn/quorumLoss.ts";
 import { Reads } from "./turn/reads.ts";
 import type { RequestTimes } from "./turn/requestTimes.ts";
-import { Rounds } from "./turn/rounds.ts";
+import { deferMsMax, Rounds } from "./turn/rounds.ts";
 import type { Watches } from "./watches.ts";
 
 /** New proposals are refused while more applied bytes than this are not written to the store. */
@@ -152,7 +152,8 @@ export class Member implements MemberService {
     const isCongested = (): boolean =>
       this.#applier.isAhead &&
       this.#applier.unflushedBytes > (config.taskLimits?.congestedBytes ?? congestedBytesMin);
-    this.#rounds = new Rounds({ raft, pending, propose, clock, wakeIn, isCongested });
+    const deferMs = config.taskLimits?.deferMs ?? deferMsMax;
+    this.#rounds = new Rounds({ raft, pending, propose, clock, wakeIn, isCongested, deferMs });
     this.#reads = new Reads({
       incarnation: config.incarnation,
       waitTicksMax,
@@ -237,9 +238,13 @@ export class Member implements MemberService {
       propose: (kind, body, completion) => this.propose(kind, body, completion),
       confirm: (completion) => this.readIndex(completion),
     });
-    const isDiskFull = (): boolean => this.#diskSpace.isFull;
-    const onReplica = (id: MemberId): void => this.#cluster.changes.onReplica(id);
-    this.#monitor = new LeaderMonitor(config, ports, { raft, pending, isDiskFull, onReplica });
+    this.#monitor = new LeaderMonitor(config, ports, {
+      raft,
+      pending,
+      isDiskFull: () => this.#diskSpace.isFull,
+      hasWatchers: () => this.#hub.watcherCount > 0,
+      onReplica: (id) => this.#cluster.changes.onReplica(id),
+    });
     this.#stalls = this.#newStalls();
     this.#inbox = this.#newInbox();
   }
@@ -491,7 +496,12 @@ export class Member implements MemberService {
   }
 
   get insides(): MemberInternals {
-    return { applier: this.#applier, hub: this.#hub, raftLog: this.#ports.raftLog };
+    return {
+      applier: this.#applier,
+      hub: this.#hub,
+      raftLog: this.#ports.raftLog,
+      isDeferring: this.#rounds.isDeferring,
+    };
   }
 
   /** Sets the only observer; undefined for none. */

@@ -38,6 +38,8 @@ export interface TaskLimits {
   readonly chunkKeys?: number;
   /** Unwritten bytes from which writes are throttled. */
   readonly congestedBytes?: number;
+  /** Time for which a leader defers messages. */
+  readonly deferMs?: number;
   readonly watch?: Pick<WatchHubOptions, "roundRowsMax" | "bytesAtOnceMax">;
 }
 
@@ -115,7 +117,10 @@ export interface MemberPorts {
   readonly births?: PeerLogIds;
   /** Asks the owner to call `turn()` soon. Several requests lead to one turn. */
   readonly requestTurn: () => void;
-  /** The same after a delay. Without it, the next tick causes the turn. */
+  /**
+   * The same after a delay. Only the earliest request counts, so each turn must repeat those that
+   * still apply. Without it, the next tick causes the turn.
+   */
   readonly requestTurnIn?: (ms: number) => void;
   /** Reports how many rows have been read while a state is opened. */
   readonly onRowsRead?: OnProgress;

@@ -51,6 +51,8 @@ export interface LeaderState {
   /** There may be something to send: new entries, a new commit index, an open window. */
   appendsDue: boolean;
   heartbeatDue: boolean;
+  /** See deferral.ts. */
+  isDeferring: boolean;
   /** Successor of a leadership transfer (thesis 3.10); `noMember` without one. */
   transferee: MemberId;
   /**

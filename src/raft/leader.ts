@@ -3,6 +3,7 @@
 import { LogIndex, type MemberId, noMember } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Core, LeaderState } from "./core.ts";
+import { type Due, dueTo } from "./deferral.ts";
 import { dataBytes, noEntries } from "./log.ts";
 import { everyMember, isVoter } from "./membership.ts";
 import type { AppendReplyMessage, HeartbeatReplyMessage } from "./message.ts";
@@ -31,6 +32,7 @@ export function becomeLeader(core: Core): void {
     peersLeaving: false,
     appendsDue: true,
     heartbeatDue: false,
+    isDeferring: false,
     transferee: noMember,
     leaseBroken: false,
     leaseTick: Number.NEGATIVE_INFINITY,
@@ -162,7 +164,8 @@ export function flushLeader(core: Core, leadership: LeaderState): void {
   if (opened || leadership.heartbeatDue) broadcastHeartbeat(core, leadership);
   if (!leadership.appendsDue) return;
   leadership.appendsDue = false;
-  for (const peer of leadership.peers.values()) replicate(core, peer);
+  for (const peer of leadership.peers.values())
+    replicate(core, peer, dueTo(core, leadership, peer));
 }
 
 function broadcastHeartbeat(core: Core, leadership: LeaderState): void {
@@ -176,13 +179,15 @@ function broadcastHeartbeat(core: Core, leadership: LeaderState): void {
 }
 
 /** Sends entries as far as the peer's window allows; without any, tells it a new commit index. */
-function replicate(core: Core, peer: Progress): void {
+function replicate(core: Core, peer: Progress, due: Due): void {
+  if (due === "nothing") return;
   const { log } = core;
   let sent = false;
   while (peer.next <= log.last && peer.mayAppend) {
     if (!sendAppend(core, peer, { to: LogIndex(log.last + 1) })) return;
     sent = true;
   }
+  if (due === "entries") return;
   if (!sent && peer.state === "replicate" && peer.commitSent < log.commit) sendEmpty(core, peer);
 }
 

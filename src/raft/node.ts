@@ -6,6 +6,7 @@ import type { Random } from "../base/ports.ts";
 import { checkConfig, committedBytesMaxDefault, type RaftConfig } from "./config.ts";
 import type { ChangedConfiguration } from "./configurations.ts";
 import { Core, type LeaderState, RaftOutbox } from "./core.ts";
+import { noteClients } from "./deferral.ts";
 import { campaign, countOwnVote, mayCampaign, onPeerGone, tickElection } from "./election.ts";
 import {
   dropPeers,
@@ -228,6 +229,19 @@ export class RaftNode {
   reportGone(peer: MemberId): void {
     this.reportUnreachable(peer);
     onPeerGone(this.#core, peer);
+  }
+
+  /** Starts or ends quorum-first replication. At its end, a leader sends what it has deferred. */
+  setDeferring(isDeferring: boolean): void {
+    const { leadership } = this.#core;
+    if (leadership === undefined) return;
+    leadership.isDeferring = isDeferring;
+    if (!isDeferring) leadership.appendsDue = true;
+  }
+
+  /** The clients of `peer` wait for commits, although it sends no requests for them. */
+  reportWatchers(peer: MemberId): void {
+    noteClients(this.#core, peer);
   }
 
   /** The link reports that messages to `peer` were lost. */

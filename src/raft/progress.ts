@@ -40,6 +40,8 @@ export class Progress {
   active = false;
   /** Tick at which the peer was last heard from. */
   heardTick = Number.NEGATIVE_INFINITY;
+  /** Tick at which the peer last showed that it serves clients. */
+  clientsTick = Number.NEGATIVE_INFINITY;
 
   constructor(id: MemberId, { next, bounds }: { next: LogIndex; bounds: WindowBounds }) {
     this.id = id;

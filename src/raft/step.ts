@@ -2,6 +2,7 @@
 import { type LogIndex, type MemberId, noMember, type Term } from "../base/brand.ts";
 import { termMax } from "./config.ts";
 import type { Core, LeaderState } from "./core.ts";
+import { noteClients } from "./deferral.ts";
 import { holdsLease, onTimeoutNow, onVote, onVoteReply, refuseStaleVote } from "./election.ts";
 import { onAppend, onHeartbeat, onSnapshot, refuseStaleLeader } from "./follower.ts";
 import { onAppendReply, onHeartbeatReply, proposeAsLeader } from "./leader.ts";
@@ -149,11 +150,13 @@ function dispatchToLeader(core: Core, leadership: LeaderState, message: Message)
 
 /** A refusal is silent: the proposer's own deadline expires. */
 function onForward(core: Core, { from, datas }: ForwardMessage): void {
+  noteClients(core, from);
   if (core.leadership?.peers.has(from)) proposeAsLeader(core, core.leadership, datas);
 }
 
 function onReadIndex(core: Core, message: ReadIndexMessage): void {
   if (!isCount(message.requestId) || !core.leadership?.peers.has(message.from)) return;
+  noteClients(core, message.from);
   takePeerRead(core, core.leadership, message);
 }
 

@@ -39,6 +39,7 @@ export const coverageMarks: readonly string[] = [
   "read.stream",
   "read.prevKv",
   "read.compares",
+  "replication.deferred",
   "timer.fired",
   "watch.deferredProgress",
   "watch.fragment",

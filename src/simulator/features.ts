@@ -28,8 +28,8 @@ const choices = {
   compactAfterClear: [1, 3],
   /** Watch clients accept any number of messages. */
   fastWatchers: [1],
-  /** Members can request a turn after a delay. */
-  timers: [1],
+  /** Members can request a turn after a delay, and a leader defers messages for so many ms. */
+  timers: [5, 60],
   fragmentBytes: [60],
   stepRows: [4, 32],
   changedKeys: [2, 20],
@@ -80,6 +80,7 @@ function limitsOf(features: Features): TaskLimits {
   const { stepRows, changedKeys, chunkKeys, congestedBytes, watchRows, watchBytes } = features;
   return {
     backupPages: 2,
+    deferMs: features.timers,
     ...(stepRows > 0 && { stepRows }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
     ...(chunkKeys > 0 && { chunkKeys }),

@@ -69,7 +69,8 @@ interface Incarnation {
   /** One function for all of its turns. */
   readonly turn: () => void;
   turnDue: boolean;
-  hasTimer: boolean;
+  /** When the requested turn is due; infinite without a request. */
+  timerUs: number;
   readonly hub: WatchHub;
 }
 
@@ -174,7 +175,7 @@ export class SimMember implements EventOwner {
       log,
       turn,
       turnDue: false,
-      hasTimer: false,
+      timerUs: Number.POSITIVE_INFINITY,
       hub: member.insides.hub,
     };
     this.#life = life;
@@ -369,10 +370,13 @@ export class SimMember implements EventOwner {
   /** One timer, as in the real event loop. */
   #requestTurnIn(ms: number): void {
     const life = this.#life;
-    if (life === undefined || life.hasTimer) return;
-    life.hasTimer = true;
-    this.later(this.clock.trueUs(Math.max(1, ms) * 1_000), () => {
-      life.hasTimer = false;
+    const delayUs = this.clock.trueUs(Math.max(1, ms) * 1_000);
+    const dueUs = this.#world.queue.nowUs + delayUs;
+    if (life === undefined || dueUs > life.timerUs - 1_000) return;
+    life.timerUs = dueUs;
+    this.later(delayUs, () => {
+      if (life.timerUs !== dueUs) return;
+      life.timerUs = Number.POSITIVE_INFINITY;
       this.#world.sites.count("timer.fired");
       this.#requestTurn();
     });
@@ -381,6 +385,7 @@ export class SimMember implements EventOwner {
   #turn(life: Incarnation): void {
     life.turnDue = false;
     life.member.turn();
+    if (life.member.insides.isDeferring) this.#world.sites.count("replication.deferred");
     this.coverage.afterTurn(life.applier, life.hub);
     if (this.disk.hasFailed) return;
     this.#parts.checkers.afterTurn(life.member.status(), life.log, life.applier);

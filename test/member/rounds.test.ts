@@ -17,7 +17,13 @@ const self = MemberId(1n);
 const caller = { onOutcome: () => {}, onRefused: () => {} };
 
 function setUp(isCongested = () => false) {
-  const raft = { isCommitting: false, uncommittedBytes: 0, step: () => void forwarded++ };
+  const raft = {
+    isCommitting: false,
+    uncommittedBytes: 0,
+    role: "follower" as const,
+    step: () => void forwarded++,
+    setDeferring: () => {},
+  };
   let forwarded = 0;
   let nowMs = 0;
   const proposed: number[] = [];
@@ -27,6 +33,7 @@ function setUp(isCongested = () => false) {
     raft,
     pending,
     isCongested,
+    deferMs: 0,
     clock: { nowMs: () => nowMs },
     propose: (datas) => {
       proposed.push(datas.length);

@@ -4,7 +4,6 @@ import test from "node:test";
 import type { MemberId } from "../../src/base/brand.ts";
 import { errTimeoutLeaderFail } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
-import type { Member } from "../../src/member/member.ts";
 import { FrameKind, frameKind } from "../../src/member/peer/frame.ts";
 import {
   decodeSnapshotFrame,
@@ -14,7 +13,7 @@ import { writeSnapshots } from "../../src/server/metrics/memberFamilies.ts";
 import { MetricsText } from "../../src/server/metrics/text.ts";
 import { type Frame, LocalCluster } from "../support/localCluster.ts";
 import { type Family, numberOf, parseMetrics } from "../support/metricsPage.ts";
-import { assertEqualStates, compact, hashOf, kindOf, put } from "./support.ts";
+import { assertEqualStates, compact, hashOf, kindOf, put, watchAll } from "./support.ts";
 
 const compaction = { snapshotEntries: 4, catchUpEntries: 2 };
 const rounds = 30;
@@ -304,27 +303,6 @@ test("a put of this member that the snapshot holds is refused as unknown, later 
   assert.equal(kindOf(later), "put");
   assertCaughtUp(cluster);
 });
-
-/** Revisions that a watcher of everything was told, from `start` on. */
-function watchAll(member: Member, start: number): { revisions: number[]; compacted: number } {
-  const seen = { revisions: [] as number[], compacted: 0 };
-  const stream = member.watches.open({
-    onEvents: (_id, message) => {
-      for (let i = message.first; i <= message.last; i++) seen.revisions.push(i);
-      return true;
-    },
-    onProgress: () => true,
-    onDenied: () => assert.fail("nobody has to ask"),
-    onCompacted: (_id, floor) => {
-      seen.compacted = floor;
-      return true;
-    },
-    onStopped: () => {},
-  });
-  const wants = { prevKv: false, noPut: false, noDelete: false, fragment: false, progress: false };
-  stream.create({ id: 0, key: Buffer.of(0), rangeEnd: Buffer.of(0), start, wants });
-  return seen;
-}
 
 test("watchers go on across a snapshot, without loss or repeat; who needs compacted history is told", () => {
   const cluster = started(11);

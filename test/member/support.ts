@@ -73,3 +73,27 @@ export function assertEqualStates(cluster: LocalCluster): void {
   const [first, ...others] = cluster.ids.map((id) => hashOf(cluster, id));
   for (const other of others) assert.deepEqual(other, first);
 }
+
+/** Collects the revisions that a watcher of all keys receives, from `start` on. */
+export function watchAll(
+  member: Member,
+  start: number,
+): { revisions: number[]; compacted: number } {
+  const seen = { revisions: [] as number[], compacted: 0 };
+  const stream = member.watches.open({
+    onEvents: (_id, message) => {
+      for (let i = message.first; i <= message.last; i++) seen.revisions.push(i);
+      return true;
+    },
+    onProgress: () => true,
+    onDenied: () => assert.fail("nobody has to ask"),
+    onCompacted: (_id, floor) => {
+      seen.compacted = floor;
+      return true;
+    },
+    onStopped: () => {},
+  });
+  const wants = { prevKv: false, noPut: false, noDelete: false, fragment: false, progress: false };
+  stream.create({ id: 0, key: Buffer.of(0), rangeEnd: Buffer.of(0), start, wants });
+  return seen;
+}

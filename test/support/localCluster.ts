@@ -27,6 +27,8 @@ export interface LocalOptions {
   readonly quota?: QuotaSettings;
   readonly dataChecks?: DataCheckSettings;
   readonly log?: Log;
+  /** Members can request a turn after a delay, which `pass` then makes due. */
+  readonly hasTimers?: boolean;
   /** Makes the store of each member; a plain one when left out. */
   readonly engineOf?: (options: MemoryEngineOptions) => MemoryEngine;
 }
@@ -61,6 +63,7 @@ export class LocalCluster {
   #nowMs = 0;
   /** Members that asked for another turn. */
   readonly #turnsDue = new Set<MemberId>();
+  readonly #timersMs = new Map<MemberId, number>();
   readonly faults: Error[] = [];
   /** Members that were told that they are removed. */
   readonly removed: MemberId[] = [];
@@ -135,6 +138,11 @@ export class LocalCluster {
       raftLog: disk.log,
       home: disk.home,
       requestTurn: () => void this.#turnsDue.add(id),
+      ...(this.#options.hasTimers && {
+        requestTurnIn: (ms: number) => {
+          this.#timersMs.set(id, Math.min(this.#nowMs + ms, this.#timersMs.get(id) ?? Infinity));
+        },
+      }),
       fail: (error) => void this.faults.push(error),
       onRemoved: () => void this.removed.push(id),
     });
@@ -222,7 +230,7 @@ export class LocalCluster {
       }
       const frame = this.#frames.shift();
       if (frame === undefined) return counts;
-      this.member(frame.to).handle({ kind: "frame", ...frame });
+      if (!this.cut.has(frame.to)) this.member(frame.to).handle({ kind: "frame", ...frame });
       counts.frames++;
     }
   }
@@ -239,6 +247,11 @@ export class LocalCluster {
   /** Time passes while a member is at something. */
   pass(ms: number): void {
     this.#nowMs += ms;
+    for (const [id, dueMs] of this.#timersMs) {
+      if (dueMs > this.#nowMs) continue;
+      this.#timersMs.delete(id);
+      this.#turnsDue.add(id);
+    }
   }
 
   #running(): Member[] {

@@ -34,6 +34,7 @@ export interface LeaderMonitorParts {
   readonly raft: RaftNode;
   readonly pending: Pick<Pending, "isOverdue">;
   readonly isDiskFull: () => boolean;
+  readonly hasWatchers: () => boolean;
   /** Receives the periodic report of a read replica. */
   readonly onReplica: (id: MemberId) => void;
 }
@@ -66,6 +67,9 @@ export class LeaderMonitor {
   #priorityBackoff: Backoff | undefined;
   /** Follows each loss of leadership, whatever its cause. */
   #offerBackoff: Backoff | undefined;
+  /** The applied index at the previous tick. */
+  #applied = 0;
+  #watchersDueTick = 0;
 
   constructor(config: Config, ports: Ports, parts: LeaderMonitorParts) {
     this.#config = config;
@@ -100,8 +104,10 @@ export class LeaderMonitor {
       return;
     }
     this.#probes.tick(0);
-    if (raft.leader !== noMember) this.#reportPlacement();
-    if (raft.leader !== noMember && pending.isOverdue(this.#config.timing.electionTicks, Infinity))
+    if (raft.leader === noMember) return;
+    this.#reportPlacement();
+    this.#reportWatchers();
+    if (pending.isOverdue(this.#config.timing.electionTicks, Infinity))
       this.#probes.send(raft.leader, { type: "stalled" });
   }
 
@@ -111,6 +117,7 @@ export class LeaderMonitor {
     if (frame === undefined) return false;
     if (frame.type === "stalled") this.#rules?.onStallReported();
     else if (frame.type === "replica") this.#parts.onReplica(from);
+    else if (frame.type === "watchers") this.#parts.raft.reportWatchers(from);
     else if (frame.type === "offer")
       this.#priorityRule?.onOffer(from, frame.sequence, frame.delayMs ?? 0);
     else this.#probes.onFrame(from, frame);
@@ -128,6 +135,16 @@ export class LeaderMonitor {
       this.#isOver(this.#offerBackoff)
     )
       this.#probes.send(raft.leader, { type: "offer", sequence: this.#priority, delayMs });
+  }
+
+  /** A leader defers messages only if entries follow each other quickly. */
+  #reportWatchers(): void {
+    const { raft, hasWatchers } = this.#parts;
+    const entries = raft.appliedIndex - this.#applied;
+    this.#applied = raft.appliedIndex;
+    if (entries < 2 || this.#tick < this.#watchersDueTick || !hasWatchers()) return;
+    this.#watchersDueTick = this.#tick + this.#config.timing.electionTicks / 2;
+    this.#probes.send(raft.leader, { type: "watchers" });
   }
 
   /** Each leadership starts without measurements. */

@@ -8,12 +8,22 @@ import { asBuffer } from "../../base/bytes.ts";
 import { FrameKind } from "../peer/frame.ts";
 
 /** The positions are on the wire: only append. */
-const types = ["probe", "echo", "largeProbe", "largeEcho", "stalled", "offer", "replica"] as const;
+const types = [
+  "probe",
+  "echo",
+  "largeProbe",
+  "largeEcho",
+  "stalled",
+  "offer",
+  "replica",
+  "watchers",
+] as const;
 
 export interface ProbeFrame {
   /**
-   * Three types are reports to the leader. "stalled": forwarded writes are not committed. "offer":
+   * Four types are reports to the leader. "stalled": forwarded writes are not committed. "offer":
    * the sender has a leader priority and could take over. "replica": it is a read replica.
+   * "watchers": it has watchers, so the leader must not defer its messages.
    */
   readonly type: (typeof types)[number];
   /** Probe and echo: the number of the probe. Offer: the sender's priority. */

@@ -135,7 +135,6 @@ export class StoreWriter {
     // The rest of a change follows soon: until then the engine holds no state that could be used.
     if (waitsMs < this.#delayMs(nowMs) && !this.#source.isAhead) return;
     if (this.#mayRest(nowMs) && this.#wakeIn !== undefined) {
-      // The member has only one timer, so a longer delay would also hold back its rounds.
       this.#wakeIn(1);
       return;
     }

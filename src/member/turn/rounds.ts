@@ -20,14 +20,25 @@ export const congestedBytesPerMs = 2_048;
 /** Longest pause between two rounds at that rate. */
 export const pauseMsMax = 1_000;
 
+/** Longest time for which a leader defers messages that no commit needs (raft/deferral.ts). */
+export const deferMsMax = 5;
+
 export interface RoundsParts {
-  readonly raft: Pick<RaftNode, "isCommitting" | "uncommittedBytes" | "step">;
+  readonly raft: Pick<
+    RaftNode,
+    "role" | "isCommitting" | "uncommittedBytes" | "step" | "setDeferring"
+  >;
   readonly pending: Pending;
   readonly clock: Clock;
   readonly propose: ProposeBatches;
   /** Whether writes must slow down, so that they need not be refused later. */
   readonly isCongested?: () => boolean;
-  /** Requests a turn after a delay. Without it, the next event or tick causes the turn. */
+  /** See `deferMsMax`. */
+  readonly deferMs: number;
+  /**
+   * Requests a turn after a delay. Without it, the next event or tick causes the turn, and nothing
+   * is deferred.
+   */
   readonly wakeIn: ((ms: number) => void) | undefined;
 }
 
@@ -43,6 +54,8 @@ export class Rounds {
   #beganMs = Number.NEGATIVE_INFINITY;
   /** Least time from the start of the last round to the next. */
   #pauseMs = 0;
+  /** Set while raft defers messages. */
+  #deferUntilMs: number | undefined;
 
   constructor(parts: RoundsParts) {
     this.#parts = parts;
@@ -65,9 +78,18 @@ export class Rounds {
     return this.#forwards.length > 0 || this.#parts.pending.canPropose(sinceMs);
   }
 
+  get isDeferring(): boolean {
+    return this.#deferUntilMs !== undefined;
+  }
+
   begin(): void {
-    if (!this.isDue) return;
     const { raft, pending, propose, clock, isCongested } = this.#parts;
+    const wasDeferring = this.isDeferring;
+    if (this.#deferUntilMs !== undefined && clock.nowMs() >= this.#deferUntilMs) {
+      this.#deferUntilMs = undefined;
+      raft.setDeferring(false);
+    }
+    if (!this.isDue) return;
     const sinceMs = this.#sinceMs;
     const forwards = this.#forwards;
     this.#pauseMs = isCongested?.()
@@ -77,6 +99,8 @@ export class Rounds {
     this.#beganMs = clock.nowMs();
     this.#forwards = [];
     this.#forwardBytes = 0;
+    // If the deferral has just ended, this round carries the deferred entries.
+    if (!wasDeferring) this.#considerDeferring(sinceMs);
     for (const message of forwards) raft.step(message);
     pending.proposeTurn(propose, sinceMs);
   }
@@ -86,12 +110,21 @@ export class Rounds {
    * event.
    */
   wakeWhenDue(): void {
-    const { raft, pending, wakeIn } = this.#parts;
+    const { raft, pending, clock, wakeIn } = this.#parts;
+    if (this.#deferUntilMs !== undefined) wakeIn?.(this.#deferUntilMs - clock.nowMs());
     if (!this.#isWaiting || wakeIn === undefined) return;
     const underWay = raft.isCommitting ? raft.uncommittedBytes : pending.underWayBytes;
     const ms =
       Math.max(this.#pauseMs, overlapsAfterMs(this.#waitingBytes, underWay)) - this.#sinceMs;
     if (ms > 0 && ms < wakeMsMax) wakeIn(ms);
+  }
+
+  /** Deferring pays only if at least two rounds will share a message. */
+  #considerDeferring(gapMs: number): void {
+    const { raft, deferMs, wakeIn } = this.#parts;
+    if (2 * gapMs >= deferMs || raft.role !== "leader" || wakeIn === undefined) return;
+    this.#deferUntilMs = this.#beganMs + deferMs;
+    raft.setDeferring(true);
   }
 
   get #isWaiting(): boolean {

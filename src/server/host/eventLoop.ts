@@ -4,6 +4,7 @@ export class EventLoop {
   readonly #work: () => void;
   #ticker: NodeJS.Timeout | undefined;
   #turnTimer: NodeJS.Timeout | undefined;
+  #turnDueMs = Number.POSITIVE_INFINITY;
   #isTurnRequested = false;
   #isStopped = false;
 
@@ -19,11 +20,17 @@ export class EventLoop {
     setImmediate(this.#turn);
   };
 
+  /** Only the earliest request is kept; its turn repeats the others. */
   readonly requestTurnIn = (ms: number): void => {
-    this.#turnTimer ??= setTimeout(() => {
-      this.#turnTimer = undefined;
+    const dueMs = performance.now() + ms;
+    // Timers have a resolution of one millisecond.
+    if (dueMs > this.#turnDueMs - 1) return;
+    this.#turnDueMs = dueMs;
+    clearTimeout(this.#turnTimer);
+    this.#turnTimer = setTimeout(() => {
+      this.#turnDueMs = Number.POSITIVE_INFINITY;
       this.requestTurn();
-    }, ms);
+    }, Math.ceil(ms));
   };
 
   startTicks(tickMs: number, onTick: () => void): void {

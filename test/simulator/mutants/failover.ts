@@ -161,6 +161,13 @@ export const failoverMutants: readonly Mutant[] = [
     focus: onlyScenario("leaderDiskSlow"),
   },
   {
+    name: "deferred entries are never sent",
+    trap: "own",
+    file: "src/raft/node.ts",
+    find: "leadership.isDeferring = isDeferring;",
+    replace: "leadership.isDeferring ||= isDeferring;",
+  },
+  {
     name: "a relay does not name the origin of a frame",
     trap: "own",
     file: "src/member/peer/relay.ts",
