@@ -34,6 +34,10 @@ export const globalFlags = {
   "insecure-discovery": { kind: "bool", fallback: "true", help: "accept non-TLS SRV endpoints" },
 } as const satisfies FlagTable;
 
+export const helpFlag = {
+  help: { kind: "bool", short: "h", help: "this text" },
+} as const satisfies FlagTable;
+
 export type Globals = FlagValues<typeof globalFlags>;
 
 /** For example, --write-out has the variable ETCDCTL_WRITE_OUT. */

@@ -5,10 +5,10 @@ import type { CommandTable } from "./command.ts";
 import type { CommandIo } from "./environment.ts";
 import { ExitCode } from "./failure.ts";
 import { type FoundCommand, findCommand, type NoCommand, nextWords } from "./findCommand.ts";
-import type { UsageError } from "./flags/clientSyntax.ts";
+import { parseLine, UsageError } from "./flags/clientSyntax.ts";
 import { type FlagTable, nearestFlag } from "./flags/flag.ts";
 import { flagSection, twoColumns, wrap } from "./flags/helpLayout.ts";
-import { globalFlags } from "./globals.ts";
+import { globalFlags, helpFlag } from "./globals.ts";
 import { quoted } from "./goText.ts";
 import { commandsOf, groups } from "./toolCommands.ts";
 
@@ -31,8 +31,11 @@ export async function helpFor(
   if (group === "" && unknown === "help") return await helpAbout(args, { tool, args, io });
   // etcdctl prints the list of a group's commands if the second word is unknown.
   if (unknown === undefined || (group !== "" && tool !== "quorlet")) {
+    // An unknown flag can hide the command, as in `snapshot --endpoint URL save FILE`.
+    const error = flagError(args);
+    if (error !== undefined) io.writeError(`Error: ${error.message}`);
     io.write(listText(group, tool));
-    return ExitCode.success;
+    return error?.exitCode ?? ExitCode.success;
   }
   const typedBefore = group === "" ? tool : `${tool} ${group}`;
   const near = nearWords(unknown, group, commandsOf(tool));
@@ -45,6 +48,16 @@ export async function helpFor(
   // etcdctl prints the error twice.
   io.writeError(tool === "quorlet" ? `${why}\n${more}` : `${why}\n${more}\n${why}`);
   return ExitCode.error;
+}
+
+function flagError(args: readonly string[]): UsageError | undefined {
+  try {
+    parseLine(args, { ...globalFlags, ...helpFlag });
+    return undefined;
+  } catch (error) {
+    if (error instanceof UsageError) return error;
+    throw error;
+  }
 }
 
 async function helpAbout(args: readonly string[], { tool, io }: Context): Promise<number> {

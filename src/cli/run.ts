@@ -8,16 +8,12 @@ import type { Call } from "./command.ts";
 import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
 import { resolveCommand } from "./findCommand.ts";
-import { type FlagTable, type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
-import { type Globals, globalFlags, globalsOf, variableOf } from "./globals.ts";
+import { type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
+import { type Globals, globalFlags, globalsOf, helpFlag, variableOf } from "./globals.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
 import { commandsOf } from "./toolCommands.ts";
 import { requireUtf8 } from "./words.ts";
-
-const helpFlag = {
-  help: { kind: "bool", short: "h", help: "this text" },
-} as const satisfies FlagTable;
 
 /**
  * @param exitsProcess skips closing the connections, which the operating system does faster.
@@ -33,7 +29,8 @@ export async function run(
     for (const word of await completions(tool, args.slice(1))) io.write(`${word}\n`);
     return ExitCode.success;
   }
-  const found = await resolveCommand(commandsOf(tool), args);
+  const asksVersion = args.length === 1 && args[0] === "--version";
+  const found = await resolveCommand(commandsOf(tool), asksVersion ? ["version"] : args);
   if (found.kind === "none") {
     const { helpFor } = await import("./help.ts");
     return helpFor(found, { tool, args, io });
