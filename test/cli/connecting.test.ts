@@ -178,6 +178,22 @@ test("variables stand for flags, and only the short name takes both", async () =
   assert.equal((await ownCtl({ args, environment: wrong })).code, 0);
 });
 
+test("lock warns if it loses the lock while its command runs", async () => {
+  const flags = ["--endpoints", await endpoints(), "--command-timeout=60s"];
+  const args = [...flags, "lock", "--ttl=600", "job", "backup"];
+  assert.equal((await ownCtl({ args, onExecute: async () => {} })).stderr, "");
+  const events = new EventEmitter();
+  const { code, stderr } = await ownCtl({
+    args,
+    onError: () => events.emit("warning"),
+    onExecute: async (_command, { ETCD_LOCK_KEY: key = "" }) => {
+      const warned = once(events, "warning", { signal: AbortSignal.timeout(120_000) });
+      await Promise.all([warned, ownCtl({ args: [...flags, "del", key] })]);
+    },
+  });
+  assert.deepEqual([code, stderr], [0, 'Warning: the lock was lost while "backup" was running\n']);
+});
+
 test("misspelled flags and commands get suggestions", async () => {
   const flag = await ownCtl({ tool: "quorlet", args: ["get", "a", "--prefx"] });
   assert.match(flag.stderr, /unknown flag: --prefx; did you mean --prefix\?/);

@@ -1,5 +1,6 @@
 // A command of ours within the test's own process, with everything that it says.
 import { bytesOf } from "../../src/cli/byteStrings.ts";
+import type { CommandIo } from "../../src/cli/environment.ts";
 import { execute } from "../../src/cli/execute.ts";
 import { LineReader } from "../../src/cli/lineReader.ts";
 import { run } from "../../src/cli/run.ts";
@@ -13,6 +14,10 @@ export interface OwnCall {
   readonly environment?: Readonly<Record<string, string>>;
   /** Called before each output. */
   readonly onWrite?: () => void;
+  /** Called after each error or warning. */
+  readonly onError?: () => void;
+  /** Replaces the programs that the command runs. */
+  readonly onExecute?: CommandIo["execute"];
   readonly interrupted?: AbortSignal;
 }
 
@@ -22,6 +27,8 @@ export async function ownCtl({
   input = "",
   environment = {},
   onWrite,
+  onError,
+  onExecute,
   interrupted = new AbortController().signal,
 }: OwnCall): Promise<EtcdctlAnswer> {
   const stdout: Buffer[] = [];
@@ -42,6 +49,7 @@ export async function ownCtl({
       },
       writeError: (text) => {
         stderr += `${text}\n`;
+        onError?.();
       },
       readLine: () => lines.next(),
       askSecret: async (prompt) => {
@@ -50,6 +58,7 @@ export async function ownCtl({
       },
       onKey: () => () => {},
       execute: (command, variables) =>
+        onExecute?.(command, variables) ??
         execute(command, {
           environment: { ...process.env, ...variables },
           onOutput: (chunk) => void stdout.push(Buffer.from(chunk)),

@@ -3,6 +3,7 @@ import { bytesOf, stringOf } from "../byteStrings.ts";
 import { command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
+import { quoted } from "../goText.ts";
 import { firstOf, showHeld, whileHeld } from "../holding.ts";
 
 const lockFlags = {
@@ -24,7 +25,14 @@ export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => 
   await whileHeld(call, held, async () => {
     if (program !== undefined) {
       const variables = { ETCD_LOCK_KEY: stringOf(held.key), ETCD_LOCK_REV: `${held.revision}` };
-      await io.execute([program, ...args], variables);
+      // As in etcdctl, the program continues and determines the exit code.
+      const warn = (): void =>
+        io.writeError(`Warning: the lock was lost while ${quoted(program)} was running`);
+      if (held.lost.aborted) warn();
+      held.lost.addEventListener("abort", warn);
+      await io
+        .execute([program, ...args], variables)
+        .finally(() => held.lost.removeEventListener("abort", warn));
       return;
     }
     await showHeld(call, held.key);
