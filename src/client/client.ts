@@ -228,7 +228,7 @@ export class Client implements KeyStore, Disposable {
     value: Bytes,
     options: WriteOptions & CallOptions = {},
   ): Promise<PutResult | undefined> {
-    warnUnknownOptions("client.create", options, putOptions);
+    checkWriteOptions("client.create", options, putOptions);
     if (options.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) => this.create(key, value, leased));
     }

@@ -23,10 +23,10 @@ import type { CallOptions, Channel } from "./connection/channel.ts";
 import { type IterationOptions, withItemTimeout } from "./connection/retry.ts";
 import { messagesOf } from "./messages.ts";
 import { integerOf } from "./numbers.ts";
-import { callOptions, waitOptions } from "./options.ts";
+import { addMemberOptions, callOptions, onlyCallOptions, waitOptions } from "./options.ts";
 import { parsed, serializable } from "./results.ts";
 import { ask } from "./unaryCall.ts";
-import { warnUnknownOptions } from "./unknownOptions.ts";
+import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 
 export interface Alarm {
   readonly memberId: bigint;
@@ -59,8 +59,11 @@ export class Maintenance {
   /** @returns all members, including the new one. */
   async addMember(
     peerUrls: readonly string[],
-    { learner = false, ...options }: { readonly learner?: boolean } & CallOptions = {},
+    given: { readonly learner?: boolean } & CallOptions = {},
   ): Promise<readonly ClusterMember[]> {
+    checkWriteOptions("MemberAdd", given, addMemberOptions);
+    const { learner = false } = given;
+    const options = onlyCallOptions(given);
     const request = encodeMemberAddRequest(this.#writer, { peerUrls, isLearner: learner });
     return serializable(
       parsed(decodeMemberAddResponse(await this.#call("MemberAdd", request, options))).members,
@@ -154,7 +157,7 @@ export class Maintenance {
   }
 
   #call(name: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
-    warnUnknownOptions(name, options, callOptions);
+    checkWriteOptions(name, options, callOptions);
     const path = `/etcdserverpb.${name.startsWith("Member") ? "Cluster" : "Maintenance"}/${name}`;
     return ask(this.#channel, { path, name, isWrite: true }, request, options);
   }

@@ -47,6 +47,7 @@ export const putOptions: OptionTable = { ...putOpOptions, ttl: true, ...callOpti
 export const updateOptions: OptionTable = { revision: true, ...putOptions };
 export const deleteOptions: OptionTable = { ...deleteOpOptions, ...callOptions };
 export const compactOptions: OptionTable = { physical: true, ...callOptions };
+export const addMemberOptions: OptionTable = { learner: true, ...callOptions };
 export const timeToLiveOptions: OptionTable = { keys: true, ...callOptions };
 export const pageOptions: OptionsOf<PageOptions> = {
   size: true,

@@ -91,6 +91,9 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
   const dryRun = untyped({ dryRun: true });
   for (const call of [
     () => root.delete("k", dryRun),
+    () => root.create("k", "v", dryRun),
+    () => root.maintenance.addMember(["http://127.0.0.1:1"], dryRun),
+    () => root.maintenance.removeMember(1n, dryRun),
     () => root.compact(1, dryRun),
     () => root.revokeLease(1n, dryRun),
     () => root.txn().commit(dryRun),
@@ -148,4 +151,23 @@ test("an unknown option warns once with a suggestion, and valid options never wa
       [`did you mean "${intended}"?`],
     );
   }
+});
+
+test("dryRun does not revoke a lease or publish a leader's value", async (t) => {
+  const { client } = await keySpace(t);
+  const leadership = await client.election("e").campaign("old", { ttl: 600 });
+  const dryRun = untyped({ dryRun: true });
+  await assert.rejects(leadership.proclaim("new", dryRun), /has no dry run/);
+  await assert.rejects(async () => leadership.lease.revoke(dryRun), /has no dry run/);
+  assert.equal((await client.get(leadership.key))?.text(), "old");
+  await leadership.resign();
+});
+
+test("addMember suggests learner for etcd's isLearner", async (t) => {
+  const warnings: string[] = [];
+  t.mock.method(process, "emitWarning", (message: string) => warnings.push(message));
+  using client = new Client(new BatchChannel());
+  const options = untyped({ isLearner: true, signal: AbortSignal.abort() });
+  await assert.rejects(client.maintenance.addMember(["http://127.0.0.1:1"], options));
+  assert.deepEqual(warnings, ['MemberAdd: unknown option "isLearner"; did you mean "learner"?']);
 });

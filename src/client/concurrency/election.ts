@@ -16,7 +16,7 @@ import { callOptions, lockOptions, onlyCallOptions, waitOptions } from "../optio
 import { type Bytes, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { op } from "../txn.ts";
-import { warnUnknownOptions } from "../unknownOptions.ts";
+import { checkWriteOptions, warnUnknownOptions } from "../unknownOptions.ts";
 import { CompactedError } from "../watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
@@ -153,7 +153,7 @@ export class Leadership implements AsyncDisposable {
    * @throws {EtcdError} if this client is no longer the leader.
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
-    warnUnknownOptions("leadership.proclaim", options, callOptions);
+    checkWriteOptions("leadership.proclaim", options, callOptions);
     const { succeeded } = await retryWithin(options, (wait) =>
       this.#client
         .txn()

@@ -4,7 +4,7 @@ import { LeaseId } from "../../base/brand.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
 import type { CallOptions } from "../connection/channel.ts";
 import { callOptions, timeToLiveOptions } from "../options.ts";
-import { warnUnknownOptions } from "../unknownOptions.ts";
+import { checkWriteOptions, warnUnknownOptions } from "../unknownOptions.ts";
 
 export interface LeaseOptions {
   /** Time to live in seconds. The cluster raises a TTL that is below its minimum. */
@@ -79,7 +79,7 @@ export class Lease implements AsyncDisposable {
 
   /** Revokes the lease. When this resolves, the lease and its keys no longer exist. */
   revoke(options: CallOptions = {}): Promise<void> {
-    warnUnknownOptions("lease.revoke", options, callOptions);
+    checkWriteOptions("lease.revoke", options, callOptions);
     for (const dependent of this.dependents) dependent.onLost(errLeaseNotFound);
     return this.#host.revoke(this, options);
   }
@@ -117,7 +117,7 @@ export class Lease implements AsyncDisposable {
     for (const dependent of this.dependents) dependent.onLost(reason);
   }
 
-  /** Revokes the lease unless it is lost. A lost one needs no call, which might not be answered. */
+  /** Revokes the lease unless it is lost. A lost lease needs no request, which could hang. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (!this.lost.aborted) await this.revoke();
   }
