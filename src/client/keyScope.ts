@@ -1,4 +1,4 @@
-// A key space of its own under a prefix. Requests get the prefix, and answers lose it.
+// A namespace: adds a prefix to the keys of requests and removes it from the keys of responses.
 import { joinBytes } from "../base/bytes.ts";
 import type {
   Compare,

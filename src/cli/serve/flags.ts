@@ -112,7 +112,7 @@ const tls = {
 const access = {
   cors: list(
     "",
-    "origins whose web pages may connect; * opens /v1/ws only in dev (default: all for the JSON API, same origin for /v1/ws)",
+    "origins whose web pages may connect. If unset or *, the JSON API accepts all origins and the typed client only the origin of the member",
   ),
   "host-whitelist": list("*", "Host headers accepted on HTTP without TLS, or * for all"),
   "auth-token": flag("simple", "token type: simple, or jwt,sign-method=METHOD,priv-key=FILE"),
@@ -256,7 +256,10 @@ export const devFlags: ServerFlagTable = {
   seed: flag("", "file of keys to create at startup, in any format of quorlet import"),
   rtt: flag("0ms", "simulate three regions with this round-trip time between them"),
   chaos: flag("", "inject a reproducible schedule of faults, selected by this integer"),
-  cors: access.cors,
+  cors: {
+    ...access.cors,
+    help: "origins whose web pages may connect, or * for all. If unset, the JSON API accepts all origins and the typed client only the origin of the member",
+  },
   "log-level": { ...monitoring["log-level"], fallback: "warn" },
   "wal-dir": member["wal-dir"],
   "store-engine": extensions["store-engine"],

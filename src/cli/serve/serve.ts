@@ -38,7 +38,7 @@ export interface ServeConfig extends SharedOptions, Omit<MemberOptions, keyof Sh
    */
   readonly discovery: Discovery;
   readonly initialState: "new" | "existing";
-  /** Not in etcd: the data of an etcd with which a new member begins. */
+  /** Quorlet extension: the etcd snapshot or data directory that a new member imports. */
   readonly fromEtcd: string | undefined;
   readonly token: string;
   readonly timing: MemberTiming;

@@ -104,7 +104,7 @@ async function runServe(command: ServerCommand): Promise<void> {
   );
 }
 
-/** Fills an unused data directory with the data of an etcd: the one that is named, or one restored there. */
+/** Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl. */
 async function takeOver(
   { name, dataDir, walDir, storeEngine, fromEtcd: source }: ServeConfig,
   { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
@@ -225,7 +225,7 @@ function asServer(): Server {
  */
 const leaderWaitMsMax = 5_000;
 
-/** Interval of reports while the data of an etcd are read. */
+/** Interval between progress reports during an import. */
 const progressMs = 5_000;
 
 async function runSolo({ manager, shutdown, setup }: Server, options: SoloOptions): Promise<void> {

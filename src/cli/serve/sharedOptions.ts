@@ -56,7 +56,7 @@ function requestLimits(settings: Settings): RequestLimits {
   const requestBytesMax = Math.min(wantedBytes, requestBytesCeiling);
   if (requestBytesMax < wantedBytes) {
     const source = settings.sourceOf("max-request-bytes");
-    settings.warnings.push(`${source}: requests above ${requestBytesMax} bytes are refused`);
+    settings.warnings.push(`${source}: requests above ${requestBytesMax} bytes are rejected`);
   }
   const txnOpsMax = Math.min(settings.integer("max-txn-ops"), Number.MAX_SAFE_INTEGER);
   return { txnOpsMax, requestBytesMax };

@@ -184,7 +184,7 @@ export class Access {
       : (this.#credentialError() ?? this.#rangeError(intervalOf(span), right));
   }
 
-  /** A lease without keys is refused to nobody. */
+  /** Every user may access a lease that has no keys. */
   #leaseRefusal(id: LeaseId, right: Right): EtcdError | undefined {
     const refusal = this.#credentialError();
     const rights = refusal === undefined ? this.#state().rightsOf(this.#caller.user) : undefined;

@@ -181,7 +181,7 @@ test("how large requests may be", () => {
   assert.equal(all.requests.requestBytesMax, requestBytesCeiling);
   assert.match(
     all.warnings.join(),
-    /max-request-bytes: requests above 134217728 bytes are refused/,
+    /max-request-bytes: requests above 134217728 bytes are rejected/,
   );
   assert.throws(() => config({ args: ["--max-request-bytes=-1"] }), /invalid value "-1"/);
 });
