@@ -2,8 +2,9 @@
 // everything in order.
 
 import { lookup, resolveSrv } from "node:dns/promises";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { join } from "node:path";
 import { EtcdError } from "../../base/errors.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { silentLog } from "../../base/ports.ts";
@@ -24,7 +25,7 @@ import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogThread } from "../../server/logging/logThread.ts";
 import { requestLogReopen } from "../../server/logging/reopen.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
-import { isInUse } from "../../storage/directory/dataDir.ts";
+import { isInUse, nestedName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { programName } from "../clientLine.ts";
 import { isSetupName } from "../setup/commandTable.ts";
@@ -109,7 +110,10 @@ async function takeOver(
   { name, dataDir, walDir, storeEngine, fromEtcd: source }: ServeConfig,
   { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
 ): Promise<void> {
-  if (isInUse(dataDir)) return;
+  if (isInUse(dataDir)) {
+    warnOfIgnoredEtcdData(dataDir);
+    return;
+  }
   let toldMs = performance.now();
   const onProgress = (done: number, total: number): void => {
     if (performance.now() - toldMs < progressMs) return;
@@ -127,6 +131,15 @@ async function takeOver(
   const place = { name, dataDir, walDir, storeEngine };
   const revision = await importEtcd({ ...place, source, members, token, onProgress, say });
   say(`imported ${source} at revision ${revision}`);
+}
+
+/** A restore that replaces DATA/member has no effect on a directory in the flat layout. */
+function warnOfIgnoredEtcdData(dataDir: string): void {
+  const member = join(dataDir, nestedName);
+  if (isInUse(member) || !existsSync(join(member, "snap", "db"))) return;
+  printWarning(
+    `the etcd data in ${member} is ignored because ${dataDir} already contains a Quorlet member; to restore it, move ${member} into an empty data directory`,
+  );
 }
 
 /** @returns undefined if the process is stopped while it waits for the other members. */

@@ -1,7 +1,7 @@
 // What launchers and scripts for etcd rely on: log messages, sockets, files and flags.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync, symlinkSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
@@ -95,6 +95,30 @@ test("two members on Unix sockets", async (t) => {
       assert.deepEqual(certificates(), before);
     },
   );
+});
+
+test("etcd data that is moved into a flat data directory causes a warning", async (t) => {
+  const folder = tempDir();
+  const outputAt = async (dataDir: string): Promise<string> => {
+    const args = [
+      serverEntry,
+      `--data-dir=${dataDir}`,
+      `--listen-client-urls=unix://${folder}/client`,
+      `--advertise-client-urls=unix://${folder}/client`,
+      `--listen-peer-urls=unix://${folder}/peer`,
+    ];
+    const child = new Child({ command: process.execPath, args });
+    t.after(() => child.kill9());
+    await child.line({ pattern: /"status":"SERVING"/, timeoutMs });
+    await child.kill9();
+    return child.output;
+  };
+  assert.doesNotMatch(await outputAt(`${folder}/data`), /etcd data in/);
+  // The inner directory of the nested layout is a flat directory.
+  const flat = `${folder}/data/member`;
+  mkdirSync(`${flat}/member/snap`, { recursive: true });
+  writeFileSync(`${flat}/member/snap/db`, "");
+  assert.match(await outputAt(flat), /the etcd data in \S+ is ignored/);
 });
 
 test("a configuration file may nest discovery keys, and an unknown alias names the file", () => {
