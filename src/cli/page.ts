@@ -30,7 +30,7 @@ export function readPage(
     const request = isSecure ? requestSecure : requestPlain;
     const asked = request(origin, { ...tls, path, socketPath, timeout: pageMsMax, agent: false });
     asked.on("response", (response) => {
-      const { socket, headers } = response;
+      const { socket, headers, statusCode } = response;
       const times = { sentMs, receivedMs: Date.now(), dateMs: Date.parse(headers.date ?? "") };
       const chain = socket instanceof TLSSocket ? remoteChain(socket) : [];
       const certificateExpiryMs = Math.min(...chain.map(({ validTo }) => Date.parse(validTo)));
@@ -40,8 +40,10 @@ export function readPage(
         text += part;
         if (text.length > pageBytesMax) asked.destroy();
       });
+      // A readiness check that fails sends its reason with status 503.
+      const hasText = statusCode === 200 || (statusCode === 503 && path.startsWith("/readyz"));
       response.on("end", () =>
-        resolve(response.statusCode === 200 ? { text, ...times, certificateExpiryMs } : undefined),
+        resolve(hasText ? { text, ...times, certificateExpiryMs } : undefined),
       );
       response.on("error", () => resolve(undefined));
     });

@@ -5,6 +5,7 @@ import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { diagnose } from "../../src/cli/doctor/diagnosis.ts";
 import { reportLines } from "../../src/cli/doctor/report.ts";
 import type { MemberState, Status } from "../../src/cli/doctor/survey.ts";
+import { Cluster } from "../../src/quorlet.ts";
 import { findEtcd, noEtcdReason } from "../support/etcd.ts";
 import { noWarmUp } from "../support/server.ts";
 import { retryTransient } from "../support/turns.ts";
@@ -42,6 +43,27 @@ test("doctor reports the loss of etcd members", { skip: !program && noEtcdReason
   await loseMembers(cluster, "3");
 });
 
+test("doctor counts a voter with a hung or full disk as failed", async () => {
+  await using cluster = await Cluster.start({ members: 3 });
+  const client = cluster.client();
+  const args = ["doctor", "--command-timeout=60s", `--endpoints=${cluster.endpoints}`];
+  for (const [fault, expected] of [
+    ["hangDisk", /survive 0 more.*m3 has a disk that does not complete writes/s],
+    ["fillDisk", /survive 0 more.*m3 has a full disk/s],
+  ] as const) {
+    cluster.faults[fault]("m3");
+    await cluster.faults.applied();
+    await retryTransient(async () => {
+      // A member notices the fault at its next write, which may itself fail.
+      await client.put("a", "1", { timeoutMs: 1_000 }).catch(() => {});
+      const { stdout, code } = await ownCtl({ tool: "quorlet", args });
+      assert.match(stdout, expected);
+      assert.equal(code, 1);
+    }, fault);
+    cluster.faults.heal();
+  }
+});
+
 /** Healthy members, of which the first has this status. */
 function membersWith(first: Partial<Status>, count = 3): MemberState[] {
   const ids = Array.from({ length: count }, (_, at) => `${at + 1}`);
@@ -71,6 +93,7 @@ test("each fault is reported as one problem", () => {
     [{ clockOffsetMs: [58_000, 60_000] }, /^$/],
     [{ clockOffsetMs: [0, 10] }, /^m1 has a clock skew of at least 59990 ms/],
     [{ syncMs: 300 }, /300 ms for a disk sync/],
+    [{ writeObstacle: "commit stalled" }, /writes that do not commit/],
     [{ appliedIndex: 1 }, /8999 entries behind/],
     [{ quotaPercent: 91 }, /91% of its quota/],
     [{ version: "0.9.0" }, /different versions/],

@@ -30,8 +30,9 @@ export function diagnose(members: Members): Diagnosis {
   if (failuresTolerated < 0) {
     problems.unshift({
       problem: `There is no quorum: ${working.length} of ${voters.length} voters are available.`,
-      remedy:
-        "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
+      remedy: voters.some(({ status }) => status && hasDiskFault(status))
+        ? "Resolve the problems of the voters below."
+        : "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
     });
   }
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
@@ -57,9 +58,12 @@ export function skewMsOf({ clockOffsetMs }: Status, members: Members): number | 
   return Math.round(Math.max(0, clockOffsetMs[0] - median[1], median[0] - clockOffsetMs[1]));
 }
 
+const hasDiskFault = ({ writeObstacle }: Status): boolean =>
+  writeObstacle === "disk stalled" || writeObstacle === "disk full";
+
 /** A member that cannot be queried from here, as behind NAT, works if a working peer reaches it. */
 function isWorking({ id, status }: MemberState, members: Members): boolean {
-  if (status !== undefined) return status.leader !== "0";
+  if (status !== undefined) return status.leader !== "0" && !hasDiskFault(status);
   return members.some(
     ({ status: peer }) => peer?.leader !== "0" && (peer?.links[id]?.state ?? "down") !== "down",
   );
@@ -93,9 +97,24 @@ function* memberProblems(member: MemberState, members: Members): Generator<Probl
     };
     return;
   }
-  const { syncMs = 0, quotaPercent = 0 } = status;
+  const { syncMs = 0, quotaPercent = 0, writeObstacle } = status;
   const [lag, skewMs = 0] = [lagOf(status, members), skewMsOf(status, members)];
   const checks: readonly (readonly [failed: boolean, problem: string, remedy: string])[] = [
+    [
+      writeObstacle === "disk stalled",
+      "has a disk that does not complete writes",
+      "Check the disk and the kernel log. If the disk has failed, replace the member.",
+    ],
+    [
+      writeObstacle === "disk full",
+      "has a full disk",
+      "Free space on the file system of its data directory.",
+    ],
+    [
+      writeObstacle === "commit stalled",
+      "has writes that do not commit",
+      "Check the disks of the other voters, and whether their links carry large packets.",
+    ],
     [
       syncMs > syncMsMax,
       `needs ${Math.round(syncMs)} ms for a disk sync`,

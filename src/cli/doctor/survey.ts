@@ -1,4 +1,4 @@
-// Collects the state of each member from the Status call and /metrics, of Quorlet or etcd.
+// Collects the state of each member from the Status call, /metrics and /readyz, of Quorlet or etcd.
 import { EtcdError } from "../../base/errors.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
@@ -8,6 +8,7 @@ import type { Page } from "../page.ts";
 import { samplesOf } from "../top/samples.ts";
 
 const linkStates = ["direct", "relayed", "down"] as const;
+const writeObstacles = ["disk stalled", "disk full", "commit stalled"] as const;
 
 export type Link = {
   readonly state: (typeof linkStates)[number];
@@ -22,6 +23,8 @@ export type Status = {
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly errors: readonly string[];
+  /** Why writes through this member make no progress. */
+  readonly writeObstacle?: (typeof writeObstacles)[number] | undefined;
   /** By the peer's ID. */
   readonly links: Readonly<Record<string, Link | undefined>>;
   /** Mean duration of a log sync since the member started. */
@@ -62,7 +65,10 @@ export async function survey(cluster: Cluster): Promise<readonly MemberState[]> 
     try {
       const { message: status } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
       const id = headerOf(status).memberId.toString(16);
-      statuses.set(id, statusOf(status, await member.page("/metrics"), { id, ids }));
+      const metrics = await member.page("/metrics");
+      const readiness = await member.page("/readyz/linearizable_read");
+      const writeObstacle = writeObstacles.find((reason) => readiness?.text.includes(reason));
+      statuses.set(id, { ...statusOf(status, metrics, { id, ids }), writeObstacle });
     } catch (error) {
       if (!(error instanceof EtcdError || error instanceof Failure)) throw error;
       errors.set(url, error.message);
