@@ -50,6 +50,22 @@ test("commands against a cluster", async (t) => {
     assert.equal(await quorlet("export"), "");
   });
 
+  await t.test("an error in a file names its line and cause", async () => {
+    const rows = [
+      ['{\n  "a": "1",\n  "b": "C:\\Program Files"\n}', /line 3: key "b": .*escape \\P/],
+      ['{\n  // note\n  "a": "1"\n}', /line 2: .*must not contain comments/],
+      ['// note\n{\n  "a": "1"\n}', /line 1: .*must not contain comments/],
+      ["a: 1\nb:\n  c: 2", /line 2: key "b": expected a single value/],
+      ["a: 1\nb: *c", /line 2: key "b": \*c must refer to an earlier anchor/],
+      ["a: 1\n---\nb: 2", /line 2: the file must contain one YAML document/],
+    ] as const;
+    for (const [text, expected] of rows) assert.match(await quorlet("import -", text), expected);
+    writeFileSync(file, "a: café\n", "latin1");
+    assert.match(await quorlet(`import ${file}`), /not valid UTF-8; save the file as UTF-8/);
+    const valid = '{"a": "C:\\\\Program Files\\u00e9\\/", "b": "http://host/*"}';
+    assert.match(await quorlet("import - --dry-run", valid), /^2 written/);
+  });
+
   await t.test("values keep their spelling in every encoding", async () => {
     const texts = [
       "\ufeff# note\ra: 007\rb: no\rc: 1.10\rd:\r",

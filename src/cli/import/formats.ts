@@ -6,6 +6,8 @@ import { loadYaml } from "../../server/libraries.ts";
 import { checkBuffered } from "./textFile.ts";
 
 const recordField = /^((key|value)(Base64)?|(create|mod)Revision|version|lease)$/;
+const jsonMistakes =
+  "JSON must not contain comments, curly or unmatched quotes, or non-breaking spaces outside strings";
 
 /** The result can be iterated repeatedly. An export is parsed again each time, to save memory. */
 export function parsePairs(lines: () => Iterable<string>): Iterable<FilePair> {
@@ -55,14 +57,26 @@ function* exportedPairs(lines: Iterable<string>): Generator<FilePair, void> {
 
 /** YAML includes JSON, and its failsafe schema keeps the spelling of every value. */
 function mapPairs(text: string): readonly FilePair[] {
-  const { isAlias, isMap, isScalar, parseDocument } = loadYaml();
+  const { isAlias, isMap, isNode, isScalar, LineCounter, parseDocument } = loadYaml();
+  const lineCounter = new LineCounter();
+  const lineAt = (offset = 0): string => `line ${lineCounter.linePos(offset).line}`;
   // The parser's own check for duplicate keys takes quadratic time.
   const document = parseDocument(text, {
     schema: "failsafe",
     uniqueKeys: false,
+    prettyErrors: false,
+    lineCounter,
   });
   const [problem] = [...document.errors, ...document.warnings];
-  if (problem !== undefined) throw new SyntaxError(problem.message.replace(/:\n.*/s, ""));
+  if (problem !== undefined) {
+    const [offset] = problem.pos;
+    const reason =
+      problem.code === "MULTIPLE_DOCS"
+        ? "the file must contain one YAML document"
+        : problem.message;
+    const isComment = /^\/[/*]/.test(text.slice(offset, offset + 2));
+    throw new SyntaxError(`${lineAt(offset)}: ${isComment ? jsonMistakes : reason}`);
+  }
   const { contents } = document;
   if (contents === null || (isScalar(contents) && contents.value === "")) return [];
   if (!isMap(contents))
@@ -72,7 +86,10 @@ function mapPairs(text: string): readonly FilePair[] {
   const isInBraces = contents.flow;
   const anchors = new Map<string, unknown>();
   function scalar(node: unknown): unknown {
-    if (isAlias(node)) return anchors.get(node.source);
+    if (isAlias(node)) {
+      if (anchors.has(node.source)) return anchors.get(node.source);
+      throw new SyntaxError(`*${node.source} must refer to an earlier anchor, or be in quotes`);
+    }
     if (!isScalar(node))
       throw new SyntaxError("expected a single value; put maps and lists in quotes");
     // YAML would read these mistakes in a JSON file as part of a key or value.
@@ -81,17 +98,24 @@ function mapPairs(text: string): readonly FilePair[] {
       node.type === "PLAIN" &&
       /(?<!:)\/[/*]|["“”„‘\u00a0]/.test(String(node.value))
     )
-      throw new SyntaxError(
-        "JSON must not contain comments, curly or unmatched quotes, or non-breaking spaces outside strings",
-      );
+      throw new SyntaxError(jsonMistakes);
+    if (isInBraces && node.type === "QUOTE_DOUBLE")
+      checkEscapes(text.slice(node.range?.[0], node.range?.[1]));
     if (node.anchor) anchors.set(node.anchor, node.value);
     return node.value;
   }
   return contents.items.map(({ key, value }) =>
-    located(`key ${describe(String(key))}`, () =>
+    located(`${lineAt(isNode(key) ? key.range[0] : 0)}: key ${describe(String(key))}`, () =>
       pairOf({ key: scalar(key), value: scalar(value) }),
     ),
   );
+}
+
+/** YAML has more escapes than JSON, and would change a path such as "C:\Programs". */
+function checkEscapes(source: string): void {
+  const invalid = source.match(/\\./gs)?.find((pair) => !/^\\["\\/bfnrtu]$/.test(pair));
+  if (invalid !== undefined)
+    throw new SyntaxError(`JSON has no escape ${invalid}; write a backslash as \\\\`);
 }
 
 function located(location: string, parse: () => FilePair): FilePair {

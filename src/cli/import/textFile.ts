@@ -47,7 +47,7 @@ function* linesOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
   let isAfterCr = false;
   for (const chunk of chunks) {
     decoder ??= new TextDecoder(encodingsByFirstByte[chunk[0] ?? 0], { fatal: true });
-    const text = decoder.decode(chunk, { stream: true });
+    const text = decode(decoder, chunk);
     // A CRLF can span two chunks.
     const start = isAfterCr && text.startsWith("\n") ? 1 : 0;
     if (text !== "") isAfterCr = text.endsWith("\r");
@@ -59,5 +59,15 @@ function* linesOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
       line = next;
     }
   }
-  yield line + (decoder?.decode() ?? "");
+  yield line + (decoder ? decode(decoder) : "");
+}
+
+/** Without a chunk, ends the text. */
+function decode(decoder: InstanceType<typeof TextDecoder>, chunk?: Uint8Array): string {
+  try {
+    return decoder.decode(chunk, { stream: chunk !== undefined });
+  } catch (cause) {
+    const encoding = decoder.encoding.toUpperCase();
+    throw new SyntaxError(`the text is not valid ${encoding}; save the file as UTF-8`, { cause });
+  }
 }
