@@ -147,6 +147,21 @@ test("dev forwards signals and keeps the cluster running while the command exits
   assert.deepEqual([status, stdout], [143, "OK\n"]);
 });
 
+test("the command of dev ignores the TLS variables of another cluster", () => {
+  const put = [process.execPath, main, "put", "a", "1", "--command-timeout=60s"];
+  const env = {
+    ...process.env,
+    ETCDCTL_CACERT: "ca.crt",
+    ETCDCTL_CERT: "client.crt",
+    ETCDCTL_KEY: "client.key",
+    ETCDCTL_INSECURE_TRANSPORT: "false",
+    ETCDCTL_INSECURE_SKIP_TLS_VERIFY: "true",
+  };
+  const args = [main, "dev", "--members=1", "--no-warm-up", "--", ...put];
+  const { status, stdout } = spawnSync(process.execPath, args, { encoding: "utf8", env });
+  assert.deepEqual([status, stdout], [0, "OK\n"]);
+});
+
 test("dev runs a command on a seeded, read-only dashboard and returns its exit code", () => {
   writeFileSync(file, "a: 007");
   const script = '"$0" "$1" get a; "$0" "$1" fault fill-disk m1; exit 7';

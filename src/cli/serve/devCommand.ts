@@ -8,6 +8,9 @@ import { startDevCluster } from "./devCluster.ts";
 
 /** The exit codes of a POSIX shell. */
 const exitCodes = { notExecutable: 126, notFound: 127, signalBase: 128 };
+/** With these variables, clients would discover another cluster, or use TLS, which this one lacks. */
+const otherCluster =
+  /^ETCDCTL_(DISCOVERY_SRV|CACERT|CERT|KEY|INSECURE_TRANSPORT|INSECURE_SKIP_TLS_VERIFY)$/;
 
 /** @returns the exit code of the program. */
 export async function runWithCluster(
@@ -35,8 +38,8 @@ function runProgram(
   [program = "", ...args]: readonly string[],
   endpoints: string,
 ): Promise<number> {
-  // etcdctl would prefer discovery, which leads to another cluster.
-  const env = { ...process.env, ETCDCTL_ENDPOINTS: endpoints, ETCDCTL_DISCOVERY_SRV: undefined };
+  const inherited = Object.entries(process.env).filter(([name]) => !otherCluster.test(name));
+  const env = { ...Object.fromEntries(inherited), ETCDCTL_ENDPOINTS: endpoints };
   // The cluster keeps running while the program cleans up.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
