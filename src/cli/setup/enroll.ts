@@ -19,6 +19,9 @@ import { isFinal, send, type Target } from "./request.ts";
 
 const retryMs = 500;
 const verifyMsMax = 5_000;
+/** The token that `init` prints lists only the first host, which may be the one to replace. */
+const lostMembersHint =
+  "\nIf the token's members are lost, pass --server with the HOST:PORT of a running member's peer port.";
 
 interface JoinOptions {
   readonly token: JoinToken;
@@ -54,7 +57,10 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
         await local.update({ joinId: newId(), replaces: undefined });
       } else if (error instanceof AggregateError ? error.errors.every(isFinal) : isFinal(error)) {
         throw new StartError(`cannot join: ${reason}`);
-      } else if (reason !== previous) options.onRetry(reason);
+      } else {
+        if (error instanceof AggregateError) reason += lostMembersHint;
+        if (reason !== previous) options.onRetry(reason);
+      }
       await sleep(retryMs);
     }
   } while (performance.now() < deadlineMs);

@@ -9,7 +9,7 @@ import { after, test } from "node:test";
 import { type ConnectionOptions, connect } from "node:tls";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { verifyMember } from "../../../src/cli/setup/enroll.ts";
+import { enroll, verifyMember } from "../../../src/cli/setup/enroll.ts";
 import { newSecret, parseToken } from "../../../src/cli/setup/joinToken.ts";
 import { LocalMember } from "../../../src/cli/setup/localMember.ts";
 import { send } from "../../../src/cli/setup/request.ts";
@@ -110,6 +110,18 @@ test("a join through a closed port or the client port names the likely cause", a
     verifyMember(`https://127.0.0.1:${port}`, fingerprint);
   await assert.rejects(through(unusedPort), /ECONNREFUSED.*firewall/);
   await assert.rejects(through(clientPort), /\d: tlsv1 alert [a-z ]+ \(.* must be the peer port/);
+});
+
+test("a join whose token lists only lost members names the remedy", async () => {
+  const joining = enroll(new LocalMember(tempDir()), {
+    token: { urls: [`https://127.0.0.1:${unusedPort}`], fingerprint, secret },
+    name: "two",
+    peerUrls: [],
+    replace: "one",
+    timeoutMs: 0,
+    onRetry: () => {},
+  });
+  await assert.rejects(joining, /members are lost, pass --server/);
 });
 
 test("a repeated join adds one learner, and conflicts remove no member", async () => {
