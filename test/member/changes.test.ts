@@ -253,6 +253,22 @@ test("who told of a log is held to it, from the first time on", () => {
   assert.equal(roster.standingOf(newcomer, 5), "reborn");
 });
 
+test("a removed member does not fall back to the initial member list", () => {
+  const cluster = started(3, 28, lax);
+  const leader = cluster.leader();
+  const [first, second] = cluster.ids.filter((id) => id !== leader.id);
+  assert.ok(first && second);
+  const { roster } = cluster.member(second);
+  for (const id of [first, second]) {
+    change(leader, { kind: "remove", id });
+    cluster.tick(2);
+  }
+  assert.deepEqual(
+    roster.links().map(({ id }) => id),
+    [leader.id],
+  );
+});
+
 suite("requests on their way", () => {
   test("a follower's request is made once although the leader is lost in the middle", () => {
     const cluster = started(5, 11, lax);

@@ -173,8 +173,9 @@ export class MemberDirectory {
   links(): readonly LinkInfo[] {
     const found = new Map<MemberId, LinkInfo>();
     // A joining member uses the list that it was given until the log contains its own addition.
-    const isJoining = this.#applier.members.get(this.#self) === undefined;
-    if (isJoining) for (const member of this.#given) found.set(member.id, { birth: 0, ...member });
+    const isListed = this.#applier.members.get(this.#self) !== undefined;
+    if (!isListed && !this.isRemoved(this.#self))
+      for (const member of this.#given) found.set(member.id, { birth: 0, ...member });
     for (const member of this.list()) found.set(member.id, { birth: 0, ...member });
     for (const { context, membership } of this.#raft.unappliedConfigurations()) {
       for (const member of decodeContext(context)?.members ?? []) {
