@@ -32,7 +32,10 @@ export const restart = onMember("restart");
 export const pause = onMember("pause");
 export const hangDisk = onMember("hangDisk");
 export const fillDisk = onMember("fillDisk");
-export const list = command({}, (call) => send(call, undefined));
+export const list = command({}, (call) => {
+  if (call.words.length > 0) throw badArguments("fault list takes no arguments");
+  return send(call, undefined);
+});
 
 export const heal = command({}, (call) => {
   if (call.words.length > 0)

@@ -75,6 +75,7 @@ const incoming: Hints = [
 ];
 
 const joining: Hints = [
+  [/HTTP status 503/, "the member is still starting, or a proxy cannot reach it"],
   [
     /no application protocol|certificate required|wrong version number|packet length too long|HTTP status/,
     "the address must be the peer port of a member that init or join started, and any proxy must pass TLS through",
