@@ -240,7 +240,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
       message: ({ lease }) => encodePutRequest(new Writer(), putOf(0, prefix, lease)),
     },
     revoke: {
-      text: "a lease with many keys is revoked",
+      text: "revoke a lease with many keys",
       needs: "leasedKeys",
       consumes: true,
       path: `${leasePath}LeaseRevoke`,
@@ -254,24 +254,24 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
       message: ({ revision }) =>
         encodeCompactionRequest(new Writer(), { revision, physical: false }),
     },
-    delete: deletion("all keys deleted", false),
-    "delete-prev": deletion("all keys deleted, with prev_kv", true),
+    delete: deletion("delete all keys", false),
+    "delete-prev": deletion("delete all keys, with prev_kv", true),
     "delete-txn": {
-      ...txnOf("all keys deleted in a txn, with prev_kv", [deleteOp]),
+      ...txnOf("delete all keys in a txn, with prev_kv", [deleteOp]),
       consumes: true,
     },
-    watched: { ...deletion("all keys deleted, with a watcher", false), watch: watchOf(false) },
+    watched: { ...deletion("delete all keys, with a watcher", false), watch: watchOf(false) },
     "watched-prev": {
-      ...deletion("all keys deleted, watched with prev_kv", false),
+      ...deletion("delete all keys, watched with prev_kv", false),
       watch: watchOf(true),
     },
     "watched-ws": {
-      ...deletion("all keys deleted, watched over a WebSocket", false),
+      ...deletion("delete all keys, watched over a WebSocket", false),
       protocol: "ws",
       watch: watchOf(false),
     },
     "watched-json": {
-      ...deletion("all keys deleted, watched as JSON", false),
+      ...deletion("delete all keys, watched as JSON", false),
       protocol: "json",
       path: "/v3/kv/deleterange",
       message: () => jsonOf({}),
@@ -296,12 +296,12 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     ),
     "large-range": onLarge(txnOf("large values in a txn that puts", [rangeOp(largeKeys), putOp])),
     "large-puts": {
-      ...onLarge(txnOf("128 large values replaced, with prev_kv", largePuts)),
+      ...onLarge(txnOf("replace 128 large values, with prev_kv", largePuts)),
       consumes: true,
     },
-    "large-delete": largeDeletion("large values deleted, with prev_kv", true),
+    "large-delete": largeDeletion("delete large values, with prev_kv", true),
     "large-watch": {
-      ...largeDeletion("large values deleted, watched with prev_kv", false),
+      ...largeDeletion("delete large values, watched with prev_kv", false),
       watch: watchOf(true, largeKeys),
     },
   };

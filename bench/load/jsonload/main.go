@@ -170,7 +170,7 @@ func (l *load) run(count int, inOrder bool) {
 		}
 		must(err)
 		if n == 0 {
-			panic("nothing came for ten seconds")
+			panic("no response within ten seconds")
 		}
 		for _, event := range events[:n] {
 			c := l.conns[event.Fd]
@@ -219,7 +219,7 @@ var (
 // Answers have a length; true when one is complete.
 func (l *load) receive(c *conn) bool {
 	if c.length == len(c.in) {
-		panic("an answer is larger than the room for it")
+		panic("a response exceeds the receive buffer")
 	}
 	n := call(syscall.SYS_READ, c.fd, c.in[c.length:])
 	if n == 0 {
@@ -232,7 +232,7 @@ func (l *load) receive(c *conn) bool {
 	}
 	at := bytes.Index(c.in[:end], lengthName)
 	if at < 0 {
-		panic("an answer without a length: " + string(c.in[:c.length]))
+		panic("a response has no Content-Length: " + string(c.in[:c.length]))
 	}
 	length := 0
 	for _, digit := range c.in[at+len(lengthName) : end+1] {

@@ -60,7 +60,7 @@ export class CounterReader {
 
   /** @throws {FrameFault} for a value that is no counter, or after the last one. */
   next(): number {
-    if (this.#left === 0) throw new FrameFault("a message is cut off");
+    if (this.#left === 0) throw new FrameFault("a message is truncated");
     this.#left--;
     const tag = this.#offset < this.#to ? this.#bytes[this.#offset++] : undefined;
     if (tag === undefined) throw new FrameFault(cutOff);
@@ -86,7 +86,7 @@ export class CounterReader {
   }
 }
 
-const cutOff = "the header is cut off";
+const cutOff = "the header is truncated";
 
 /** Length of the array's own header; 0 if it is no array. */
 function arrayHeadBytes(tag: number | undefined): number {

@@ -203,7 +203,7 @@ function readMessages(
   if (bytes.length > limits.frameBytesMax) throw new FrameFault("the frame is too large");
   if (frameKind(bytes) !== FrameKind.raft) throw new FrameFault("not a raft frame of this version");
   const payloadOffset = prefixBytes + headerBytesOf(bytes);
-  if (payloadOffset > bytes.length) throw new FrameFault("the header is cut off");
+  if (payloadOffset > bytes.length) throw new FrameFault("the header is truncated");
   const { entriesMax, messagesMax } = limits;
   const header = { from: prefixBytes, to: payloadOffset, countMax: countersMax(limits) };
   const counters = new CounterReader(bytes, header);

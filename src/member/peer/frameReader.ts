@@ -56,7 +56,7 @@ export class FrameReader {
    * message that is a small part of its frame gets a copy.
    */
   payload(lengthBytes: number): PayloadPieces {
-    if (lengthBytes > this.#payloadLeftBytes) throw new FrameFault("the payload is cut off");
+    if (lengthBytes > this.#payloadLeftBytes) throw new FrameFault("the payload is truncated");
     const from = this.#offset;
     this.#offset += lengthBytes;
     if (lengthBytes * pinRatioMax >= this.#frame.length) {
@@ -85,7 +85,7 @@ export class PayloadPieces {
 
   next(lengthBytes: number): Uint8Array {
     const from = this.#offset;
-    if (lengthBytes > this.#end - from) throw new FrameFault("the payload is cut off");
+    if (lengthBytes > this.#end - from) throw new FrameFault("the payload is truncated");
     this.#offset += lengthBytes;
     if (lengthBytes === 0) return emptyBytes;
     return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + from, lengthBytes);

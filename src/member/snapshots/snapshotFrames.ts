@@ -145,7 +145,7 @@ export function sealChunk(
  * @returns the frame, or the reason why it is invalid.
  */
 export function decodeSnapshotFrame(bytes: Uint8Array): SnapshotFrame | string {
-  if (bytes.length < snapshotHeadBytes) return "the frame is cut off";
+  if (bytes.length < snapshotHeadBytes) return "the frame is truncated";
   const frame = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (frame[0] !== formatVersion || frame[1] !== FrameKind.bulk) return "not a bulk frame";
   if (frame.length > snapshotHeadBytes + chunkBytesMax) return "the frame is too large";

@@ -76,7 +76,7 @@ export class Output {
     this.chunk.writeUInt32BE(increment, at);
   }
 
-  /** `debug` is cut off if it exceeds a frame. */
+  /** `debug` is truncated if it exceeds a frame. */
   goaway(lastStreamId: number, code: ErrorCode, debug: string): void {
     const text = Buffer.from(debug).subarray(0, framePayloadBytesMax - 8);
     const at = this.begin(FrameType.goaway, 0, 0, 8 + text.length);

@@ -8,7 +8,7 @@ export const usualFields: UsualFields = new UsualFields({
   trailer: ["grpc-status", "0"],
 });
 
-/** Longest grpc-message after encoding; the rest is cut off. */
+/** Longest grpc-message after encoding; the rest is truncated. */
 export const grpcMessageBytesMax = 4096;
 
 export class StatusFields {

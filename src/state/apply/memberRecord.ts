@@ -141,7 +141,7 @@ class RecordReader {
   #text(): string {
     const length = this.uint(2);
     const end = this.#offset + length;
-    if (end > this.#bytes.length) throw new RangeError("the text is cut off");
+    if (end > this.#bytes.length) throw new RangeError("the text is truncated");
     const text = this.#bytes.toString("utf8", this.#offset, end);
     this.#offset = end;
     return text;

@@ -26,7 +26,7 @@ const healthNews = {
   silent: { text: "is unreachable", tone: "bad" },
 } as const;
 
-/** A leader that is cut off may not know of its successor yet: the highest term counts. */
+/** A leader that is partitioned may not know of its successor yet: the highest term counts. */
 export function leaderOf({ members }: Scene): SceneMember | undefined {
   return members
     .filter(({ health, raft }) => health === "up" && raft?.role === "leader")

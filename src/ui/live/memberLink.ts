@@ -26,7 +26,7 @@ export interface LinkEvents {
 
 export interface LinkLogin {
   readonly credentials: Credentials | undefined;
-  /** A learner, or a member that is cut off, issues no token. It accepts that of this one. */
+  /** A learner, or a member that is partitioned, issues no token. It accepts that of this one. */
   readonly issuer: () => MemberLink | undefined;
 }
 
