@@ -22,15 +22,16 @@ export class EventLoop {
 
   /** Only the earliest request is kept; its turn repeats the others. */
   readonly requestTurnIn = (ms: number): void => {
+    // Timers have a resolution of one millisecond, and Node warns about a negative delay.
+    const delayMs = Math.max(1, Math.ceil(ms));
     const dueMs = performance.now() + ms;
-    // Timers have a resolution of one millisecond.
     if (dueMs > this.#turnDueMs - 1) return;
     this.#turnDueMs = dueMs;
     clearTimeout(this.#turnTimer);
     this.#turnTimer = setTimeout(() => {
       this.#turnDueMs = Number.POSITIVE_INFINITY;
       this.requestTurn();
-    }, Math.ceil(ms));
+    }, delayMs);
   };
 
   startTicks(tickMs: number, onTick: () => void): void {

@@ -1,0 +1,25 @@
+// The single timer that serves a member's requests for a later turn.
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { EventLoop } from "../../../src/server/host/eventLoop.ts";
+
+/** The delays of the timers that these requests set, while time stands still. */
+function timersFor(t: TestContext, requestsMs: readonly number[]): unknown[] {
+  const now = t.mock.method(performance, "now", () => 1_000);
+  const timers = t.mock.method(globalThis, "setTimeout");
+  const loop = new EventLoop(() => {});
+  for (const ms of requestsMs) loop.requestTurnIn(ms);
+  loop.stop();
+  const delays = timers.mock.calls.map((call) => call.arguments[1]);
+  timers.mock.restore();
+  now.mock.restore();
+  return delays;
+}
+
+test("only an earlier request replaces the timer", (t) => {
+  assert.deepEqual(timersFor(t, [20, 50, 19.5, 4.2, 20]), [20, 5]);
+});
+
+test("an overdue request sets no negative delay, which Node would warn about", (t) => {
+  assert.deepEqual(timersFor(t, [-3]), [1]);
+});
