@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { MemberId, noMember, Revision } from "../../src/base/brand.ts";
 import { errFutureRevision } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/ports.ts";
+import { defaultTiming } from "../../src/member/events.ts";
 import {
   type DataCheckSettings,
   DataChecks,
@@ -165,4 +166,30 @@ test("a disk that changed a row: the alarm CORRUPT names its member, and nobody 
   const after = [put(cluster.leader(), "k", "w"), compact(cluster.leader(), 2)];
   cluster.tick(2);
   assert.deepEqual(after.map(kindOf), ["refused", "refused"]);
+});
+
+test("a member that is briefly behind the leader is still compared", () => {
+  let made = 0;
+  const cluster = new LocalCluster(3, 1, {
+    hasTimers: true,
+    recentBytesMax: 0,
+    dataChecks: { ...noDataChecks, everyMs: 5_000 },
+    engineOf: (options) => (++made === 2 ? new RottenEngine(options) : new MemoryEngine(options)),
+  });
+  cluster.tick(30);
+  const leader = cluster.leader();
+  put(leader, "k", "v");
+  cluster.tick(5);
+  for (let tick = 0; tick < 60; tick++) {
+    // The followers do not yet know that the end of this burst is committed.
+    for (let i = 0; i < 3; i++) {
+      put(leader, "k", "v");
+      cluster.settleCounting();
+    }
+    for (const member of cluster.members.values()) member.handle({ kind: "tick" });
+    cluster.settleCounting();
+    cluster.pass(defaultTiming.tickMs);
+    cluster.settle();
+  }
+  assert.deepEqual(leader.alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
 });

@@ -2,7 +2,7 @@
 // it leads. A difference is caused by a faulty disk, faulty memory or a mistake of ours, and no
 // data may be written on top of it.
 import { type MemberId, noMember } from "../../base/brand.ts";
-import type { EtcdError } from "../../base/errors.ts";
+import { type EtcdError, errFutureRevision } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import type { HashCompletion, KeySpaceHash } from "../service.ts";
 import { type ComparedHash, decodeHashFrame, encodeHashFrame } from "./hashFrames.ts";
@@ -23,6 +23,8 @@ export const noDataChecks: DataCheckSettings = { atStart: false, everyMs: 0, com
 
 /** Longest wait for the answers. */
 const answerMsMax = 30_000;
+/** Longest time for which a member delays its answer until it has applied the revision. */
+const catchUpMsMax = 1_000;
 /** Attempts of a starting member to find another one that can answer. */
 const startTriesMax = 12;
 const startGapMs = 5_000;
@@ -59,6 +61,12 @@ interface Comparison {
   readonly answers: Map<MemberId, ComparedHash>;
 }
 
+interface Question {
+  readonly request: number;
+  readonly revision: number;
+  readonly untilMs: number;
+}
+
 export class DataChecks {
   readonly #settings: DataCheckSettings;
   readonly #parts: DataCheckParts;
@@ -70,6 +78,8 @@ export class DataChecks {
   #isHashing = false;
   #comparison: Comparison | undefined;
   #request = 0;
+  /** The latest question of each peer about a revision that is not applied here yet. */
+  readonly #early = new Map<MemberId, Question>();
   /**
    * The kind of comparison that has found a difference. It is repeated at once, and a second
    * difference is reported.
@@ -88,6 +98,8 @@ export class DataChecks {
 
   tick(): void {
     const nowMs = this.#parts.clock.nowMs();
+    if (this.#early.size > 0)
+      for (const [from, question] of [...this.#early]) this.#answer(from, question);
     if (this.#comparison !== undefined) {
       if (nowMs >= this.#comparison.untilMs) this.#evaluate(this.#comparison);
     } else if (!this.#isHashing) {
@@ -100,7 +112,8 @@ export class DataChecks {
   onFrame(from: MemberId, bytes: Uint8Array): boolean {
     const frame = decodeHashFrame(bytes);
     if (frame === undefined) return false;
-    if (frame.kind === "ask") this.#answer(from, frame);
+    if (frame.kind === "ask")
+      this.#answer(from, { ...frame, untilMs: this.#parts.clock.nowMs() + catchUpMsMax });
     else {
       const comparison = this.#comparison;
       if (comparison?.request !== frame.request || !comparison.waiting.delete(from)) return true;
@@ -157,13 +170,18 @@ export class DataChecks {
     }
   }
 
-  #answer(to: MemberId, { request, revision }: { request: number; revision: number }): void {
-    const { hash, send } = this.#parts;
+  #answer(to: MemberId, question: Question): void {
+    const { clock, hash, send } = this.#parts;
+    const { request, revision, untilMs } = question;
+    this.#early.delete(to);
     const reply = (found: ComparedHash | undefined): void =>
       send(to, encodeHashFrame({ kind: "answer", request, found }));
     hash(revision, {
       onHash: (own) => reply(comparedOf(own)),
-      onRefused: () => reply(undefined),
+      onRefused: (error) => {
+        if (error === errFutureRevision && clock.nowMs() < untilMs) this.#early.set(to, question);
+        else reply(undefined);
+      },
     });
   }
 
