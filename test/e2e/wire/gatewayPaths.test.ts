@@ -361,6 +361,10 @@ test("each path answers as etcd's, right and wrong", {
       sides.map((side) => within(`${row[0]} ${row[1]} of ${side.name}`, side.tell(row))),
     );
     assert.ok(wanted && got);
+    // etcd responds to a membership change before Raft counts it as applied, and until then drops the
+    // next one. Listing the alarms goes through the log, so it completes only afterwards.
+    if (row[0].startsWith("/v3/cluster/member/"))
+      await Promise.all(sides.map((side) => side.tell(["/v3/maintenance/alarm", "{}"])));
     seen.add(`${row[0]} ${wanted.isRight ? "right" : "wrong"}`);
     if (wanted.text === got.text) continue;
     differences.push(`${row[0]} ${row[1]}\n  etcd: ${wanted.text}\n  ours: ${got.text}`);
