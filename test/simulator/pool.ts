@@ -11,14 +11,15 @@ import { projectRoot } from "../support/paths.ts";
 /** Survivors of a seed are few; yet a nursery that is much larger than the caches costs more than it spares. */
 const nurseryMegabytes = 96;
 /**
- * How V8 compiles: each thread does all of it for itself, and for seconds only. A first, quick compiler as
- * soon as a function runs; the slow one later than usual, and while the thread waits for it: what runs beside
- * it would take the time from the other seeds, and what is made for less than was seen is thrown away again.
+ * Each thread compiles for itself and often runs for seconds only. It uses the baseline compiler at
+ * once, and the optimizing compiler later than usual and not in the background, where that would slow
+ * the other seeds.
  */
 const compilerFlags = [
   "--always-sparkplug",
-  "--interrupt-budget=100000",
   "--no-concurrent-recompilation",
+  // Later versions of V8 reject this flag.
+  ...(process.versions.v8.startsWith("11.") ? ["--interrupt-budget=100000"] : []),
 ];
 /** Between two looks at how long a seed has worked. */
 const hangLookMs = 500;
