@@ -94,6 +94,30 @@ test("a member that was away for longer than the log goes on from a snapshot", (
   assertCaughtUp(cluster);
 });
 
+test("a snapshot of a former leader does not delay a defragmentation after the log catches up", () => {
+  const cluster = started(2);
+  const { id: former } = cluster.leader();
+  const [away, successor] = followersOf(cluster);
+  cluster.crash(successor);
+  cluster.start(successor, { compaction: { snapshotEntries: 1_000 } });
+  cluster.cut.add(away);
+  putEach(cluster, rounds);
+  const kinds = watchSnapshots(cluster, ({ kind }) => kind === "chunk");
+  cluster.cut.clear();
+  cluster.tick(3);
+  assert.ok(kinds.includes("ack"), "the transfer has begun");
+  cluster.crash(former);
+  cluster.tick(30);
+  assert.equal(cluster.appliedOf(away), cluster.appliedOf(successor));
+  let isDone = false;
+  const onDone = (): void => {
+    isDone = true;
+  };
+  cluster.member(away).defragment({ onDone, onRefused: assert.fail });
+  cluster.tick(5);
+  assert.ok(isDone);
+});
+
 test("the pages of both tell of a transfer, while it lasts and after it", () => {
   const cluster = started(2);
   const [away] = followersOf(cluster);

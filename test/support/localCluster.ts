@@ -106,7 +106,10 @@ export class LocalCluster {
   }
 
   /** @param more settings of this life alone. */
-  start(id: MemberId, more: Pick<MemberConfig, "forceAlone" | "placement"> = {}): Member {
+  start(
+    id: MemberId,
+    more: Pick<MemberConfig, "forceAlone" | "placement" | "compaction"> = {},
+  ): Member {
     const disk = this.#disks.get(id);
     if (disk === undefined) throw new Error(`no member ${id}`);
     disk.incarnation++;

@@ -316,6 +316,10 @@ export class SnapshotTransfers {
   #turnReceiver(): boolean {
     const receiver = this.#receiver;
     if (receiver === undefined) return false;
+    // A new leader may have sent the entries instead. Backups and defragmentations would then wait
+    // until this transfer times out.
+    if (receiver.step === "building" && this.#parts.raft.status().commit >= receiver.meta.index)
+      receiver.giveUp("the log has caught up with the snapshot");
     receiver.turn();
     const isFinished = receiver.step === "finished";
     if (isFinished) this.#tellRaft(receiver);
