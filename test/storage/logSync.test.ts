@@ -173,6 +173,20 @@ describe("a failing disk", () => {
     });
   }
 
+  for (const recentBytesMax of [1, 1024 * 1024]) {
+    test(`entries of a failed write can be read, with a cache of ${recentBytesMax} bytes`, () => {
+      const disk = new FaultyDisk();
+      const written = [entry(1), entry(2)];
+      const unwritten = [entry(3), entry(4)];
+      assert.ok(openRaftLog(options(disk)).save({ entries: written }, true, never));
+      const log = openRaftLog(options(disk, { recentBytesMax }));
+      disk.faults.write = "ENOSPC";
+      for (const one of unwritten) log.save({ entries: [one] }, true, () => {});
+      const range = { from: LogIndex(1), to: LogIndex(5), bytesMax: 1024 };
+      assert.deepEqual(log.entries(range), [...written, ...unwritten]);
+    });
+  }
+
   test("a failed pooled sync fails all who wait, in order", () => {
     const { disk, log } = pooled();
     const failed: number[] = [];

@@ -178,7 +178,7 @@ export class DiskRaftLog implements RaftLog {
 
   #read(index: number, to: number): readonly Entry[] {
     const recent = this.#recent.get(index);
-    return recent ? [recent] : this.#reader.read(index, to);
+    return recent ? [recent] : this.#reader.read(index, Math.min(to, this.#recent.first));
   }
 
   #hold(write: LogWrite, done: Done): boolean {
@@ -202,10 +202,12 @@ export class DiskRaftLog implements RaftLog {
     if (refilled) this.#state.repair = undefined;
     if (hardState) this.#state.hardState = hardState;
     if (snapshot) this.#reset(snapshot);
-    const batchOffset = this.#file.write(this.#batch, this.#summaryWith(entries)) ?? 0;
+    const batchOffset = this.#file.write(this.#batch, this.#summaryWith(entries));
+    // Entries of a failed write are not on disk, but Raft may read them until it learns of the error.
+    if (batchOffset === undefined) this.#recent.keepAll();
     this.#heldHardState = false;
     for (const [i, entry] of entries.entries()) {
-      const offset = batchOffset + (offsets[i] ?? 0);
+      const offset = (batchOffset ?? 0) + (offsets[i] ?? 0);
       const refusal = this.#state.append(entry.index, entry.term, { sequence, offset });
       assert(refusal === undefined, `entry ${entry.index} was checked`);
       this.#recent.push(entry);

@@ -5,7 +5,7 @@ import type { Entry } from "../../raft/types.ts";
 const entryOverheadBytes = 128;
 
 export class RecentEntries {
-  readonly #bytesMax: number;
+  #bytesMax: number;
   /** Consecutive indexes; used from `#head` on. */
   #entries: (Entry | undefined)[] = [];
   #head = 0;
@@ -23,6 +23,16 @@ export class RecentEntries {
     // Always keep the newest entry, whatever its size.
     while (this.#bytes > this.#bytesMax && this.#entries.length - this.#head > 1)
       this.#dropOldest();
+  }
+
+  /** Lowest index held; infinite if empty. */
+  get first(): number {
+    return this.#entries[this.#head]?.index ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Lifts the limit, for a log whose new entries exist nowhere else. */
+  keepAll(): void {
+    this.#bytesMax = Number.POSITIVE_INFINITY;
   }
 
   get(index: number): Entry | undefined {
