@@ -128,7 +128,8 @@ export class UserClient {
     this.#visit((service) => {
       const look = (): true => {
         const { applied } = service.status();
-        this.#parts.checker.onRead({ user, key, applied, refusal: undefined });
+        const authRevision = service.auth.revision;
+        this.#parts.checker.onRead({ user, key, applied, authRevision, refusal: undefined });
         return true;
       };
       const sink: WatchSink = {

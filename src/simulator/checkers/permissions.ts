@@ -24,6 +24,8 @@ export interface ReadAttempt {
   readonly key: string;
   /** Last entry that the member had applied. */
   readonly applied: number;
+  /** Set for an event, since a large deletion sends waiting events in the middle of its entry. */
+  readonly authRevision?: number;
   readonly refusal: string | undefined;
 }
 
@@ -57,12 +59,20 @@ export class PermissionChecker {
 
   /** @param entries all that is committed; every member has applied it. @returns how much was judged. */
   finish(entries: readonly Entry[]): { readonly refused: number; readonly allowed: number } {
-    const looks = this.#looks.toSorted((a, b) => a.applied - b.applied);
+    const revisionOf = (look: ReadAttempt): number => look.authRevision ?? Number.MAX_SAFE_INTEGER;
+    const looks = this.#looks.toSorted(
+      (a, b) => a.applied - b.applied || revisionOf(a) - revisionOf(b),
+    );
     const model = new PermissionModel();
     const allowed: string[] = [];
     let [refused, next] = [0, 0];
     const judgeLooks = (index: number): void => {
-      for (let look = looks[next]; look !== undefined && look.applied < index; look = looks[next]) {
+      for (
+        let look = looks[next];
+        look !== undefined && look.applied <= index;
+        look = looks[next]
+      ) {
+        if (look.applied === index && revisionOf(look) > model.revision) return;
         next++;
         const wanted = model.verdict(look.user, look.key, "read");
         if (wanted !== "allowed") refused++;
@@ -71,12 +81,13 @@ export class PermissionChecker {
     };
     for (const entry of entries) {
       judgeLooks(entry.index);
-      model.apply(entry, (value, verdict) => {
+      const onPut: OnPut = (value, verdict) => {
         if (verdict === "allowed") allowed.push(value);
         else refused++;
         const told = this.#told.get(value);
         if (told !== undefined) this.#compare(`the put of ${value}`, verdict, told);
-      });
+      };
+      model.apply(entry, onPut, () => judgeLooks(entry.index));
     }
     judgeLooks(Number.POSITIVE_INFINITY);
     const isSame = `${this.#written}` === `${allowed}`;
@@ -102,7 +113,11 @@ class PermissionModel {
   readonly #roles = new Map<string, Map<string, number>>();
   readonly #last = new Map<MemberId, readonly [number, number]>();
 
-  apply(entry: Entry, onPut: OnPut): void {
+  get revision(): number {
+    return this.#revision;
+  }
+
+  apply(entry: Entry, onPut: OnPut, beforeCommand: () => void): void {
     if (entry.kind !== EntryKind.normal || entry.data.length === 0) return;
     const { data } = entry;
     const { member, incarnation, sequence } = batchOrigin(data);
@@ -111,6 +126,7 @@ class PermissionModel {
     if (incarnation < life || (incarnation === life && sequence <= last)) return;
     this.#last.set(member, [incarnation, sequence]);
     forEachCommand(data, (kind, from, to) => {
+      beforeCommand();
       if (kind !== CommandKind.called) {
         this.#run(
           kind,
