@@ -10,7 +10,12 @@ import { CommandKind } from "../state/apply/command.ts";
 import { memberItself } from "../state/auth/access.ts";
 import { AuthAction, encodeAuthChange } from "../state/auth/changes.ts";
 import type { WatchSink } from "../state/watch/stream.ts";
-import { guardedFrom, type PermissionChecker, refusalOf } from "./checkers/permissions.ts";
+import {
+  authVersionOf,
+  guardedFrom,
+  type PermissionChecker,
+  refusalOf,
+} from "./checkers/permissions.ts";
 import { rangeRequestOf } from "./requests.ts";
 import type { SimMember, World } from "./simMember.ts";
 
@@ -128,8 +133,8 @@ export class UserClient {
     this.#visit((service) => {
       const look = (): true => {
         const { applied } = service.status();
-        const authRevision = service.auth.revision;
-        this.#parts.checker.onRead({ user, key, applied, authRevision, refusal: undefined });
+        const authVersion = authVersionOf(service.auth);
+        this.#parts.checker.onRead({ user, key, applied, authVersion, refusal: undefined });
         return true;
       };
       const sink: WatchSink = {

@@ -9,6 +9,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
 import { readCalled } from "../../state/apply/calledCommand.ts";
 import { batchOrigin, CommandKind, forEachCommand } from "../../state/apply/command.ts";
+import type { AuthState } from "../../state/auth/authState.ts";
 import { type AuthChange, decodeAuthChange } from "../../state/auth/changes.ts";
 import { check, Violation } from "../violation.ts";
 import type { AppliedChange } from "./history.ts";
@@ -24,10 +25,17 @@ export interface ReadAttempt {
   readonly key: string;
   /** Last entry that the member had applied. */
   readonly applied: number;
-  /** Set for an event, since a large deletion sends waiting events in the middle of its entry. */
-  readonly authRevision?: number;
+  /**
+   * See `authVersionOf`. Set for an event, since a large deletion sends waiting events in the middle
+   * of its entry.
+   */
+  readonly authVersion?: number;
   readonly refusal: string | undefined;
 }
+
+/** Increases with every change of permissions. Enabling authentication does not change the revision. */
+export const authVersionOf = (auth: Pick<AuthState, "revision" | "isEnabled">): number =>
+  auth.revision + Number(auth.isEnabled);
 
 type Verdict = "allowed" | string;
 const denied = "etcdserver: permission denied";
@@ -59,9 +67,9 @@ export class PermissionChecker {
 
   /** @param entries all that is committed; every member has applied it. @returns how much was judged. */
   finish(entries: readonly Entry[]): { readonly refused: number; readonly allowed: number } {
-    const revisionOf = (look: ReadAttempt): number => look.authRevision ?? Number.MAX_SAFE_INTEGER;
+    const versionOf = (look: ReadAttempt): number => look.authVersion ?? Number.MAX_SAFE_INTEGER;
     const looks = this.#looks.toSorted(
-      (a, b) => a.applied - b.applied || revisionOf(a) - revisionOf(b),
+      (a, b) => a.applied - b.applied || versionOf(a) - versionOf(b),
     );
     const model = new PermissionModel();
     const allowed: string[] = [];
@@ -72,7 +80,7 @@ export class PermissionChecker {
         look !== undefined && look.applied <= index;
         look = looks[next]
       ) {
-        if (look.applied === index && revisionOf(look) > model.revision) return;
+        if (look.applied === index && versionOf(look) > model.version) return;
         next++;
         const wanted = model.verdict(look.user, look.key, "read");
         if (wanted !== "allowed") refused++;
@@ -113,8 +121,8 @@ class PermissionModel {
   readonly #roles = new Map<string, Map<string, number>>();
   readonly #last = new Map<MemberId, readonly [number, number]>();
 
-  get revision(): number {
-    return this.#revision;
+  get version(): number {
+    return authVersionOf({ revision: this.#revision, isEnabled: this.#isEnabled });
   }
 
   apply(entry: Entry, onPut: OnPut, beforeCommand: () => void): void {
