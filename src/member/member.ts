@@ -119,6 +119,7 @@ export class Member implements MemberService {
   #checkedChanges = 0;
   #leader: MemberId = noMember;
   #leaderTerm = -1;
+  #isLeaderRelayed = false;
   readonly #rounds: Rounds;
   readonly #stalls: Stalls;
   readonly #cutOff: QuorumLoss;
@@ -627,6 +628,7 @@ export class Member implements MemberService {
     this.#raft.tick();
     this.#monitor.tick();
     this.#heartbeat.tick();
+    this.#noticeRelay();
     this.#pending.tick(this.#propose);
     this.#reads.tick(this.#askReadIndex);
     this.#tally.onReadsTick(this.#reads.slowCount, this.#oddities);
@@ -727,6 +729,16 @@ export class Member implements MemberService {
       this.#pump.drain();
     }
     this.#ports.onLeader?.(this.status());
+  }
+
+  /** Repeats the requests that were sent to the leader on a link that had already failed. */
+  #noticeRelay(): void {
+    const { leader } = this.#raft;
+    const wasRelayed = this.#isLeaderRelayed;
+    this.#isLeaderRelayed = this.#ports.link.route?.(leader).state === "relayed";
+    if (wasRelayed || !this.#isLeaderRelayed) return;
+    this.#pending.resend(this.#propose);
+    this.#reads.onLeader(this.#askReadIndex);
   }
 
   #onBatchWritten(): void {

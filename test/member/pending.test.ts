@@ -201,6 +201,15 @@ test("silence makes a batch go out again, less and less often, until its time is
   assert.equal(pending.commands, 0);
 });
 
+test("a batch that is sent to a new leader does not wait longer for its next attempt", () => {
+  const { pending, proposed, propose } = setUp();
+  pending.add(CommandKind.put, body("a"), new Caller());
+  pending.proposeTurn(propose);
+  pending.onLeader(propose);
+  for (let tick = 1; tick <= 20; tick++) pending.tick(propose);
+  assert.equal(proposed.length, 3);
+});
+
 test("what a leader has in its own log takes its time, and goes out again with the next leader", () => {
   const { pending } = setUp();
   const proposed: Uint8Array[] = [];

@@ -50,6 +50,8 @@ export class LocalCluster {
   readonly members = new Map<MemberId, Member>();
   /** Members whose frames, in and out, are lost. */
   readonly cut = new Set<MemberId>();
+  /** Members that report their routes as relayed. */
+  readonly relayed = new Set<MemberId>();
   /** Members that stand still; what they are sent waits for them. */
   readonly paused = new Set<MemberId>();
   readonly #disks = new Map<MemberId, Disk>();
@@ -120,6 +122,7 @@ export class LocalCluster {
         return true;
       },
       onFrame: undefined,
+      route: () => ({ state: this.relayed.has(id) ? "relayed" : "direct", roundTripMs: undefined }),
       connected: (peer) => this.members.has(peer) && !this.cut.has(peer) && !this.cut.has(id),
       close: () => {},
     };

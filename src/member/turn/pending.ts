@@ -249,6 +249,11 @@ export class Pending {
   /** Proposes all batches again to a new leader, since they may have been lost with the old one. */
   onLeader(propose: ProposeBatches): void {
     this.#electionTick = this.#tick;
+    this.resend(propose);
+  }
+
+  /** Proposes all batches again. Only a timeout makes the next attempt wait longer. */
+  resend(propose: ProposeBatches): void {
     if (this.#waiting.size > 0) this.#proposeAgain([...this.#waiting.values()], propose);
   }
 
@@ -272,6 +277,7 @@ export class Pending {
       this.#refuseLate(this.#closeOpen());
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isKept }) => !isKept);
+      for (const batch of lost) batch.resendTicks *= 2;
       this.#proposeAgain(lost, propose);
     }
   }
@@ -347,7 +353,6 @@ export class Pending {
   #proposeAgain(batches: readonly Batch[], propose: ProposeBatches): void {
     for (const batch of batches) {
       batch.sentTick = this.#tick;
-      batch.resendTicks *= 2;
     }
     proposeInPieces(batches, propose);
   }

@@ -35,14 +35,14 @@ export const memberMutants: readonly Mutant[] = [
     name: "a batch is sent again under another sequence",
     trap: "own",
     file: "src/member/turn/pending.ts",
-    find: `      batch.sentTick = this.#tick;
-      batch.resendTicks *= 2;`,
-    replace: `      this.#waiting.delete(batch.sequence);
+    find: `  #proposeAgain(batches: readonly Batch[], propose: ProposeBatches): void {\n`,
+    replace: `  #proposeAgain(batches: readonly Batch[], propose: ProposeBatches): void {
+    for (const batch of batches) {
+      this.#waiting.delete(batch.sequence);
       batch.sequence = ++this.#sequence;
       batch.data = restampBatch(batch.data, batch.sequence);
       this.#waiting.set(batch.sequence, batch);
-      batch.sentTick = this.#tick;
-      batch.resendTicks *= 2;`,
+    }\n`,
   },
   {
     name: "every life of a member numbers its batches alike",
