@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
+import { encodeProbeFrame } from "../../src/member/leadership/probeFrames.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import type { Doubles } from "../../src/simulator/doubles.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
@@ -69,4 +70,28 @@ test("a leader whose entries are queued on a slow link keeps its leadership", ()
   cluster.workload.probe(leader, (state) => outcomes.push(state));
   cluster.run(6_000_000);
   assert.deepEqual([outcomes, leader.member.term], [["done"], term]);
+});
+
+test("a report from before all links lost large frames causes no transfer", () => {
+  for (let phase = 0; phase < 12; phase++) {
+    const random = new Prng(seedFirst);
+    const focus = { ...onlyScenario("allLinksDropLargeFrames"), members: 3 };
+    const odds = withFocus(drawOdds(random), focus);
+    const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: undefined });
+    cluster.heal();
+    cluster.run(8_000_000);
+    const leader = cluster.members.find(({ member }) => member?.status().role === "leader");
+    const follower = cluster.members.find((member) => member !== leader);
+    assert.ok(leader?.member && follower);
+    const { term } = leader.member;
+    // This starts the large probes while the links still work.
+    leader.receive(follower.id, encodeProbeFrame({ type: "stalled" }));
+    cluster.run(600_000 + phase * 25_000);
+    leader.receive(follower.id, encodeProbeFrame({ type: "stalled" }));
+    for (const member of cluster.members)
+      cluster.faults.partial.dropLargeFrames(member, "outbound");
+    cluster.workload.probe(leader, () => {}, { isLarge: true });
+    cluster.run(4_000_000);
+    assert.equal(leader.member.term, term, `seed ${seedFirst}, phase ${phase}`);
+  }
 });

@@ -45,7 +45,7 @@ export class TransferRules {
   #waitTicks = 0;
   /** Consecutive ticks in which a peer's large probes reached a quorum and the leader's did not. */
   #blockedTicks = 0;
-  /** Those peers. They are remembered, since an urgent probe may block further reports. */
+  /** Those peers. Their last report does not expire, since an urgent probe may block further ones. */
   readonly #unblockedPeers = new Set<MemberId>();
   /** Ticks for which a follower's report of stalled writes still counts. */
   #reportedTicks = 0;
@@ -110,8 +110,14 @@ export class TransferRules {
       this.#unblockedPeers.clear();
       return;
     }
-    for (const { id } of peers) if (probes.reportOf(id)?.large) this.#unblockedPeers.add(id);
-    if (this.#unblockedPeers.size === 0 || ++this.#blockedTicks !== urgentProbeTick) return;
+    for (const { id } of peers) {
+      const report = probes.reportOf(id);
+      // A peer's first reports may still describe the time before its links failed too.
+      if (report?.large) this.#unblockedPeers.add(id);
+      else if (report !== undefined) this.#unblockedPeers.delete(id);
+    }
+    this.#blockedTicks = this.#unblockedPeers.size === 0 ? 0 : this.#blockedTicks + 1;
+    if (this.#blockedTicks !== urgentProbeTick) return;
     for (const { id } of peers) probes.send(id, { type: "largeProbe", urgent: true });
   }
 
