@@ -725,7 +725,7 @@ export class Member implements MemberService {
     if (leader !== noMember) {
       this.#tally.leaderChanges++;
       this.#pending.onLeader(this.#propose);
-      this.#reads.onLeader(this.#askReadIndex);
+      this.#reads.resend(this.#askReadIndex);
       this.#pump.drain();
     }
     this.#ports.onLeader?.(this.status());
@@ -738,7 +738,7 @@ export class Member implements MemberService {
     this.#isLeaderRelayed = this.#ports.link.route?.(leader).state === "relayed";
     if (wasRelayed || !this.#isLeaderRelayed) return;
     this.#pending.resend(this.#propose);
-    this.#reads.onLeader(this.#askReadIndex);
+    this.#reads.resend(this.#askReadIndex);
   }
 
   #onBatchWritten(): void {

@@ -128,7 +128,7 @@ test("a new leader is asked at once", () => {
   const { reads, asked, ask } = setUp();
   reads.add(new Reader());
   reads.askTurn(ask);
-  reads.onLeader(ask);
+  reads.resend(ask);
   assert.deepEqual(asked, [1, 2]);
 });
 

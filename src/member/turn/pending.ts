@@ -351,9 +351,7 @@ export class Pending {
   }
 
   #proposeAgain(batches: readonly Batch[], propose: ProposeBatches): void {
-    for (const batch of batches) {
-      batch.sentTick = this.#tick;
-    }
+    for (const batch of batches) batch.sentTick = this.#tick;
     proposeInPieces(batches, propose);
   }
 

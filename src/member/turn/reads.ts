@@ -165,8 +165,8 @@ export class Reads {
     }
   }
 
-  /** Repeats the rounds of the old leader at once. */
-  onLeader(ask: AskReadIndex): void {
+  /** Repeats all unanswered rounds, after the leader or the route to it has changed. */
+  resend(ask: AskReadIndex): void {
     const rounds = [...this.#rounds.values()];
     this.#rounds.clear();
     for (const round of rounds) this.#ask(round, ask);

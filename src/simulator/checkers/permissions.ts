@@ -26,8 +26,8 @@ export interface ReadAttempt {
   /** Last entry that the member had applied. */
   readonly applied: number;
   /**
-   * See `authVersionOf`. Set for an event, since a large deletion sends waiting events in the middle
-   * of its entry.
+   * The `authVersionOf` at which a watch event was sent. `applied` is not precise enough, because a
+   * large deletion sends waiting events before its entry is fully applied.
    */
   readonly authVersion?: number;
   readonly refusal: string | undefined;
