@@ -30,8 +30,6 @@ export interface LogStore {
   crash(): string;
   /** The disk harms what it held, while the member is down. @returns what; undefined: nothing. */
   damage(kind: DamageKind): string | undefined;
-  /** A write failed, and the member has not died of it yet: what it saved since cannot be read. */
-  readonly hasFailed: boolean;
   /** No room for another segment, until the member died of it or there is room again. */
   fill(): void;
   makeRoom(): void;
@@ -58,8 +56,6 @@ export class MemoryStore implements LogStore {
     this.#log = this.#log.afterCrash(kept);
     return `${kept} of ${count} unfinished writes survive`;
   }
-
-  readonly hasFailed = false;
 
   damage(): undefined {}
 
@@ -125,10 +121,6 @@ export class SegmentStore implements LogStore {
     this.#disk = disk;
     this.#reopen();
     return harm;
-  }
-
-  get hasFailed(): boolean {
-    return this.#log.fault() !== undefined;
   }
 
   fill(): void {

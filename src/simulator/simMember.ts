@@ -387,7 +387,6 @@ export class SimMember implements EventOwner {
     life.member.turn();
     if (life.member.insides.isDeferring) this.#world.sites.count("replication.deferred");
     this.coverage.afterTurn(life.applier, life.hub);
-    if (this.disk.hasFailed) return;
     this.#parts.checkers.afterTurn(life.member.status(), life.log, life.applier);
   }
 
