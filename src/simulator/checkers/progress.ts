@@ -45,6 +45,13 @@ export function checkProgress(cluster: SimCluster): void {
     () => members.every(({ member }) => member?.status().isRepairing === false),
     () => "log repair does not finish",
   );
+  // A membership change that is still in a log could remove a member during the checks below.
+  waitFor(
+    cluster,
+    serveUs,
+    () => hasLeaderCommittedAll(members),
+    () => "no leader commits its whole log",
+  );
   // Nobody asks for anything: what was lost on the way has to be sent again all the same.
   waitFor(
     cluster,
@@ -150,6 +157,16 @@ function checkServes(cluster: SimCluster, member: SimMember): void {
     () => `m${member.id} does not respond`,
   );
   check(state === "done", name, () => `after the faults ended, m${member.id} rejects a put`);
+}
+
+/** If so, entries of earlier terms are either committed or can no longer be committed. */
+function hasLeaderCommittedAll(members: readonly SimMember[]): boolean {
+  const highestTerm = Math.max(...members.map(({ member }) => member?.term ?? 0));
+  return members.some(({ member }) => {
+    if (member?.term !== highestTerm) return false;
+    const { role, commit } = member.status();
+    return role === "leader" && commit === member.insides.raftLog.lastIndex();
+  });
 }
 
 function haveAppliedAlike(members: readonly SimMember[]): boolean {
