@@ -446,6 +446,31 @@ test("a stalled backup does not block a defragmentation during a NOSPACE alarm",
   assert.equal(asked.done, 1);
 });
 
+test("a stalled backup is interrupted only once the store has grown beyond its quota", () => {
+  const quota = { bytes: 2 ** 30 };
+  const cluster = started(10, { quota });
+  const leader = cluster.leader();
+  const errors: EtcdError[] = [];
+  const onRefused = (error: EtcdError): void => void errors.push(error);
+  const grow = (): void => {
+    putMany(cluster, 10, "v".repeat(50_000));
+    cluster.tick(20);
+  };
+  grow();
+  quota.bytes = 1_000;
+  cluster.tick(20);
+  leader.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRefused });
+  cluster.tick(40);
+  assert.deepEqual(errors, [], "the store has not grown");
+  quota.bytes = 2 ** 30;
+  cluster.tick(5);
+  grow();
+  assert.deepEqual(errors, [], "the store is within its quota");
+  quota.bytes = 1_000;
+  cluster.tick(1);
+  assert.deepEqual([errors, leader.backups.count], [[errBackupCut], 0]);
+});
+
 test("a physical compaction does not wait for a later compaction", () => {
   const cluster = started(11);
   const leader = cluster.leader();

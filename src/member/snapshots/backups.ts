@@ -43,6 +43,8 @@ interface Run {
   readonly sink: BackupSink;
   readonly job: Job;
   rows: PinnedRows | undefined;
+  /** Size of the store's file when it was pinned. */
+  storeBytes: number;
   isPaused: boolean;
   stalledTicks: number;
 }
@@ -71,7 +73,14 @@ export class Backups implements BackupRequests {
   open(sink: BackupSink): BackupRun {
     const { applied } = this.#parts.applier();
     const job = this.#parts.scheduler.job(() => this.#run(run, applied));
-    const run: Run = { sink, job, rows: undefined, isPaused: false, stalledTicks: 0 };
+    const run: Run = {
+      sink,
+      job,
+      rows: undefined,
+      storeBytes: 0,
+      isPaused: false,
+      stalledTicks: 0,
+    };
     if (this.#isStopped) sink.onRefused(errStopped);
     else if (this.#parts.raft.isRepairing) sink.onRefused(errNoLeader);
     else if (this.#runs.size >= backupsMax) sink.onRefused(errTooManyRequests);
@@ -91,6 +100,18 @@ export class Backups implements BackupRequests {
   tick(): void {
     for (const run of this.#runs) {
       if (++run.stalledTicks > backupStalledTicksMax) this.#fail(run, errTimeout);
+    }
+  }
+
+  /**
+   * Interrupts the backups that have made no progress for more than `ticks`, if the store's file has
+   * grown since they pinned it and now exceeds `bytesMax`.
+   */
+  limitGrowth(bytesMax: number, ticks: number): void {
+    for (const run of this.#runs) {
+      if (run.stalledTicks <= ticks || run.rows?.isOpen !== true) continue;
+      const { allocatedBytes } = this.#ports.home.engine.size();
+      if (allocatedBytes > Math.max(bytesMax, run.storeBytes)) this.#fail(run, errBackupCut);
     }
   }
 
@@ -117,6 +138,7 @@ export class Backups implements BackupRequests {
       const sinceMs = clock.nowMs();
       const rows = home.engine.pin();
       run.rows = rows;
+      run.storeBytes = home.engine.size().allocatedBytes;
       try {
         yield* this.#send(run, rows);
       } finally {

@@ -14,7 +14,7 @@ import { HistoryTasks } from "./historyTasks.ts";
 import { StoreLocks } from "./storeLocks.ts";
 import { StoreWriter } from "./storeWriter.ts";
 
-/** During a NOSPACE alarm, a defragmentation does not wait for a backup that is stalled this long. */
+/** A backup that is stalled this long may be interrupted when the store is out of space. */
 const noSpaceStallMs = 3_000;
 
 interface StoreMaintenanceParts extends Pick<MemberCore, "raft" | "tally" | "hashSeed"> {
@@ -33,6 +33,7 @@ export class StoreMaintenance {
   readonly backups: Backups;
   readonly defragment: Defragment;
   readonly history: HistoryTasks;
+  readonly #config: MemberConfig;
   readonly #ports: MemberPorts;
   readonly #parts: StoreMaintenanceParts;
   readonly #locks: StoreLocks;
@@ -44,10 +45,11 @@ export class StoreMaintenance {
     const { stepRows, changedKeysMax, backupPages } = config.taskLimits ?? {};
     const locks = new StoreLocks({
       isWriterIdle: () => this.#writer.isIdle,
-      isPinned: () => this.#isPinned(config.timing.tickMs),
+      isPinned: () => this.#isPinned(),
       isReceiving: () => this.snapshots.receivingFrom !== undefined,
     });
     const shared = { scheduler, locks, clock, store: (): Store => applier().store };
+    this.#config = config;
     this.#ports = ports;
     this.#parts = parts;
     this.#locks = locks;
@@ -81,6 +83,9 @@ export class StoreMaintenance {
   tick(): void {
     this.snapshots.tick();
     this.backups.tick();
+    // The quota counts freed pages as free, but they cannot be reused while a backup pins them.
+    const { quota } = this.#config;
+    if (quota !== undefined) this.backups.limitGrowth(quota.bytes, this.#stallTicks);
     // Resumes a compaction that a restart has interrupted.
     this.history.startPending();
   }
@@ -94,10 +99,14 @@ export class StoreMaintenance {
     for (const part of [this.history, this.snapshots, this.defragment, this.backups]) part.stop();
   }
 
-  #isPinned(tickMs: number): boolean {
+  get #stallTicks(): number {
+    return noSpaceStallMs / this.#config.timing.tickMs;
+  }
+
+  #isPinned(): boolean {
     const { backups, snapshots } = this;
     const isFull = this.#parts.applier().alarms.list(AlarmKind.noSpace).length > 0;
-    const readers = isFull ? backups.activeWithin(noSpaceStallMs / tickMs) : backups.count;
+    const readers = isFull ? backups.activeWithin(this.#stallTicks) : backups.count;
     return readers > 0 || snapshots.isReadingStore;
   }
 
