@@ -112,7 +112,7 @@ async function writeDatabase(engine: Engine, file: string): Promise<void> {
     });
     const content = new EtcdFile(engine.pin(), writer);
     let rowCount = 0;
-    while (!content.step(() => ++rowCount % stepRowsMax !== 0)) await nextTurn();
+    while (content.step(() => ++rowCount % stepRowsMax !== 0)) await nextTurn();
     const head = Buffer.concat(headPages(writer.finish()));
     writeSync(fd, head, 0, head.length, 0);
   } finally {

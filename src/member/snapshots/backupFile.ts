@@ -40,7 +40,7 @@ export class BackupFile {
    * @returns whether the length is known.
    */
   measure(hasTime: () => boolean): boolean {
-    if (!this.#state.step(hasTime)) return false;
+    if (this.#state.step(hasTime)) return false;
     const shape = this.#file.finish();
     this.#shape = shape;
     this.#rows.rewind();
@@ -61,7 +61,7 @@ export class BackupFile {
   }
 
   #write(shape: FileShape, hasTime: () => boolean): void {
-    if (!this.#state.step(() => !this.#pieces.hasWhole && hasTime())) return;
+    if (this.#state.step(() => !this.#pieces.hasWhole && hasTime())) return;
     const { rootPage, pageCount } = this.#file.finish();
     const isAsMeasured = rootPage === shape.rootPage && pageCount === shape.pageCount;
     assert(isAsMeasured, "the same rows make the same file");

@@ -59,7 +59,7 @@ export class EtcdFile {
   /**
    * Reads rows until `hasRoom`, which is called after each one, returns false.
    *
-   * @returns true once every row is in a bucket; the file may then be completed.
+   * @returns whether there is more. Otherwise every row is in a bucket, and the file may be completed.
    */
   step(hasRoom: () => boolean): boolean {
     const more = this.#rows.next((row) => {
@@ -67,7 +67,7 @@ export class EtcdFile {
       return hasRoom();
     });
     if (!more) this.#writeRest();
-    return !more;
+    return more;
   }
 
   #take({ table, key, value }: TableRow): void {
