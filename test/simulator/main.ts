@@ -1,8 +1,4 @@
 // The simulator's command line: runs many seeds, or traces one.
-//   npm run sim -- --seeds 1000 --from 1 --jobs 2
-//   npm run sim -- --seeds 2000 --budget 120    as many as fit into 120 seconds, but at least 200
-//   npm run sim -- --seed 17 --trace
-//   npm run sim -- --mutants [--only "part of a name"] [--seeds 200]
 import { execFileSync } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
@@ -12,6 +8,17 @@ import { mutantSeedsMax } from "./mutants/hunt.ts";
 import { printTable } from "./mutants/table.ts";
 import { runPool } from "./pool.ts";
 import { Summary, standardSeeds } from "./summary.ts";
+
+const usage = `Usage: npm run sim -- [OPTIONS]
+
+  --seeds N      number of seeds to run (default: ${standardSeeds})
+  --from N       first seed (default: 1)
+  --jobs N       number of threads (default: one per core)
+  --budget SEC   stop after this time, but not before ${standardSeeds} seeds
+  --seed N       run only this seed
+  --trace        with --seed: print every step
+  --mutants      check that deliberate defects are detected
+  --only TEXT    with --mutants: only those whose name contains TEXT`;
 
 process.exitCode = await main();
 
@@ -25,18 +32,17 @@ interface Range {
 
 /** @returns the exit code: 1 when a seed failed, 2 for flags that make no sense. */
 async function main(): Promise<number> {
-  const { values } = parseArgs({
-    options: {
-      seeds: { type: "string" },
-      from: { type: "string", default: "1" },
-      jobs: { type: "string", default: String(availableParallelism()) },
-      budget: { type: "string", default: "0" },
-      seed: { type: "string" },
-      trace: { type: "boolean", default: false },
-      mutants: { type: "boolean", default: false },
-      only: { type: "string", default: "" },
-    },
-  });
+  let values: ReturnType<typeof parseOptions>;
+  try {
+    values = parseOptions();
+  } catch (error) {
+    console.error(`${error instanceof Error ? error.message : error}\n\n${usage}`);
+    return 2;
+  }
+  if (values.help) {
+    console.log(usage);
+    return 0;
+  }
   const seeds = values.seeds ?? (values.mutants ? mutantSeedsMax : standardSeeds);
   const [count, from, jobs] = [Number(seeds), Number(values.from), Number(values.jobs)];
   const budgetSec = Number(values.budget);
@@ -56,10 +62,26 @@ async function main(): Promise<number> {
   return await runMany({ from, count, jobs, budgetSec });
 }
 
+function parseOptions() {
+  return parseArgs({
+    options: {
+      seeds: { type: "string" },
+      from: { type: "string", default: "1" },
+      jobs: { type: "string", default: String(availableParallelism()) },
+      budget: { type: "string", default: "0" },
+      seed: { type: "string" },
+      trace: { type: "boolean", default: false },
+      mutants: { type: "boolean", default: false },
+      only: { type: "string", default: "" },
+      help: { type: "boolean", short: "h" },
+    },
+  }).values;
+}
+
 function runOne(seed: number, trace: boolean): number {
   const traceSink = trace ? (line: string) => void process.stdout.write(`${line}\n`) : undefined;
-  const verdict = runSeed(seed, { traceSink });
   const summary = new Summary();
+  const verdict = runSeed(seed, { traceSink });
   summary.add(verdict);
   if (verdict.violation !== undefined) report(verdict);
   for (const line of summary.lines()) console.log(line);
