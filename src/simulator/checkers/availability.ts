@@ -5,7 +5,7 @@ import type { SimCluster } from "../cluster.ts";
 import { type Scenario, scenarios } from "../scenarios.ts";
 import type { SimMember } from "../simMember.ts";
 import { check } from "../violation.ts";
-import { checkConverges } from "./progress.ts";
+import { checkConverges, highestTerm } from "./progress.ts";
 
 /** Not a multiple of the tick, so that writes meet all of its phases. */
 const writeGapUs = 130_000;
@@ -79,6 +79,3 @@ function write(cluster: SimCluster, member: SimMember, recoveredUs: number): voi
     check(isSettled, "liveness", () => `${odds.scenario}: a write at m${member.id} is overdue`),
   );
 }
-
-const highestTerm = (members: readonly SimMember[]): number =>
-  Math.max(...members.map(({ member }) => member?.term ?? 0));

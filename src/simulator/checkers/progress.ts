@@ -159,11 +159,14 @@ function checkServes(cluster: SimCluster, member: SimMember): void {
   check(state === "done", name, () => `after the faults ended, m${member.id} rejects a put`);
 }
 
-/** If so, entries of earlier terms are either committed or can no longer be committed. */
+export const highestTerm = (members: readonly SimMember[]): number =>
+  Math.max(...members.map(({ member }) => member?.term ?? 0));
+
+/** Once this is true, no uncommitted entry of an earlier term can still be committed. */
 function hasLeaderCommittedAll(members: readonly SimMember[]): boolean {
-  const highestTerm = Math.max(...members.map(({ member }) => member?.term ?? 0));
+  const term = highestTerm(members);
   return members.some(({ member }) => {
-    if (member?.term !== highestTerm) return false;
+    if (member?.term !== term) return false;
     const { role, commit } = member.status();
     return role === "leader" && commit === member.insides.raftLog.lastIndex();
   });

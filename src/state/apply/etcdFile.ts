@@ -59,7 +59,7 @@ export class EtcdFile {
   /**
    * Reads rows until `hasRoom`, which is called after each one, returns false.
    *
-   * @returns whether there is more. Otherwise every row is in a bucket, and the file may be completed.
+   * @returns true if rows remain, and false once the file may be completed.
    */
   step(hasRoom: () => boolean): boolean {
     const more = this.#rows.next((row) => {
