@@ -19,7 +19,7 @@ fillTables();
 export type NativeCrc32c = (bytes: Uint8Array, seed: number) => number;
 
 /**
- * For shorter ranges, calling native code costs more than using the table (bench/micro/raftLog.ts).
+ * For shorter ranges, calling native code costs more than using the table.
  */
 const tableBytesMax = 192;
 

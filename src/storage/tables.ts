@@ -8,7 +8,7 @@
 //      value
 //
 // The key is repeated for two reasons: a row that ends up under another key is found out, and a scan
-// reads one buffer per row instead of three (bench/micro/engine.ts).
+// reads one buffer per row instead of three.
 import type { Table } from "./engine.ts";
 
 /**
