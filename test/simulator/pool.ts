@@ -47,8 +47,6 @@ export interface PoolOptions {
   readonly onHang?: (seed: number) => void;
   /** A bundle to run in place of the seed worker. */
   readonly bundle?: string;
-  /** A seed to run before the range. */
-  readonly first?: number | undefined;
 }
 
 export async function runPool(
@@ -71,11 +69,9 @@ export async function runPool(
     if (!isEnding) throw error;
   });
   let next = from;
-  let { first } = options;
   const work = async (): Promise<void> => {
     while (next < from + count && options.isOver?.() !== true) {
-      const seed = first ?? next++;
-      first = undefined;
+      const seed = next++;
       const verdict = await runOne(pool, seed, options);
       if (verdict === undefined) options.onHang?.(seed);
       else onVerdict(verdict);

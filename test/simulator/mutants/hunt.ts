@@ -1,10 +1,9 @@
-// Seeds against one mutant, until a checker finds it: first the one that did so last time, then from 1 on.
+// Runs seeds from 1 upwards against one mutant, until a checker detects it.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runPool } from "../pool.ts";
 import { checkSeed } from "../seedWorker.ts";
-import { foundAt } from "./foundAt.ts";
 import { bundleMutant, type Mutant } from "./mutant.ts";
 
 /** A mutant that survives this many seeds is not found. */
@@ -13,7 +12,7 @@ export const mutantSeedsMax = 2_000;
 const seedCpuMsMax = 30_000;
 
 export interface Find {
-  /** That of the last time if it found it again, else the lowest that did; undefined: none did. */
+  /** The lowest seed that detected the mutant, if any. */
   readonly seed: number | undefined;
   readonly checker: string;
   readonly message: string;
@@ -33,7 +32,8 @@ export async function hunt(
 ): Promise<Find> {
   const startedMs = performance.now();
   const folder = await mkdtemp(join(tmpdir(), "quorlet-mutant-"));
-  const [bundle, first, { focus }] = [join(folder, "seedWorker.cjs"), foundAt[mutant.name], mutant];
+  const bundle = join(folder, "seedWorker.cjs");
+  const { focus } = mutant;
   let [seeds, seed] = [0, Number.POSITIVE_INFINITY];
   let [checker, message] = ["", ""];
   const failures: string[] = [];
@@ -43,7 +43,7 @@ export async function hunt(
   try {
     await bundleMutant(mutant, bundle);
     const bounds = { threads, seedCpuMsMax, onHang: (at: number) => onFound(at, "hang", "no end") };
-    const range = { first, from: 1, count: seedsMax, isOver: () => seed !== Infinity };
+    const range = { from: 1, count: seedsMax, isOver: () => seed !== Infinity };
     await runPool({ ...range, ...bounds, jobs, bundle, focus }, ({ seed: at, violation }) => {
       seeds++;
       if (violation === undefined) return;

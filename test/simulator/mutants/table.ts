@@ -1,9 +1,5 @@
 // Runs mutants in parallel and prints the results as a table, in list order.
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { projectRoot } from "../../support/paths.ts";
 import { allMutants } from "./all.ts";
-import { foundAt } from "./foundAt.ts";
 import { type Find, hunt } from "./hunt.ts";
 
 /** @param only parts of names or traps, separated by "|".
@@ -28,7 +24,6 @@ export async function printTable({
   };
   line("mutant", "trap", "  seed", "checker     ", "seconds");
   const finds: (Find | undefined)[] = [];
-  const seeds = { ...foundAt };
   let [begun, told] = [0, 0];
   const tell = (): void => {
     for (let find = finds[told]; find !== undefined; find = finds[++told]) {
@@ -46,10 +41,6 @@ export async function printTable({
       const find = await hunt(mutant, { jobs: 1, threads: jobs, seedsMax });
       finds[at] = find;
       for (const failure of find.failures) console.log(failure);
-      if (find.seed !== undefined && find.seed !== seeds[mutant.name]) {
-        seeds[mutant.name] = find.seed;
-        saveFoundAt(seeds);
-      }
       tell();
     }
   };
@@ -58,17 +49,4 @@ export async function printTable({
   const caught = chosen.length - missed;
   console.log(`${caught} of ${chosen.length} mutants caught within ${seedsMax} seeds each`);
   return missed + finds.flatMap((find) => find?.failures ?? []).length;
-}
-
-/** Saved after each mutant, so that an interrupted run keeps its results. */
-function saveFoundAt(seeds: typeof foundAt): void {
-  const lines = [
-    "// The seed that last caught each mutant, which is tried first. Written by `npm run sim -- --mutants`.",
-    "export const foundAt: Readonly<Record<string, number>> = {",
-    ...allMutants.flatMap(({ name }) =>
-      name in seeds ? `  ${JSON.stringify(name)}: ${seeds[name]},` : [],
-    ),
-    "};\n",
-  ];
-  writeFileSync(join(projectRoot, "test/simulator/mutants/foundAt.ts"), lines.join("\n"));
 }
