@@ -99,6 +99,11 @@ export const plainType: Fields = [
 /** Header fields that grpc-gateway passes on from its inner call. */
 export const answerFields: Fields = [jsonType, ["Grpc-Metadata-Content-Type", "application/grpc"]];
 
+/** Replaces everything except printable ASCII, so that a header value stays on one line. */
+export function headerValue(text: string): string {
+  return text.replace(/[^\t -~]/g, " ");
+}
+
 /**
  * Headers as gRPC metadata: `authorization` under its own name, others with the prefix
  * `grpc-metadata-`.

@@ -1,5 +1,4 @@
-// HTTP/1.1 for the gateway, on sockets whose protocol the listener has detected. Plain calls use our
-// own reader, everything else Node's.
+// HTTP/1.1 for the gateway: node:http on sockets whose protocol the listener has detected.
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { Socket } from "node:net";
@@ -8,11 +7,15 @@ import { addressOf } from "../../base/addressOf.ts";
 import { errMessageTooLarge } from "../../base/errors.ts";
 import { ByteBudget } from "../../protocol/http2/limits.ts";
 import { badRequest, errBodyBacklog, refuseRequest } from "./errors.ts";
-import type { Fields, HttpReply, HttpRequest, ReplyEvents } from "./exchange.ts";
+import {
+  type Fields,
+  type HttpReply,
+  type HttpRequest,
+  headerValue,
+  type ReplyEvents,
+} from "./exchange.ts";
 import { JsonSockets } from "./jsonSockets.ts";
-import { QuickConnections } from "./quickConnections.ts";
 import { readTarget } from "./requestTarget.ts";
-import { sound } from "./responseHead.ts";
 import type { Gateway } from "./server.ts";
 
 export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
@@ -24,11 +27,10 @@ export interface Http1Options {
    * (RFC 9110, 7.8).
    */
   readonly upgrades: ReadonlyMap<string, UpgradeHandler>;
-  /** Asks the owner to call `flush` once, at the end of the turn; by default setImmediate does. */
-  readonly requestFlush?: () => void;
-  /** Use Node's reader for everything. */
-  readonly isSlow?: boolean;
 }
+
+/** Number of waiting pipelined requests above which their socket is not read. */
+const pipelinedMax = 64;
 
 const tunnelRefusal =
   "HTTP/1.1 404 Not Found\r\nconnection: close\r\n" +
@@ -41,27 +43,20 @@ export class Http1Server {
   readonly #server: Server;
   readonly #held: ByteBudget;
   readonly #sockets = new Set<Duplex>();
-  readonly #quick: QuickConnections;
-  readonly #isSlow: boolean;
   /** The last request's reply on each socket, until it is complete. */
   readonly #lastReplies = new WeakMap<Duplex, ServerResponse>();
+  /** Number of pipelined requests on each socket that wait for an earlier response. */
+  readonly #waiting = new WeakMap<Duplex, number>();
   /** Sockets that serve only metrics and health. */
   readonly #pagesOnly = new WeakSet<Duplex>();
   #onEmpty: (() => void) | undefined;
 
-  constructor({ gateway, upgrades, requestFlush, isSlow = false }: Http1Options) {
+  constructor({ gateway, upgrades }: Http1Options) {
     const { limits } = gateway;
-    this.#isSlow = isSlow;
     this.#gateway = gateway;
     this.#upgrades = upgrades;
     this.#jsonSockets = new JsonSockets(gateway);
     this.#held = new ByteBudget(limits.heldBytesMax);
-    this.#quick = new QuickConnections({
-      gateway,
-      held: this.#held,
-      requestFlush: requestFlush ?? (() => setImmediate(() => this.flush())),
-      onLeave: (socket, rest) => this.#giveToNode(socket, rest),
-    });
     this.#server = createServer({
       headersTimeout: limits.headersMsMax,
       // The client of a stream may send requests for as long as the stream lives.
@@ -90,11 +85,6 @@ export class Http1Server {
     return this.#sockets.size;
   }
 
-  /** Writes the answers of the turn. */
-  flush(): void {
-    this.#quick.flush();
-  }
-
   /**
    * Serves HTTP/1 on the paused socket; `first` was already read from it. Closes connections above
    * the limit.
@@ -113,8 +103,7 @@ export class Http1Server {
       if (this.#sockets.size === 0) this.#onEmpty?.();
     });
     if (pagesOnly) this.#pagesOnly.add(socket);
-    if (this.#isSlow || pagesOnly) this.#giveToNode(socket, first);
-    else this.#quick.accept(socket, first);
+    this.#giveToNode(socket, first);
   }
 
   #giveToNode(socket: Duplex, first: Buffer): void {
@@ -139,7 +128,6 @@ export class Http1Server {
     // This reports that the server never listened, but first does what is needed.
     this.#server.close(() => {});
     this.#server.closeIdleConnections();
-    this.#quick.close();
     this.#jsonSockets.goAway();
     if (this.#sockets.size === 0) return;
     const timer = setTimeout(() => {
@@ -193,9 +181,34 @@ export class Http1Server {
     response.once("close", () => {
       if (this.#lastReplies.get(socket) === response) this.#lastReplies.delete(socket);
     });
+    if (response.socket === null) this.#enqueue(incoming, response);
+    else this.#serve(incoming, response);
+  }
+
+  // Node emits pipelined requests at once. They must run in order, so that a read sees the write
+  // before it. Node assigns the socket to a response when the previous one is complete.
+  #enqueue(incoming: IncomingMessage, response: ServerResponse): void {
+    const { socket } = incoming;
+    const waiting = (): number => this.#waiting.get(socket) ?? 0;
+    const pauseIfFull = (): void => {
+      if (waiting() > pipelinedMax) socket.pause();
+    };
+    // Node resumes the socket after each request that it parses.
+    if (!this.#waiting.has(socket)) socket.on("resume", pauseIfFull);
+    this.#waiting.set(socket, waiting() + 1);
+    pauseIfFull();
+    response.once("socket", () => {
+      this.#waiting.set(socket, waiting() - 1);
+      if (waiting() === pipelinedMax) socket.resume();
+      // A response must not end while Node is still assigning its socket.
+      queueMicrotask(() => this.#serve(incoming, response));
+    });
+  }
+
+  #serve(incoming: IncomingMessage, response: ServerResponse): void {
     const request = new Http1Request(incoming);
     const reply = new Http1Reply(response, {
-      socket,
+      socket: incoming.socket,
       common: this.#gateway.commonFields(request),
       backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
     });
@@ -350,7 +363,7 @@ class Http1Reply implements HttpReply {
     const length = Buffer.byteLength(body);
     const head: string[] = [];
     for (const [name, value] of this.#common) head.push(name, value);
-    for (const [name, value] of fields) head.push(name, sound(value));
+    for (const [name, value] of fields) head.push(name, headerValue(value));
     head.push("Content-Length", `${length}`);
     this.#response.writeHead(status, head).end(body);
   }
@@ -358,7 +371,7 @@ class Http1Reply implements HttpReply {
   begin(status: number, fields: Fields): void {
     if (this.isOver) return;
     const head: string[] = [];
-    for (const [name, value] of [...this.#common, ...fields]) head.push(name, sound(value));
+    for (const [name, value] of [...this.#common, ...fields]) head.push(name, headerValue(value));
     this.#response.writeHead(status, head).flushHeaders();
   }
 

@@ -5,9 +5,14 @@ import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import { literalFields } from "../../protocol/http2/responseBlocks.ts";
 import type { Http2Stream, Route, StreamReceiver } from "../../protocol/http2/stream.ts";
 import { errBodyBacklog, refuseRequest } from "./errors.ts";
-import type { Fields, HttpReply, HttpRequest, ReplyEvents } from "./exchange.ts";
+import {
+  type Fields,
+  type HttpReply,
+  type HttpRequest,
+  headerValue,
+  type ReplyEvents,
+} from "./exchange.ts";
 import { readTarget } from "./requestTarget.ts";
-import { sound } from "./responseHead.ts";
 import type { BodyWanted, Gateway } from "./server.ts";
 
 /**
@@ -125,7 +130,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     this.#stream.begin(
       literalFields([
         [":status", `${status}`],
-        ...all.map(([name, value]) => [name.toLowerCase(), sound(value)] as const),
+        ...all.map(([name, value]) => [name.toLowerCase(), headerValue(value)] as const),
       ]),
     );
   }

@@ -96,11 +96,6 @@ export class Gateway {
     return this.#routes.has(path);
   }
 
-  /** Whether the path's call has a single request and a single answer. */
-  isUnary(path: string): boolean {
-    return this.#routes.get(path)?.kind === "unary";
-  }
-
   /**
    * Starts to answer.
    * @returns what to do with the body.

@@ -186,7 +186,6 @@ export class Startup {
     const { stats } = this.#host.pages;
     const { upgrades } = this.#host.sockets;
     const access = accessOf(this.#host.data.door);
-    const requestFlush = (): void => this.#loop.requestTurn();
     const http = openHttpFrontend({
       methods,
       json: this.#host.data.door?.json !== false,
@@ -195,7 +194,6 @@ export class Startup {
       upgrades: new Map([...upgrades, ...(this.#host.dashboard?.upgrades ?? [])]),
       access,
       onMistake,
-      requestFlush,
       limits: this.#host.limits.gateway,
     });
     this.#host.listener.serve(methods, http);

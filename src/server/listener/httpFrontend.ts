@@ -22,12 +22,6 @@ export interface HttpFrontendOptions {
   readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;
   /** Counts the calls. */
   readonly stats?: GrpcStats;
-  /**
-   * Asks the owner to flush the listener once, at the end of the turn; by default setImmediate does.
-   */
-  readonly requestFlush?: () => void;
-  /** Use node:http for all of HTTP/1.1; tests compare our own reader with it. */
-  readonly isSlow?: boolean;
   readonly onMistake: (error: unknown) => void;
 }
 
@@ -46,8 +40,6 @@ export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
     stats: options.stats ?? new GrpcStats(),
     onMistake: options.onMistake,
   });
-  const { upgrades = new Map(), requestFlush, isSlow = false } = options;
-  const flushing = requestFlush && { requestFlush };
-  const http1 = new Http1Server({ gateway, upgrades, isSlow, ...flushing });
+  const http1 = new Http1Server({ gateway, upgrades: options.upgrades ?? new Map() });
   return { gateway, http1 };
 }

@@ -197,7 +197,6 @@ export class Listener {
   /** Writes the output of the turn, once per connection. */
   flush(): void {
     this.#http2?.flush();
-    this.#http1?.flush();
   }
 
   /**

@@ -32,7 +32,6 @@ async function openDoor(
     readonly limits?: Partial<GatewayLimits>;
     readonly access?: AccessRules;
     readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;
-    readonly isSlow?: boolean;
   } = {},
 ): Promise<Door> {
   const hung: UnaryCall[] = [];
@@ -254,12 +253,13 @@ test("an upgrade to WebSocket goes to whoever has its path", async (t) => {
   }
 });
 
-test("what is no HTTP is refused and closed", async (t) => {
+test("a malformed or ambiguous request gets status 400 and its connection is closed", async (t) => {
   const { port } = await openDoor(t, { limits: { headerBytesMax: 2000 } });
   for (const text of [
     "POST / HTTP/1.1\r\nhost: a\r\nbad header\r\n\r\n",
     `GET / HTTP/1.1\r\nhost: a\r\nx: ${"y".repeat(3000)}\r\n\r\n`,
     "POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 1\r\ntransfer-encoding: chunked\r\n\r\n",
+    "POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 1\r\ncontent-length: 2\r\n\r\n",
     "GET / HTTP/9.9\r\n\r\n",
   ]) {
     const raw = new Raw(port);
@@ -288,60 +288,57 @@ test("a caller that goes away is known to be gone", async (t) => {
   assert.equal(streams[0]?.write(new Uint8Array(0)), false);
 });
 
-for (const isSlow of [false, true]) {
-  const reader = isSlow ? "Node's reader" : "our reader";
-  test(`a client that has said all gets its answers, ${reader}`, async (t) => {
-    const { port, hung, streams, events } = await openDoor(t, { isSlow });
-    const range = request("POST /v3/kv/range", "{}");
-    const page = "GET /version HTTP/1.1\r\nhost: a\r\n\r\n";
-    const rows: readonly (readonly [name: string, sent: string, want: RegExp])[] = [
-      ["a page", page, /^HTTP\/1\.1 200 .*etcdserver[^}]*}$/s],
-      ["a page of HTTP/1.0", "GET /version HTTP/1.0\r\n\r\n", /^HTTP\/1\.1 200 .*etcdserver/s],
-      ["a call", put, /^HTTP\/1\.1 200 .*"5"}}$/s],
-      ["a call that waits", range, /^HTTP\/1\.1 200 .*"count":"7"}$/s],
-      ["what stands behind it", range + put + page, /"count":"7"}.*"5"}}.*etcdserver[^}]*}$/s],
-      ["half a call behind it", range + put.slice(0, -1), /"count":"7"}HTTP\/1\.1 400 /s],
-      ["half a call", put.slice(0, -1), /^HTTP\/1\.1 400 /],
-      ["half a head", "GET /version HT", /^HTTP\/1\.1 400 /],
-    ];
-    for (const [name, sent, want] of rows) {
-      const raw = new Raw(port);
-      raw.socket.end(sent);
-      if (sent.startsWith(range)) {
-        await settled(() => hung.length === 1);
-        // Its end has come by the time that another connection is served.
-        const other = new Raw(port);
-        other.send(put);
-        await other.until(/"5"}}$/);
-        other.socket.destroy();
-        hung.pop()?.respond(encodeMessage("RangeResponse", { count: 7 }));
-      }
-      await raw.closed();
-      assert.match(raw.text, want, name);
+test("a client that half-closes its connection still receives its responses", async (t) => {
+  const { port, hung, streams, events } = await openDoor(t);
+  const range = request("POST /v3/kv/range", "{}");
+  const page = "GET /version HTTP/1.1\r\nhost: a\r\n\r\n";
+  const rows: readonly (readonly [name: string, sent: string, want: RegExp])[] = [
+    ["a page", page, /^HTTP\/1\.1 200 .*etcdserver[^}]*}$/s],
+    ["a page of HTTP/1.0", "GET /version HTTP/1.0\r\n\r\n", /^HTTP\/1\.1 200 .*etcdserver/s],
+    ["a call", put, /^HTTP\/1\.1 200 .*"5"}}$/s],
+    ["a call that waits", range, /^HTTP\/1\.1 200 .*"count":"7"}$/s],
+    ["what stands behind it", range + put + page, /"count":"7"}.*"5"}}.*etcdserver[^}]*}$/s],
+    ["half a call behind it", range + put.slice(0, -1), /"count":"7"}HTTP\/1\.1 400 /s],
+    ["half a call", put.slice(0, -1), /^HTTP\/1\.1 400 /],
+    ["half a head", "GET /version HT", /^HTTP\/1\.1 400 /],
+  ];
+  for (const [name, sent, want] of rows) {
+    const raw = new Raw(port);
+    raw.socket.end(sent);
+    if (sent.startsWith(range)) {
+      await settled(() => hung.length === 1);
+      // Its end has come by the time that another connection is served.
+      const other = new Raw(port);
+      other.send(put);
+      await other.until(/"5"}}$/);
+      other.socket.destroy();
+      hung.pop()?.respond(encodeMessage("RangeResponse", { count: 7 }));
     }
-    // What waits for others, or never ends, is over: nobody may be left.
-    const inLine = new Raw(port);
-    inLine.send(range);
-    await settled(() => hung.length === 1);
-    hung[0]?.onCancel(() => void events.push("left the line"));
-    inLine.socket.end();
-    await inLine.closed();
-    assert.match(inLine.text, /^HTTP\/1\.1 499 .*context canceled/s);
-    assert.ok(events.includes("left the line"));
-    const watching = new Raw(port);
-    watching.socket.end(request("POST /v3/watch", '{"create_request":{}}'));
-    await watching.closed();
-    assert.match(watching.text, /^HTTP\/1\.1 499 .*"http_code":499,"message":"context canceled"/s);
-    assert.deepEqual(events.slice(-3), ["message", "half-close", "cancel"]);
-    const renewing = new Raw(port);
-    renewing.socket.end(request("POST /v3/lease/keepalive", '{"ID":"5"}'));
-    await settled(() => streams.length === 2 && events.at(-1) === "half-close");
-    streams[1]?.write(encodeMessage("LeaseKeepAliveResponse", { ID: "5" }));
-    streams[1]?.end();
-    await renewing.closed();
-    assert.match(renewing.text, /{"result":{"ID":"5"}}\n\r\n0\r\n\r\n$/);
-  });
-}
+    await raw.closed();
+    assert.match(raw.text, want, name);
+  }
+  // What waits for others, or never ends, is over: nobody may be left.
+  const inLine = new Raw(port);
+  inLine.send(range);
+  await settled(() => hung.length === 1);
+  hung[0]?.onCancel(() => void events.push("left the line"));
+  inLine.socket.end();
+  await inLine.closed();
+  assert.match(inLine.text, /^HTTP\/1\.1 499 .*context canceled/s);
+  assert.ok(events.includes("left the line"));
+  const watching = new Raw(port);
+  watching.socket.end(request("POST /v3/watch", '{"create_request":{}}'));
+  await watching.closed();
+  assert.match(watching.text, /^HTTP\/1\.1 499 .*"http_code":499,"message":"context canceled"/s);
+  assert.deepEqual(events.slice(-3), ["message", "half-close", "cancel"]);
+  const renewing = new Raw(port);
+  renewing.socket.end(request("POST /v3/lease/keepalive", '{"ID":"5"}'));
+  await settled(() => streams.length === 2 && events.at(-1) === "half-close");
+  streams[1]?.write(encodeMessage("LeaseKeepAliveResponse", { ID: "5" }));
+  streams[1]?.end();
+  await renewing.closed();
+  assert.match(renewing.text, /{"result":{"ID":"5"}}\n\r\n0\r\n\r\n$/);
+});
 
 test("the requests of a stream may come for as long as it lives", async (t) => {
   const { port, events } = await openDoor(t, { limits: { requestMsMax: 50, checkEveryMs: 10 } });
@@ -385,39 +382,18 @@ test("a stream's backlog is bounded, and drains", async (t) => {
   await settled(() => events.includes("drain"));
 });
 
-test("what is pipelined behind a long answer is done once, plain or not", async (t) => {
-  const body = '{"key":"YQ=="}';
-  const chunked = `${body.length.toString(16)}\r\n${body}\r\n0\r\n\r\n`;
-  const rows = [
-    ["plain", put],
-    [
-      "chunked",
-      `POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n${chunked}`,
-    ],
-  ] as const;
-  const long = encodeMessage("RangeResponse", { kvs: [{ value: Buffer.alloc(16 << 20) }] });
-  for (const [name, behind] of rows) {
-    const { port, hung, events } = await openDoor(t);
-    const socket = connect(port, "127.0.0.1");
-    t.after(() => socket.destroy());
-    socket.pause();
-    socket.write(request("POST /v3/kv/range", "{}") + behind);
-    await settled(() => hung.length === 1);
-    hung[0]?.respond(long);
-    await settled(() => name === "plain" || events.includes("put"));
-    // Behind the long one.
-    let last = "";
-    socket.on("data", (chunk) => {
-      last = (last + chunk.toString("latin1")).slice(-1_000);
-    });
-    socket.resume();
-    const answers = (): number => last.split('revision":"5"}}').length - 1;
-    await settled(() => answers() === 1);
-    socket.write(put);
-    await settled(() => answers() === 2);
-    assert.equal(last.match(/HTTP\/1\.1 /g)?.length, 2, name);
-    assert.deepEqual(events, ["put", "put"], name);
-  }
+test("pipelined requests run once and in order, however many wait", async (t) => {
+  const { port, hung, events } = await openDoor(t);
+  const count = 3_000;
+  const raw = new Raw(port);
+  const last = "GET /version HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n";
+  raw.send(request("POST /v3/kv/range", "{}") + put.repeat(count) + last);
+  await settled(() => hung.length === 1);
+  assert.deepEqual(events, []);
+  hung[0]?.respond(encodeMessage("RangeResponse", { kvs: [{ value: Buffer.alloc(4 << 20) }] }));
+  await raw.closed();
+  assert.equal(events.length, count);
+  assert.equal(raw.text.match(/HTTP\/1\.1 200 /g)?.length, count + 2);
 });
 
 test("who takes its answer slowly is not idle", async (t) => {

@@ -17,7 +17,6 @@ import { Listener } from "../../../src/server/listener/listener.ts";
 import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
 import { GatewayClient } from "../../support/gatewayClient.ts";
 import { encodeMessage } from "../../support/messages.ts";
-import { Raw } from "../../support/rawConnection.ts";
 
 const type = findMessage("etcdserverpb.RangeResponse");
 const text = (part: object): Uint8Array => encodeMessage("RangeResponse", part);
@@ -79,27 +78,22 @@ test("JSON of a txn in parts is the JSON of the whole", () => {
   assert.ok(longest > 8);
 });
 
-/** Doors that answer every range with these parts, by our own HTTP/1.1 and by Node's. */
-async function openDoors(t: TestContext, parts: readonly Uint8Array[]) {
-  const open = async (isSlow: boolean): Promise<number> => {
-    const range = (call: UnaryCall): void => void setImmediate(() => call.respondInParts(parts));
-    const methods = {
-      unary: new Map([["/etcdserverpb.KV/Range", range]]),
-      stream: new Map(),
-    };
-    const onMistake = (error: unknown): void => assert.fail(`${error}`);
-    const listener = new Listener({ onMistake });
-    const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-    listener.serve(methods, openHttpFrontend({ methods, onMistake, isSlow }));
-    t.after(() => listener.close({ graceMs: 0 }));
-    return port;
+/** Serves every range with these parts. @returns the port. */
+async function serve(t: TestContext, parts: readonly Uint8Array[]): Promise<number> {
+  const range = (call: UnaryCall): void => void setImmediate(() => call.respondInParts(parts));
+  const methods = {
+    unary: new Map([["/etcdserverpb.KV/Range", range]]),
+    stream: new Map(),
   };
-  return { quick: await open(false), slow: await open(true) };
+  const onMistake = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onMistake });
+  const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
+  listener.serve(methods, openHttpFrontend({ methods, onMistake }));
+  t.after(() => listener.close({ graceMs: 0 }));
+  return port;
 }
 
 const path = "/v3/kv/range?encoding=utf8";
-const asked = (more: string): string =>
-  `POST ${path} HTTP/1.1\r\nHost: a\r\n${more}Content-Length: 2\r\n\r\n{}`;
 
 function overHttp2(port: number): Promise<string> {
   return new Promise((resolve, reject) => {
@@ -125,42 +119,30 @@ test("a long answer is the same over every HTTP, and other turns come between it
     300,
   );
   const want = writeJson(Buffer.concat(parts), type, { utf8: true });
-  const { quick, slow } = await openDoors(t, parts);
-  for (const port of [quick, slow]) {
-    const client = new GatewayClient(`127.0.0.1:${port}`);
-    let turns = 0;
-    let isOver = false;
-    const count = (): void => {
-      turns++;
-      if (!isOver) setImmediate(count);
-    };
-    count();
-    const answer = await client.ask({ method: "POST", path, body: "{}" });
-    isOver = true;
-    assert.equal(answer.status, 200);
-    assert.equal(answer.headers["transfer-encoding"], "chunked");
-    assert.equal(answer.text, want);
-    assert.ok(turns >= parts.length, `${turns} turns`);
-    // The connection goes on behind it.
-    assert.equal((await client.ask({ method: "POST", path, body: "{}" })).text, want);
-    client.close();
-    assert.equal(await overHttp2(port), want);
-  }
-  // Byte for byte what Node makes of it, also behind one another.
-  const [ours, nodes] = await Promise.all(
-    [quick, slow].map(async (port) => {
-      const raw = new Raw(port);
-      raw.send(asked("") + asked("Connection: close\r\n"));
-      await raw.closed();
-      return raw.text.replace(/^Date: .*$/gm, "Date: now");
-    }),
-  );
-  assert.equal(ours, nodes);
+  const port = await serve(t, parts);
+  const client = new GatewayClient(`127.0.0.1:${port}`);
+  let turns = 0;
+  let isOver = false;
+  const count = (): void => {
+    turns++;
+    if (!isOver) setImmediate(count);
+  };
+  count();
+  const answer = await client.ask({ method: "POST", path, body: "{}" });
+  isOver = true;
+  assert.equal(answer.status, 200);
+  assert.equal(answer.headers["transfer-encoding"], "chunked");
+  assert.equal(answer.text, want);
+  assert.ok(turns >= parts.length, `${turns} turns`);
+  // The connection goes on behind it.
+  assert.equal((await client.ask({ method: "POST", path, body: "{}" })).text, want);
+  client.close();
+  assert.equal(await overHttp2(port), want);
 });
 
 test("an answer of few bytes is written at once, with its length", async (t) => {
-  const { quick } = await openDoors(t, answerOf([2, 3]));
-  const client = new GatewayClient(`127.0.0.1:${quick}`);
+  const port = await serve(t, answerOf([2, 3]));
+  const client = new GatewayClient(`127.0.0.1:${port}`);
   const { headers, text: body } = await client.ask({ method: "POST", path, body: "{}" });
   assert.equal(Number(headers["content-length"]), Buffer.byteLength(body));
   client.close();
