@@ -1,6 +1,7 @@
 // The rules for syncing and replacing files that differ between operating systems.
 import fs from "node:fs";
-import { open } from "node:fs/promises";
+import { mkdir, open, realpath, stat } from "node:fs/promises";
+import { dirname } from "node:path";
 
 interface System {
   readonly platform: string;
@@ -33,6 +34,48 @@ export async function syncDirectoryAside(
   system: System = process,
 ): Promise<void> {
   if (hasFoldersToSync(system)) await syncPathAside(directory, "r");
+}
+
+/**
+ * Creates a private directory if it is missing, and makes its whole path durable. An existing path
+ * is synced too, because whoever created it may not have done so.
+ */
+export async function makeDirectoryDurably(directory: string): Promise<void> {
+  await mkdir(directory, { recursive: true, mode: 0o700 }).catch(async (error: unknown) => {
+    throw await mkdirCause(directory, error);
+  });
+  // Some Windows volumes, such as RAM disks, cannot resolve paths.
+  if (!hasFoldersToSync(process)) return;
+  let child = await realpath(directory);
+  const { dev } = await stat(child);
+  while (child !== dirname(child) && (await stat(dirname(child))).dev === dev) {
+    await syncParent(child);
+    child = dirname(child);
+  }
+}
+
+/** Errors of a directory that this process may not read, or whose file system cannot sync it. */
+const cannotSync = ["EACCES", "EPERM", "EINVAL", "EROFS", "ENOTSUP"];
+
+/** Makes the name of a file durable, if its directory, which is not ours, allows that. */
+export async function syncParent(file: string): Promise<void> {
+  await syncDirectoryAside(dirname(file)).catch((error: NodeJS.ErrnoException) => {
+    if (!cannotSync.includes(error.code ?? "")) throw error;
+  });
+}
+
+/**
+ * With `recursive`, Node reports a read-only file system as a missing directory. Creating the
+ * directories one by one gives the real error.
+ */
+async function mkdirCause(directory: string, error: unknown): Promise<unknown> {
+  const parent = dirname(directory);
+  const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
+  if (!isMissing || parent === directory) return error;
+  return mkdir(directory, { mode: 0o700 }).then(
+    () => error,
+    (plain: unknown) => mkdirCause(parent, plain),
+  );
 }
 
 async function syncPathAside(path: string, flags: string): Promise<void> {

@@ -7,6 +7,7 @@ import { crc32c } from "../../base/crc.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { SnapshotFile, SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { syncParent } from "../../storage/syncDirectory.ts";
 import { command } from "../command.ts";
 import { ExitCode, Failure, onlyArgument } from "../failure.ts";
 import { sizeText } from "../goText.ts";
@@ -37,6 +38,7 @@ export const save = command({}, async ({ words, io, ...call }) => {
     await rename(part, path).catch((error: unknown) => {
       throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);
     });
+    await syncParent(path);
   } catch (error) {
     await file.close();
     await rm(part, { force: true });

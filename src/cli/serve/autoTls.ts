@@ -1,6 +1,6 @@
 // Stores the certificates of --auto-tls and --peer-auto-tls in DATA/fixtures, as etcd does.
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { mkdir, readFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import path from "node:path";
 import type { SoloOptions } from "../../cluster/solo.ts";
@@ -10,6 +10,7 @@ import { makeCertificate } from "../../server/tls/selfSigned.ts";
 import type { AutoTls } from "../../server/tls/tlsAcceptor.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { writeFileDurably } from "../../storage/jsonFile.ts";
+import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import type { ServeConfig } from "./serve.ts";
 
 /** A stored certificate that expires sooner is replaced at startup. */
@@ -60,7 +61,7 @@ async function readUsable(
 
 async function store(directory: string, pair: CertificatePair): Promise<CertificatePair> {
   try {
-    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await makeDirectoryDurably(directory);
     await writeFileDurably(path.join(directory, "key.pem"), pair.key);
     await writeFileDurably(path.join(directory, "cert.pem"), pair.cert);
     return pair;

@@ -1,12 +1,12 @@
 // `quorlet credentials`: issues a client certificate.
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
-import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
 import { issueCertificate } from "../../server/tls/issue.ts";
 import { commonNameOf } from "../../server/tls/remoteCertificate.ts";
 import { writeFileDurably } from "../../storage/jsonFile.ts";
+import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { Settings } from "../serve/settings.ts";
 import { type LocalMember, voterUrls } from "./localMember.ts";
@@ -41,7 +41,7 @@ export async function writeCredentials(
     );
   }
   const pair = issueCertificate({ commonName: name, purposes: ["clientAuth"], issuer, validMs });
-  await mkdir(out, { recursive: true, mode: 0o700 });
+  await makeDirectoryDurably(out);
   await writeFileDurably(files.CACERT, issuer.cert);
   await writeFileDurably(files.KEY, pair.key);
   await writeFileDurably(files.CERT, pair.cert);

@@ -27,7 +27,11 @@ import { giveToOwner } from "../../storage/fileOwner.ts";
 import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes, LmdbEngine } from "../../storage/lmdb/lmdbEngine.ts";
 import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
-import { syncDirectoryAside, syncFileAside } from "../../storage/syncDirectory.ts";
+import {
+  makeDirectoryDurably,
+  syncDirectoryAside,
+  syncFileAside,
+} from "../../storage/syncDirectory.ts";
 import { FsLogDisk } from "../../storage/wal/diskFs.ts";
 import { firstSegmentBytes } from "../../storage/wal/logFile.ts";
 import { openRaftLog } from "../../storage/wal/raftLog.ts";
@@ -72,7 +76,7 @@ export async function restoreSnapshot(restoration: RestoreOptions): Promise<numb
   try {
     if (!skipHashCheck) await file.check(onProgress);
     const bolt = new BoltFile(file);
-    await fs.mkdir(dataDir, { recursive: true, mode: 0o700 });
+    await makeDirectoryDurably(dataDir);
     const lock = await lockDirectory(dataDir);
     try {
       return await fill(restoration, bolt);
@@ -140,7 +144,6 @@ async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number
     await moveFiles(staging, target);
   } else await fs.rename(staging, target);
   await syncDirectoryAside(dataDir);
-  await syncDirectoryAside(path.dirname(path.resolve(dataDir)));
   return revision;
 }
 

@@ -19,7 +19,7 @@ import { MemberId } from "../../base/brand.ts";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { readJson, writeJsonFile } from "../jsonFile.ts";
 import { isStoreOpen } from "../lmdb/storeUsers.ts";
-import { syncDirectoryAside } from "../syncDirectory.ts";
+import { makeDirectoryDurably, syncDirectoryAside } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 import { type DataDirLock, lockDirectory } from "./dataDirLock.ts";
 import { type LockTimeout, lockWithRetry } from "./dataDirWait.ts";
@@ -234,7 +234,9 @@ export async function claimDataDir(
   if (before.kind === "empty" && layout === "flat" && found !== undefined) {
     throw new DataDirError({ kind: "foreign", directory: absolute, found });
   }
-  await makeDirectory(absolute);
+  await makeDirectoryDurably(absolute).catch((error: unknown) => {
+    throw DataDirError.from(absolute, error);
+  });
   const names = marker.members.map(({ name }) => name).join(", ");
   const who = `${names}, process ${process.pid} on ${os.hostname()}`;
   const acquire = (at: string): Promise<DataDirLock> =>
@@ -243,10 +245,8 @@ export async function claimDataDir(
   try {
     const isNewNested = layout === "nested" && !isInUse(absolute);
     const root = isNewNested ? path.join(absolute, nestedName) : stateDirectory(absolute);
-    if (isNewNested) {
-      await makeDirectory(root);
-      await syncDirectoryAside(absolute);
-    }
+    if (isNewNested) await fs.mkdir(root, { recursive: true, mode: 0o700 });
+    if (root !== absolute) await syncDirectoryAside(absolute);
     // After a rollback, an earlier release uses the inner directory as its data directory.
     if (root !== absolute) lock = bothLocks(lock, await acquire(root));
     // Another process may have claimed it between the check and the lock.
@@ -389,8 +389,7 @@ class DataDir implements ClaimedDataDir {
     const directory = memberDirectory(this.path, member.id);
     try {
       // As in a new directory, the identity comes first: if it is missing later, it was lost.
-      await fs.mkdir(directory, { recursive: true, mode: 0o700 });
-      await writeIdentity(directory, unborn);
+      await createMemberDirectory(directory);
     } catch (error) {
       throw DataDirError.from(directory, error);
     }
@@ -493,28 +492,6 @@ async function namesIn(directory: string): Promise<readonly string[]> {
   }
 }
 
-async function makeDirectory(directory: string): Promise<void> {
-  try {
-    await fs.mkdir(directory, { recursive: true, mode: 0o700 });
-  } catch (error) {
-    throw DataDirError.from(directory, await plainCause(directory, error));
-  }
-}
-
-/**
- * With `recursive`, Node reports a read-only file system as a missing folder: create the folders
- * one by one to get the real error.
- */
-async function plainCause(directory: string, error: unknown): Promise<unknown> {
-  const parent = path.dirname(directory);
-  const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
-  if (!isMissing || parent === directory) return error;
-  return fs.mkdir(directory, { mode: 0o700 }).then(
-    () => error,
-    (plain: unknown) => plainCause(parent, plain),
-  );
-}
-
 // A mounted volume may belong to another user; the members' folders inside are 0700 anyway.
 async function restrict(directory: string): Promise<void> {
   try {
@@ -575,10 +552,7 @@ function readMember(file: string, member: unknown): DataMember {
 // together with the votes and acknowledgements of that member.
 async function lay(directory: string, marker: DataMarker): Promise<void> {
   await writeMarker(directory, marker, false);
-  for (const { id } of marker.members) {
-    await fs.mkdir(memberDirectory(directory, id), { recursive: true, mode: 0o700 });
-    await writeIdentity(memberDirectory(directory, id), unborn);
-  }
+  for (const { id } of marker.members) await createMemberDirectory(memberDirectory(directory, id));
   await writeMarker(directory, marker, true);
 }
 
@@ -620,6 +594,12 @@ async function readIdentity(directory: string): Promise<Identity> {
 
 const isIncarnation = (value: unknown): value is number =>
   typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+
+async function createMemberDirectory(directory: string): Promise<void> {
+  await fs.mkdir(directory, { recursive: true, mode: 0o700 });
+  await writeIdentity(directory, unborn);
+  await syncDirectoryAside(path.dirname(directory));
+}
 
 async function writeIdentity(directory: string, identity: Identity): Promise<void> {
   await writeJsonFile(path.join(directory, identityName), { ...identity });

@@ -10,7 +10,7 @@ import fs from "node:fs/promises";
 import path from "node:path";
 import { MemberId } from "../../base/brand.ts";
 import { readJson, writeJsonFile } from "../jsonFile.ts";
-import { syncDirectoryAside } from "../syncDirectory.ts";
+import { makeDirectoryDurably, syncDirectoryAside, syncFileAside } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 
 const noteName = "owner.json";
@@ -106,7 +106,7 @@ async function moveLogs(move: LogMove, { isThere }: { readonly isThere: boolean 
 
 /** Files of an earlier attempt by the same member, or a note without a log, may be overwritten. */
 async function makeRoom({ to, home, owner, lock }: LogMove): Promise<void> {
-  await fs.mkdir(to, { recursive: true, mode: 0o700 });
+  await makeDirectoryDurably(to);
   if (to === home) return;
   await lock(to);
   const note = await readNote(to);
@@ -130,19 +130,16 @@ async function copyLogs(from: string, to: string): Promise<void> {
   for (const name of await logsIn(from)) {
     const copy = path.join(to, name);
     await fs.copyFile(path.join(from, name), copy);
-    const handle = await fs.open(copy, "r+");
-    try {
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await syncFileAside(copy);
   }
   await syncDirectoryAside(to);
 }
 
 /** Remove the note last: it names the owner of the other files. */
 async function removeLogs(directory: string): Promise<void> {
-  for (const name of await logsIn(directory)) await fs.rm(path.join(directory, name));
+  const names = await logsIn(directory);
+  for (const name of names) await fs.rm(path.join(directory, name));
+  if (names.length > 0) await syncDirectoryAside(directory);
   await fs.rm(path.join(directory, noteName), { force: true });
 }
 

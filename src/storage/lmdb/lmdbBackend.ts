@@ -15,7 +15,12 @@ import type { EngineName, StoreEngine } from "../engineNames.ts";
 import { IncomingSteps, type SwapKind } from "../incomingSteps.ts";
 import { writeJsonFile } from "../jsonFile.ts";
 import type { IncomingStore, StoreBackend, StoreMoment } from "../storeBackend.ts";
-import { canReplaceOpenFile, syncDirectoryAside, syncFileAside } from "../syncDirectory.ts";
+import {
+  canReplaceOpenFile,
+  syncDirectory,
+  syncDirectoryAside,
+  syncFileAside,
+} from "../syncDirectory.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import {
   dataName,
@@ -64,7 +69,16 @@ export function openLmdbBackend(options: LmdbBackendOptions): LmdbBackend {
     }
     // Stores that are built beside it use the same package.
     const chosen = { ...options, engine: addon.name };
-    return new LmdbBackend(chosen, new LmdbEngine({ ...chosen, isChecked }));
+    const engine = new LmdbEngine({ ...chosen, isChecked });
+    try {
+      // LMDB does not sync the name of its file, and the log is compacted once the store has its rows.
+      syncDirectory(directory);
+      syncDirectory(path.dirname(directory));
+    } catch (error) {
+      engine.closeNow();
+      throw error;
+    }
+    return new LmdbBackend(chosen, engine);
   } catch (error) {
     throw faultOf(error, directory);
   }

@@ -101,7 +101,8 @@ function settleIncoming({ directory, logBase }: StoreLocation): void {
 
 /** Atomic, so a crash leaves the old store or the new one. */
 export function takePlace(incoming: string, directory: string): void {
-  fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const created = fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
+  if (created !== undefined) syncDirectory(path.dirname(directory));
   fs.renameSync(path.join(incoming, dataName), path.join(directory, dataName));
   syncDirectory(directory);
   syncDirectory(incoming);

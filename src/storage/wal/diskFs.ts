@@ -53,6 +53,8 @@ export class FsLogDisk implements LogDisk {
     for (const name of fs.readdirSync(directory)) {
       if (name.endsWith(unfinished)) fs.unlinkSync(this.#path(name));
     }
+    // The last process may have been killed between renaming a segment and syncing its name.
+    syncDirectory(directory);
   }
 
   get isBackground(): boolean {
