@@ -120,6 +120,10 @@ export const errMemberBadUrls = statusError(
   invalidArgument,
   "etcdserver: given member URLs are invalid",
 );
+export const errPeerUrlWithoutTls = statusError(
+  invalidArgument,
+  "quorlet: peer URLs must start with https:// because this cluster requires mutual TLS",
+);
 export const errMemberNotFound = statusError(notFound, "etcdserver: member not found");
 export const errMemberNotLearner = statusError(
   failedPrecondition,

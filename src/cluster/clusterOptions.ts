@@ -39,7 +39,7 @@ export interface ClusterOptions {
    * When to reject membership changes, and whether learners must have caught up before promotion.
    * Defaults are etcd's.
    */
-  readonly changePolicy?: Partial<Omit<ChangePolicy, "addsLearnersWhileDegraded">>;
+  readonly changePolicy?: Partial<Omit<ChangePolicy, "addsLearnersWhileDegraded" | "requiresTls">>;
   /**
    * Lets the leader serve linearizable reads without a quorum round trip. This is safe only if the
    * clocks of all members run at nearly the same rate. Default false.

@@ -1,12 +1,13 @@
-// The strict check of a request to add a member.
+// The checks of a request to add or update a member.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
-import { errUnhealthy } from "../../src/base/errors.ts";
+import { errMemberBadUrls, errPeerUrlWithoutTls, errUnhealthy } from "../../src/base/errors.ts";
 import {
   type ClusterView,
   changeRefusalOf,
   defaultChangePolicy,
+  shapeRefusal,
 } from "../../src/member/membership/changeRequest.ts";
 
 test("a member is added if the active voters are a quorum of the enlarged cluster", () => {
@@ -34,5 +35,32 @@ test("a member is added if the active voters are a quorum of the enlarged cluste
         assert.equal(error, active < required ? errUnhealthy : undefined, `${active} of ${i + 1}`);
       }
     }
+  }
+});
+
+test("with mutual TLS, both the receiving member and the leader reject other peer URLs", () => {
+  const id = MemberId(1n);
+  const policy = { ...defaultChangePolicy, requiresTls: true };
+  const view: ClusterView = {
+    policy,
+    self: id,
+    members: [{ id, name: "a", peerUrls: [], clientUrls: [], isLearner: false }],
+    isRemoved: () => false,
+    isActive: () => true,
+    isInSync: () => true,
+  };
+  for (const kind of ["addVoter", "addLearner", "update"] as const) {
+    const request = (peerUrls: readonly string[]) => ({
+      kind,
+      id: kind === "update" ? id : MemberId(2n),
+      peerUrls,
+    });
+    for (const urls of [[], ["http://a:1"], ["ws://a:1"], ["unix://a:1"], ["https://a:1", "a:2"]]) {
+      assert.equal(shapeRefusal(request(urls), policy), errPeerUrlWithoutTls);
+      assert.equal(changeRefusalOf(request(urls), view), errMemberBadUrls);
+      assert.equal(shapeRefusal(request(urls), defaultChangePolicy), undefined);
+    }
+    const secure = request(["https://a:1", "wss://a:2/path", "unixs://a:3"]);
+    assert.equal(shapeRefusal(secure, policy) ?? changeRefusalOf(secure, view), undefined);
   }
 });

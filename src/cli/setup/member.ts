@@ -157,7 +157,7 @@ class Launch {
       options: {
         ...planned,
         enrollment: { directory: local.pki.path, becomesVoter: this.#becomesVoter },
-        changePolicy: { ...changePolicy, addsLearnersWhileDegraded: true },
+        changePolicy: { ...changePolicy, addsLearnersWhileDegraded: true, requiresTls: true },
       },
       beforeReady: async () => {
         if ((await local.record()).hasServed !== true) await local.update({ hasServed: true });

@@ -10,6 +10,7 @@ import {
   errMemberNotLearner,
   errNotEnoughStarted,
   errPeerUrlExists,
+  errPeerUrlWithoutTls,
   errTooManyLearners,
   errUnhealthy,
 } from "../../base/errors.ts";
@@ -38,6 +39,8 @@ export interface ChangePolicy {
   readonly promoteLearners: boolean;
   /** Add learners, which do not affect the quorum, even while voters are down. Not in etcd. */
   readonly addsLearnersWhileDegraded?: boolean;
+  /** Reject peer URLs without TLS. Not in etcd. */
+  readonly requiresTls?: boolean;
 }
 
 export const defaultChangePolicy: ChangePolicy = {
@@ -66,6 +69,8 @@ export function attributesOf(request: ChangeRequest): MemberAttributes {
 
 /** @returns the leader's reason to refuse the request now; undefined if it may be proposed. */
 export function changeRefusalOf(request: ChangeRequest, view: ClusterView): EtcdError | undefined {
+  // A follower of an earlier release forwards such a request, and can decode only this error.
+  if (lacksTls(request, view.policy)) return errMemberBadUrls;
   switch (request.kind) {
     case "addVoter":
     case "addLearner":
@@ -79,9 +84,17 @@ export function changeRefusalOf(request: ChangeRequest, view: ClusterView): Etcd
   }
 }
 
-/** Checks the size of a request. Any member can do this before it asks the leader. */
-export function shapeRefusal(request: ChangeRequest): EtcdError | undefined {
+/** Checks the URLs of a request. Any member can do this before it asks the leader. */
+export function shapeRefusal(request: ChangeRequest, policy: ChangePolicy): EtcdError | undefined {
+  if (lacksTls(request, policy)) return errPeerUrlWithoutTls;
   return fitsRecord(attributesOf(request)) ? undefined : errMemberBadUrls;
+}
+
+export const isTlsUrl = (url: string): boolean => /^(https|wss|unixs):\/\//.test(url);
+
+function lacksTls(request: ChangeRequest, { requiresTls }: ChangePolicy): boolean {
+  if (requiresTls !== true || !("peerUrls" in request)) return false;
+  return request.peerUrls.length === 0 || !request.peerUrls.every(isTlsUrl);
 }
 
 type Adding = Extract<ChangeRequest, { kind: "addVoter" | "addLearner" }>;

@@ -85,7 +85,7 @@ export class Changes {
 
   /** Refuses within the call if the request is invalid or too many are waiting. */
   add(request: ChangeRequest, completion: ChangeCompletion): void {
-    const refusal = shapeRefusal(request);
+    const refusal = shapeRefusal(request, this.#parts.policy);
     if (refusal !== undefined) completion.onRefused(refusal);
     else if (this.#waiting.length >= changesWaitingMax) completion.onRefused(errTooManyRequests);
     else this.#waiting.push({ request, completion, bornTick: this.#tick });

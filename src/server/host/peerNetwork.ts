@@ -6,6 +6,7 @@ import type { Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock, systemRandom } from "../../base/system.ts";
 import type { MemberEvent } from "../../member/events.ts";
+import { isTlsUrl } from "../../member/membership/changeRequest.ts";
 import type { LinkInfo } from "../../member/membership/memberDirectory.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { RelayLink } from "../../member/peer/relay.ts";
@@ -55,6 +56,8 @@ export class PeerNetwork {
   readonly #ports = new PortLink();
   #listeners: readonly PeerListener[] = [];
   #tls: PeerTls | undefined;
+  /** Set in a cluster that `init` created. An earlier release may have stored URLs without TLS. */
+  #requiresTls = false;
   #sockets: SocketLink | undefined;
   #mixed: MixedLink | undefined;
   /** Only between processes: an injected partition between threads must not be bypassed. */
@@ -80,6 +83,7 @@ export class PeerNetwork {
 
   /** @throws {BindError} for an address that is in use or not on this machine. */
   async listen({ listen, urls, tls, enrollment, reusePort = false }: MeshEndpoint): Promise<void> {
+    this.#requiresTls = enrollment !== undefined;
     const rejections = new RejectionLog(this.#log);
     const acceptor: PeerAcceptor = {
       onMisconfigured: (rejection) => rejections.note(rejection, false),
@@ -155,7 +159,11 @@ export class PeerNetwork {
     for (const [id, own] of this.#guests) urls.set(id, own);
     for (const id of [...this.#remotes.keys()]) if (!urls.has(id)) this.#leave(id);
     for (const [id, own] of urls) this.#dial(id, own);
-    this.#relay?.setPeers([...this.#remotes.keys()].filter((id) => !this.#guests.has(id)));
+    // A relay of an earlier release would forward frames to a URL without TLS.
+    const relayed = [...this.#remotes].filter(
+      ([id, own]) => !this.#guests.has(id) && own.every(this.#mayDial),
+    );
+    this.#relay?.setPeers(relayed.map(([id]) => id));
   }
 
   /** Connects a peer in this process. */
@@ -183,8 +191,18 @@ export class PeerNetwork {
   #dial(id: MemberId, urls: readonly string[]): void {
     if (this.#remotes.get(id)?.join() === urls.join() || this.#attached.has(id)) return;
     this.#remotes.set(id, urls);
-    this.#mixed?.setPeer(id, ...urls);
+    for (const url of urls.filter((one) => !this.#mayDial(one))) {
+      this.#log.warn("ignoring a peer URL without TLS", {
+        peer: id,
+        url,
+        hint: "set an https URL with member update, or remove the member",
+      });
+    }
+    // A peer without a usable URL can still connect to this member, if it has a certificate.
+    this.#mixed?.setPeer(id, ...urls.filter(this.#mayDial));
   }
+
+  readonly #mayDial = (url: string): boolean => !this.#requiresTls || isTlsUrl(url);
 
   #leave(id: MemberId): void {
     this.#remotes.delete(id);

@@ -25,6 +25,7 @@ export class PeerTls {
   readonly gate: TlsAcceptor;
   readonly #isAuto: boolean;
   readonly #fromAnywhere: boolean;
+  readonly #hasTrustedCa: boolean;
   /** For outgoing connections. */
   readonly #files: TlsFiles;
 
@@ -32,6 +33,7 @@ export class PeerTls {
   constructor(settings: PeerTlsSettings | AutoTls, log: Log) {
     this.#isAuto = "auto" in settings;
     this.#fromAnywhere = "fromAnywhere" in settings && settings.fromAnywhere === true;
+    this.#hasTrustedCa = "trustedCaFile" in settings && settings.trustedCaFile !== undefined;
     this.gate = new TlsAcceptor({ settings, log, clock: steadyClock });
     this.#files = new TlsFiles(forCalls(settings), log);
   }
@@ -68,6 +70,8 @@ export class PeerTls {
     this.#files.refresh();
     return {
       secureContext: this.#files.context,
+      // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
+      ...(this.#hasTrustedCa && { rejectUnauthorized: true }),
       ...(this.#isAuto && { rejectUnauthorized: false }),
     };
   }

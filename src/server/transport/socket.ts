@@ -124,7 +124,8 @@ export class SocketLink implements PeerLink {
   /**
    * Adds a member, or changes its addresses.
    *
-   * @param addresses at least one host:port with ws, http, wss or https; dialled in turn.
+   * @param addresses URLs with ws, http, wss or https, dialled in turn. Without any, the peer
+   * must open the connections.
    */
   setPeer(id: MemberId, ...addresses: readonly string[]): void {
     this.removePeer(id);

@@ -129,6 +129,7 @@ export class SocketPeer {
     const dialler = new PeerDialler(target, this.#limits, {
       lane: name,
       isWanted: () =>
+        target.addresses.length > 0 &&
         this[name].connection === undefined &&
         (name === "main" || this.main.connection !== undefined),
       onOpen: (socket, { headers, socket: stream }) => {
