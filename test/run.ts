@@ -24,7 +24,7 @@ files except *.slow.test.ts.
   --scale N     run N times as many seeds, rounds and random requests
   --jobs N      number of files to run at a time (default: cores + 1, up to 8)
   --costs FILE  write the duration and CPU time of each file as JSON lines
-  --rewrite     regenerate recorded transcripts and generated files`;
+  --rewrite     record the expected output of transcript tests again`;
 
 /** A file that runs longer is assumed to hang, and is killed. */
 const fileTimeoutMs = 480_000;

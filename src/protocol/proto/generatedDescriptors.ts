@@ -1,5 +1,5 @@
-// Made from *.proto by `npm test -- proto/descriptors --rewrite`: FileDescriptorProto in base64, what
-// a file imports before it.
+// Generated from *.proto by `npm run generate`: FileDescriptorProto messages in base64. Each file
+// follows the files that it imports.
 export const encodedFiles: Readonly<Record<string, string>> = {
   "header.proto":
     "CgxoZWFkZXIucHJvdG8SDGV0Y2RzZXJ2ZXJwYiKFAQoOUmVzcG9uc2VIZWFkZXISHQoKY2x1c3Rlcl9pZBgBIAEoBFIJY2x1c3Rl" +

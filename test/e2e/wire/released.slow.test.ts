@@ -1,15 +1,13 @@
 // Data directories written by released builds open with each engine, including history and users.
-// $QUORLET_RELEASED has one folder per release, with NAME.tar.gz or NAME.tgz and NAME.expected.
-// If a file `login` holds root's credentials, authentication is enabled and alice may only read app/.
+// released/README.md describes the archives.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { onEachEngine } from "../../storage/storeFixture.ts";
-import { serverEntry } from "../../support/paths.ts";
+import { projectRoot, serverEntry } from "../../support/paths.ts";
 
 const folder = tempDir();
 
@@ -80,20 +78,17 @@ async function checkPermissions(endpoint: string): Promise<void> {
   assert.match(await call("kv/put", "app/leased", alice), /permission denied/);
 }
 
-const extension = /\.(tar\.gz|tgz)$/;
-const releases = process.env.QUORLET_RELEASED;
-if (releases === undefined)
-  test("released data", { skip: "$QUORLET_RELEASED is not set" }, () => {});
-const archives = (releases === undefined ? [] : readdirSync(releases, { recursive: true }))
-  .map(String)
-  .filter((name) => extension.test(name));
+const releases = join(projectRoot, "test/e2e/wire/released");
+const archives = ["5093567", "14dae34", "46d0862f"].flatMap((release) =>
+  ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),
+);
 
 for (const archive of archives) {
   onEachEngine(`${archive} opens with all its data`, async (engine) => {
-    const name = join(releases ?? "", archive.replace(extension, ""));
+    const name = join(releases, archive);
     const login = join(name, "../login");
     const place = mkdtempSync(join(folder, "data-"));
-    execFileSync("tar", ["-xzf", join(releases ?? "", archive), "-C", place]);
+    execFileSync("tar", ["-xzf", `${name}.tgz`, "-C", place]);
     const dataDir = join(place, ...readdirSync(place));
     const flags = name.endsWith("serve")
       ? [

@@ -1,24 +1,7 @@
 // The descriptors that the server carries say what src/protocol/proto/*.proto says.
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import { FieldKind, findMessage, findMethod } from "../../../src/protocol/proto/descriptors.ts";
-import { describeProtos } from "../../support/describeProtos.ts";
-import { projectRoot } from "../../support/paths.ts";
-
-const generated = join(projectRoot, "src/protocol/proto/generatedDescriptors.ts");
-
-test("the generated descriptors are up to date", () => {
-  const wanted = describeProtos();
-  if (process.env.QUORLET_REWRITE) writeFileSync(generated, wanted);
-  else
-    assert.equal(
-      readFileSync(generated, "utf8"),
-      wanted,
-      "npm test -- proto/descriptors --rewrite",
-    );
-});
 
 test("messages are found with the fields of their definition", () => {
   const compare = findMessage("etcdserverpb.Compare");

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import protobuf from "protobufjs";
 import descriptorTypes, { type IFileDescriptorProto } from "protobufjs/ext/descriptor.js";
-import { projectRoot } from "./paths.ts";
+import { projectRoot } from "../support/paths.ts";
 
 type Message = NonNullable<IFileDescriptorProto["messageType"]>[number];
 type Field = NonNullable<Message["field"]>[number];
@@ -47,8 +47,8 @@ export function describeProtos(): string {
     return `  "${name}":\n${parts.map((part) => `    "${part}"`).join(" +\n")},`;
   });
   return [
-    "// Made from *.proto by `npm test -- proto/descriptors --rewrite`: FileDescriptorProto in base64, what",
-    "// a file imports before it.",
+    "// Generated from *.proto by `npm run generate`: FileDescriptorProto messages in base64. Each file",
+    "// follows the files that it imports.",
     "export const encodedFiles: Readonly<Record<string, string>> = {",
     ...lines,
     "};",
