@@ -1,8 +1,7 @@
 // The generator's gRPC transport. It shares the CPU with the servers, so unlike the client library it
 // caches request headers, decodes response headers only after an error, and never retries.
-import { connect, isIP, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { unescape as percentDecode } from "node:querystring";
-import { connect as connectTls } from "node:tls";
 import { parseEndpoint } from "../../src/cli/endpoints.ts";
 import { MessageCollector } from "../../src/client/connection/grpcMessages.ts";
 import type { TlsOptions } from "../../src/client/connection/tlsOptions.ts";
@@ -20,6 +19,7 @@ import {
 } from "../../src/protocol/http2/frames.ts";
 import { stripPadding } from "../../src/protocol/http2/headerAssembly.ts";
 import { HpackDecoder } from "../../src/protocol/http2/hpack.ts";
+import { dial } from "../../src/protocol/net/dial.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 import { RequestHeaders } from "./requestHeaders.ts";
 import { isClosed, type Scope, ScopeCounter } from "./scope.ts";
@@ -74,7 +74,7 @@ export class GrpcConnection implements Caller {
   #closeReason: string | undefined;
 
   private constructor(socket: Socket, url: URL, { token, scope, timeoutMs }: Access) {
-    this.#socket = socket.setNoDelay(true);
+    this.#socket = socket;
     this.#headers = new RequestHeaders(url, token);
     this.#scope = scope;
     const reader = new Http2FrameReader();
@@ -106,19 +106,14 @@ export class GrpcConnection implements Caller {
 
   /** @param endpoint in any form that the CLI accepts. Resolves on the server's settings. */
   static async open(endpoint: string, access: Access = {}): Promise<GrpcConnection> {
-    const { url, socketPath: path } = addressOf(endpoint, access);
-    const isSecure = url.protocol === "https:";
-    const host = url.hostname.replace(/^\[|\]$/g, "");
-    const address = path
-      ? { host, path }
-      : { host, port: Number(url.port || (isSecure ? 443 : 80)) };
-    const tls = { ALPNProtocols: ["h2"], ...(!isIP(host) && { servername: host }), ...access.tls };
-    const socket = isSecure ? connectTls({ ...address, ...tls }) : connect(address);
+    const { url, socketPath } = addressOf(endpoint, access);
+    const tls = { ALPNProtocols: ["h2"], ...access.tls };
+    const timeoutMs = access.dialTimeoutMs || defaultDialTimeoutMs;
+    const socket = await dial(url, { socketPath, tls, timeoutMs }).catch((cause: Error) => {
+      throw new Error(`${endpoint}: ${cause.message}`, { cause });
+    });
     const connection = new GrpcConnection(socket, url, access);
-    const timer = setTimeout(
-      () => connection.#fail("connection timed out"),
-      access.dialTimeoutMs || defaultDialTimeoutMs,
-    );
+    const timer = setTimeout(() => connection.#fail("connection timed out"), timeoutMs);
     await new Promise<void>((resolve, reject) => {
       connection.#onSettings = resolve;
       socket.once("close", () => reject(new Error(`${endpoint}: ${connection.#closeReason}`)));

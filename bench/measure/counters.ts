@@ -57,7 +57,10 @@ function sumOf(figures: readonly (number | undefined)[]): number | undefined {
 
 function metricsPage(endpoint: string, access: Access): Promise<string | undefined> {
   return new Promise((resolve) => {
-    const request = httpRequest(endpoint, access, { path: "/metrics", timeout: replyMsMax }).end();
+    const request = httpRequest(endpoint, access, {
+      path: "/metrics",
+      timeoutMs: replyMsMax,
+    }).end();
     request.on("response", (response) => {
       let page = "";
       response.setEncoding("latin1");
@@ -68,7 +71,6 @@ function metricsPage(endpoint: string, access: Access): Promise<string | undefin
       response.on("end", () => resolve(response.statusCode === 200 ? page : undefined));
       response.on("error", () => resolve(undefined));
     });
-    request.on("timeout", () => request.destroy());
     request.on("error", () => resolve(undefined));
     request.on("close", () => resolve(undefined));
   });

@@ -1,8 +1,7 @@
 // Reads a page that a member serves besides gRPC, such as /metrics.
-import { request as requestPlain } from "node:http";
-import { request as requestSecure } from "node:https";
 import { TLSSocket } from "node:tls";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
+import { httpRequest } from "../protocol/net/httpRequest.ts";
 import { remoteChain } from "../server/tls/remoteCertificate.ts";
 import type { Endpoint } from "./endpoints.ts";
 
@@ -21,14 +20,13 @@ export interface Page {
 
 /** @returns undefined if that fails, since the other results are still useful. */
 export function readPage(
-  { origin, isSecure, socketPath }: Endpoint,
+  { origin, socketPath }: Endpoint,
   path: string,
   tls: TlsOptions,
 ): Promise<Page | undefined> {
   return new Promise((resolve) => {
     const sentMs = Date.now();
-    const request = isSecure ? requestSecure : requestPlain;
-    const asked = request(origin, { ...tls, path, socketPath, timeout: pageMsMax, agent: false });
+    const asked = httpRequest(new URL(path, origin), { tls, socketPath, timeoutMs: pageMsMax });
     asked.on("response", (response) => {
       const { socket, headers, statusCode } = response;
       const times = { sentMs, receivedMs: Date.now(), dateMs: Date.parse(headers.date ?? "") };
@@ -47,7 +45,6 @@ export function readPage(
       );
       response.on("error", () => resolve(undefined));
     });
-    asked.on("timeout", () => asked.destroy());
     asked.on("error", () => resolve(undefined));
     asked.on("close", () => resolve(undefined));
     asked.end();

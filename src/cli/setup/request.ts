@@ -1,7 +1,7 @@
 // Sends one enrollment request to a member's peer port.
 import type { IncomingMessage } from "node:http";
-import { type RequestOptions, request } from "node:https";
 import type { ConnectionOptions } from "node:tls";
+import { httpRequest } from "../../protocol/net/httpRequest.ts";
 import {
   EnrollmentError,
   enrollmentMsMax,
@@ -22,23 +22,23 @@ export interface Target
 
 /** @throws {EnrollmentError} if the member rejects the request; other errors if none responds. */
 export async function send(
-  { url, timeoutMs = enrollmentMsMax, ...tls }: Target,
+  { url, timeoutMs = enrollmentMsMax, ...credentials }: Target,
   operation: Operation,
   body: Json = {},
 ): Promise<Json> {
   const signal = AbortSignal.timeout(timeoutMs);
-  const options: RequestOptions = {
-    method: "POST",
-    agent: false,
-    signal,
+  const target = new URL(`${url.replace(/\/$/, "")}${enrollmentPath}${operation}`);
+  if (target.protocol !== "https:") throw new Error(`the URL must start with https, got ${url}`);
+  const tls: ConnectionOptions = {
     // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
     rejectUnauthorized: true,
     // The peer CA certifies only members, and any member will do, under any address.
     checkServerIdentity: () => undefined,
-    ...tls,
+    ...credentials,
   };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    request(`${url.replace(/\/$/, "")}${enrollmentPath}${operation}`, options, resolve)
+    httpRequest(target, { method: "POST", tls, signal })
+      .on("response", resolve)
       .on("error", (error) => reject(signal.aborted ? new Error("the request timed out") : error))
       .end(JSON.stringify(body));
   });

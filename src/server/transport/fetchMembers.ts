@@ -1,7 +1,6 @@
 // Asks a peer for the list of members, for a member that is about to join.
 
-import { request as plainRequest } from "node:http";
-import { request as tlsRequest } from "node:https";
+import { httpRequest } from "../../protocol/net/httpRequest.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { protocolHeader, rejectionOf } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
@@ -18,17 +17,15 @@ const responseLengthMax = 1 << 20;
 export function askForMembers(peerUrl: string, tls: PeerTls | undefined): Promise<string> {
   const unix = parseUnixUrl(peerUrl);
   const url = `${unix?.origin ?? peerUrl.replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
-  const ask = url.startsWith("https:") ? tlsRequest : plainRequest;
-  const options = {
-    agent: false,
-    socketPath: unix?.path,
-    headers: { [protocolHeader]: versionsText(ownVersions) },
-    lookup: peerNames.lookup,
-    signal: AbortSignal.timeout(responseMsMax),
-    ...tls?.callOptions(),
-  };
   return new Promise((resolve, reject) => {
-    const request = ask(url, options, (response) => {
+    const request = httpRequest(new URL(url), {
+      socketPath: unix?.path,
+      tls: tls?.callOptions(),
+      resolve: peerNames.resolve,
+      signal: AbortSignal.timeout(responseMsMax),
+      headers: { [protocolHeader]: versionsText(ownVersions) },
+    });
+    request.on("response", (response) => {
       let text = "";
       response.setEncoding("utf8");
       response.on("error", reject);
@@ -42,7 +39,6 @@ export function askForMembers(peerUrl: string, tls: PeerTls | undefined): Promis
         else reject(new Error(rejectionOf(response)));
       });
     });
-    request.on("error", reject);
-    request.end();
+    request.on("error", reject).end();
   });
 }

@@ -5,7 +5,6 @@
 // in flight. A lookup that it does not complete quickly is also made without the pool.
 import type { LookupAddress } from "node:dns";
 import { lookup } from "node:dns/promises";
-import type { LookupFunction } from "node:net";
 import { lookupDirectly } from "./directLookup.ts";
 
 type Addresses = readonly LookupAddress[];
@@ -39,22 +38,13 @@ export class NameResolver {
     this.#sources = sources;
   }
 
-  /** For the `lookup` option of a socket. */
-  readonly lookup: LookupFunction = (host, { all }, done) => {
-    this.resolve(host).then(
-      (found) =>
-        all ? done(null, [...found]) : done(null, found[0]?.address ?? "", found[0]?.family),
-      (error) => done(error, []),
-    );
-  };
-
   /** Concurrent calls for one name share a lookup. */
-  resolve(host: string): Promise<Addresses> {
+  readonly resolve = (host: string): Promise<Addresses> => {
     const result =
       this.#lookups.get(host) ?? this.#lookUp(host).finally(() => this.#lookups.delete(host));
     this.#lookups.set(host, result);
     return result;
-  }
+  };
 
   // A hanging getaddrinfo also delays the exit of the process. Avoid it if DNS does not respond and
   // earlier addresses can be used.

@@ -2,11 +2,10 @@
 // the other's identity.
 
 import type { IncomingMessage } from "node:http";
-import { connect } from "node:net";
-import { connect as connectTls } from "node:tls";
 import { WebSocket } from "ws";
 import type { MemberId } from "../../base/brand.ts";
 import type { Log, Random } from "../../base/ports.ts";
+import { viaDial } from "../../protocol/net/httpRequest.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
   checkResponse,
@@ -60,7 +59,7 @@ export class PeerDialler {
   readonly #limits: DialLimits;
   readonly #options: DialOptions;
   /** The attempt in progress. */
-  #socket: WebSocket | undefined;
+  #attempt: AbortController | undefined;
   /** Consecutive attempts that ended with ECONNREFUSED. */
   #refusals = 0;
   #redialTimer: NodeJS.Timeout | undefined;
@@ -79,28 +78,31 @@ export class PeerDialler {
 
   /** Does nothing if there is a connection or an attempt. */
   dial(): void {
-    if (this.#closed || this.#socket !== undefined || !this.#options.isWanted()) return;
+    if (this.#closed || this.#attempt !== undefined || !this.#options.isWanted()) return;
     clearTimeout(this.#redialTimer);
     const { self, peer, addresses, tls, standingOf, onExcluded } = this.#target;
     const address = addresses[this.#at % addresses.length] ?? "";
     const unix = parseUnixUrl(address);
-    const socket = new WebSocket(`${(unix?.origin ?? address).replace(/^http/, "ws")}${peerPath}`, {
+    const url = new URL(`${(unix?.origin ?? address).replace(/^http/, "ws")}${peerPath}`);
+    // Share the time among the addresses: one that never responds must not delay the next.
+    const timeoutMs = Math.ceil(this.#limits.handshakeMsMax / addresses.length);
+    this.#attempt = new AbortController();
+    const { signal } = this.#attempt;
+    const socket = new WebSocket(url, {
       headers: handshakeHeaders(self, peer, this.#options.lane),
-      // Share the time among the addresses: one that never answers must not delay the next.
-      handshakeTimeout: Math.ceil(this.#limits.handshakeMsMax / addresses.length),
+      handshakeTimeout: timeoutMs,
       maxPayload: this.#limits.frameBytesMax,
       perMessageDeflate: false,
       generateMask: zeroMask,
-      ...{ lookup: peerNames.lookup },
-      ...tls?.callOptions(),
-      ...(unix && {
-        createConnection: () =>
-          unix.isTls
-            ? connectTls({ ...tls?.callOptions(), host: unix.host, path: unix.path })
-            : connect({ path: unix.path }),
+      ...viaDial(url, {
+        socketPath: unix?.path,
+        tls: tls?.callOptions(),
+        resolve: peerNames.resolve,
+        signal,
+        timeoutMs,
       }),
     });
-    this.#socket = socket;
+    signal.addEventListener("abort", () => socket.terminate());
     let reason: string | undefined;
     let isExpected = false;
     let answer: IncomingMessage | undefined;
@@ -117,20 +119,17 @@ export class PeerDialler {
       if (verdict !== undefined) onExcluded(verdict);
     });
     const onError = (error: Error): void => {
-      this.#socket = undefined;
+      this.#attempt = undefined;
       if (this.#closed || !this.#options.isWanted()) return;
-      // A name with several addresses fails with one error for each.
-      const causes: readonly Error[] = error instanceof AggregateError ? error.errors : [error];
-      if (!isExpected)
-        this.#onFailure(address, reason ?? causes.map(({ message }) => message).join("; "));
-      this.#refusals = isRefused(causes) ? this.#refusals + 1 : 0;
+      if (!isExpected) this.#onFailure(address, reason ?? error.message);
+      this.#refusals = isRefused(error) ? this.#refusals + 1 : 0;
       if (this.#refusals >= addresses.length) this.#options.onRefused();
       this.dialLater();
     };
     socket.on("error", onError);
     socket.on("open", () => {
       socket.off("error", onError);
-      this.#socket = undefined;
+      this.#attempt = undefined;
       if (answer !== undefined) this.#options.onOpen(socket, answer);
     });
   }
@@ -149,7 +148,7 @@ export class PeerDialler {
   close(): void {
     this.#closed = true;
     clearTimeout(this.#redialTimer);
-    this.#socket?.terminate();
+    this.#attempt?.abort();
   }
 
   #onFailure(address: string, why: string): void {
@@ -184,7 +183,8 @@ export class PeerDialler {
 }
 
 /** An address that timed out may belong to a running peer, whatever the others report. */
-function isRefused(causes: readonly NodeJS.ErrnoException[]): boolean {
+function isRefused(error: Error): boolean {
+  const causes: NodeJS.ErrnoException[] = error instanceof AggregateError ? error.errors : [error];
   const codes = causes.map(({ code }) => code);
   return codes.includes("ECONNREFUSED") && !codes.includes("ETIMEDOUT");
 }

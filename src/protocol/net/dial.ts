@@ -1,0 +1,120 @@
+// Opens every outgoing connection. The addresses of a name are tried as RFC 8305 describes: earlier
+// attempts continue while later ones start, and the first to connect is used. Node's own algorithm
+// abandons each attempt but the last after 250 ms, so it cannot reach a distant host.
+import { ADDRCONFIG, type LookupAddress } from "node:dns";
+import { lookup } from "node:dns/promises";
+import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
+import { type ConnectionOptions, connect as connectTls } from "node:tls";
+
+/** Time before the next address is tried. RFC 8305 recommends this value. */
+const attemptDelayMs = 250;
+
+export interface DialOptions {
+  /** A Unix socket to use instead of the URL's host and port. */
+  readonly socketPath?: string | undefined;
+  /** Applies to https and wss URLs. */
+  readonly tls?: ConnectionOptions | undefined;
+  /** Default: the system's resolver. */
+  readonly resolve?: (host: string) => Promise<readonly LookupAddress[]>;
+  /** Cancels the attempt. It has no effect on an established connection. */
+  readonly signal?: AbortSignal | undefined;
+  /** Limits each step: the lookup, the TCP handshake and the TLS handshake. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/**
+ * @param url with the scheme http, https, ws or wss.
+ * @throws an AggregateError with the code of the first error if several addresses fail.
+ */
+export async function dial(url: URL, options: DialOptions = {}): Promise<Socket> {
+  const { socketPath, tls, resolve = resolveWithSystem, signal } = options;
+  signal?.throwIfAborted();
+  const host = url.hostname.replace(/^\[|\]$/g, "");
+  const isSecure = url.protocol === "https:" || url.protocol === "wss:";
+  const port = Number(url.port || (isSecure ? 443 : 80));
+  const isName = isIP(host) === 0;
+  const addresses =
+    isName && !socketPath ? interleave(await limit(resolve(host), options)) : [host];
+  const targets = addresses.map((host) => (socketPath ? { path: socketPath } : { host, port }));
+  const socket = await connectToFirst(targets, options);
+  if (!isSecure) return socket;
+  try {
+    const secure = connectTls({ host, ...(isName && { servername: host }), ...tls, socket });
+    const handshake = new Promise<Socket>((resolve, reject) => {
+      secure.on("secureConnect", () => resolve(secure)).on("error", reject);
+    });
+    return await limit(handshake, options);
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}
+
+const resolveWithSystem = (host: string): Promise<LookupAddress[]> =>
+  lookup(host, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
+
+/** Alternates between the address families, starting with the one that the resolver prefers. */
+function interleave(found: readonly LookupAddress[]): readonly string[] {
+  const preferred = found.filter(({ family }) => family === found[0]?.family);
+  const others = found.filter(({ family }) => family !== found[0]?.family);
+  const ordered = found.flatMap((_, i) => [preferred[i], others[i]]);
+  return [...new Set(ordered.flatMap((entry) => entry?.address ?? []))];
+}
+
+async function connectToFirst(
+  targets: readonly NetConnectOpts[],
+  options: DialOptions,
+): Promise<Socket> {
+  const attempts: Socket[] = [];
+  const errors: NodeJS.ErrnoException[] = [];
+  let isOver = false;
+  const connected = new Promise<Socket>((resolve, reject) => {
+    const startNext = (): void => {
+      const target = targets[attempts.length];
+      if (target === undefined) return;
+      // The socket's own timer works even if the application has installed fake timers.
+      const socket = connect({ ...target, noDelay: true, timeout: attemptDelayMs });
+      attempts.push(socket);
+      socket.once("timeout", startNext);
+      socket.on("connect", () => resolve(socket.off("timeout", startNext).setTimeout(0)));
+      socket.on("error", (error) => {
+        if (isOver) return;
+        if (errors.push(error) < targets.length) startNext();
+        else reject(errors.length === 1 ? error : combine(errors));
+      });
+    };
+    startNext();
+  });
+  let winner: Socket | undefined;
+  try {
+    winner = await limit(connected, options);
+    return winner;
+  } finally {
+    isOver = true;
+    for (const socket of attempts) if (socket !== winner) socket.destroy();
+  }
+}
+
+function combine(errors: readonly NodeJS.ErrnoException[]): Error {
+  const message = errors.map((error) => error.message).join("; ");
+  return Object.assign(new AggregateError(errors, message), { code: errors[0]?.code });
+}
+
+/** Rejects if the signal is aborted or the timeout expires before the step completes. */
+function limit<T>(step: Promise<T>, { signal, timeoutMs }: DialOptions): Promise<T> {
+  let timer: NodeJS.Timeout | undefined;
+  let onAbort: () => void;
+  return new Promise<T>((resolve, reject) => {
+    step.then(resolve, reject);
+    onAbort = () => reject(signal?.reason);
+    if (signal?.aborted) onAbort();
+    signal?.addEventListener("abort", onAbort);
+    if (timeoutMs) timer = setTimeout(() => reject(connectTimeoutError()), timeoutMs);
+  }).finally(() => {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", onAbort);
+  });
+}
+
+export const connectTimeoutError = (): Error =>
+  Object.assign(new Error("the connection attempt timed out"), { code: "ETIMEDOUT" });

@@ -1,0 +1,29 @@
+// HTTP/1.1 requests and WebSocket handshakes over connections from `dial`.
+import { type ClientRequest, type RequestOptions, request } from "node:http";
+import type { Socket } from "node:net";
+import { type DialOptions, dial } from "./dial.ts";
+
+/** Options that make `node:http` or `ws` connect with `dial`. */
+export const viaDial = (url: URL, options: DialOptions): object => ({
+  createConnection(_: unknown, done: (error: Error | null, socket?: Socket) => void): void {
+    dial(url, options).then((socket) => done(null, socket), done);
+  },
+});
+
+export type HttpOptions = DialOptions & Pick<RequestOptions, "method" | "headers">;
+
+/** Starts a request on a new connection. `signal` and `timeoutMs` also apply to the response. */
+export function httpRequest(url: URL, options: HttpOptions): ClientRequest {
+  const { method, headers, signal, timeoutMs: timeout } = options;
+  const started = request(url, {
+    // `dial` adds TLS.
+    protocol: "http:",
+    defaultPort: url.protocol === "https:" ? 443 : 80,
+    method,
+    headers,
+    signal,
+    timeout,
+    ...viaDial(url, options),
+  });
+  return started.on("timeout", () => started.destroy(new Error("the request timed out")));
+}
