@@ -1,4 +1,6 @@
 // The result of one run, which --json prints as one line.
+
+import { maxOf } from "../src/base/extremes.ts";
 import type { LatencyMs } from "./load/histogram.ts";
 import { type MachineFacts, machineFacts } from "./measure/machine.ts";
 import type { Shares } from "./measure/profile.ts";
@@ -92,7 +94,7 @@ export const rateShareMin = 0.95;
 
 /** The highest rate of a capacity search that met the target; 0 if none did. */
 export const capacityOf = (steps: readonly BenchResult[]): number =>
-  Math.max(0, ...steps.map(({ step }) => (step?.outcome === "met" ? step.rate : 0)));
+  maxOf([0, ...steps.map(({ step }) => (step?.outcome === "met" ? step.rate : 0))]);
 
 export function rowName(verb: LoadKind, options: BenchOptions): string {
   const { clients, serializable, prefix, limit, compare, watchers, rate, valSize } = options;

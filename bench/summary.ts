@@ -1,4 +1,6 @@
 // Combines the generators' measurements into the result of a run.
+
+import { maxOf } from "../src/base/extremes.ts";
 import { timelineMs } from "./load/generator.ts";
 import { coarseBuckets, latencyMs, sumOf } from "./load/histogram.ts";
 import type { LoadResult } from "./load/loadTask.ts";
@@ -27,7 +29,7 @@ export function summarize(
 ): BenchResult {
   const { verb, target, round } = plan;
   const { connection: _, ...options } = plan.options;
-  const max = (of: (result: LoadResult) => number) => Math.max(...results.map(of));
+  const max = (of: (result: LoadResult) => number) => maxOf(results.map(of));
   const sum = (of: (result: LoadResult) => number) => results.reduce((n, one) => n + of(one), 0);
   const latencies = sumOf(results.map((result) => result.latencies));
   const sendDelay = latencyMs(sumOf(results.map((result) => result.sendDelays)));
@@ -107,7 +109,7 @@ function errorsOf(results: readonly LoadResult[]): Readonly<Record<string, numbe
 }
 
 function timelineOf(results: readonly LoadResult[]): readonly number[] {
-  const length = Math.max(...results.map(({ timeline }) => timeline.length));
+  const length = maxOf(results.map(({ timeline }) => timeline.length));
   return Array.from({ length }, (_, i) =>
     results.reduce((sum, { timeline }) => sum + (timeline[i] ?? 0), 0),
   );

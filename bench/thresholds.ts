@@ -28,7 +28,7 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
     else checkRate("capacity", capacity);
   } else {
     for (const result of first) {
-      found.push(...latencyViolations(result, limits));
+      for (const violation of latencyViolations(result, limits)) found.push(violation);
       checkRate(result.row, result.perSec);
     }
   }

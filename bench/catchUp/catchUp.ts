@@ -2,6 +2,7 @@
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { noLease } from "../../src/base/brand.ts";
+import { maxOf } from "../../src/base/extremes.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { ProcessCluster } from "../harness/processCluster.ts";
@@ -126,7 +127,7 @@ async function measure(
       putsBefore,
       putsDuring,
       failedPuts: failed,
-      elections: Math.max(...three.map(({ termCount }) => termCount)) - 1,
+      elections: maxOf(three.map(({ termCount }) => termCount)) - 1,
       cpuMs: [a, b, c],
       silentMs: triple(({ silentMsMax }) => silentMsMax),
       anonMiB: triple(({ anonMiBMax }) => anonMiBMax),

@@ -1,5 +1,6 @@
 // bench failover: how long a client is without service after a fault.
 import { Argument, type Command } from "commander";
+import { maxOf } from "../../src/base/extremes.ts";
 import { programsOf } from "../harness/programs.ts";
 import { count, duration, type OutputOptions, only, outputFlags } from "../options.ts";
 import { spreadOf } from "../pairs.ts";
@@ -149,7 +150,7 @@ function tablesOf(
 }
 
 function seconds(trials: readonly Trial[], figure: "outageMs" | "recoveryMs"): string {
-  const windowSec = Math.round(Math.max(...trials.map(({ observedMs }) => observedMs)) / 1000);
+  const windowSec = Math.round(maxOf(trials.map(({ observedMs }) => observedMs)) / 1000);
   const unfinished = figure === "outageMs" ? `ongoing at ${windowSec} s` : `none in ${windowSec} s`;
   const { median = 0, max = 0 } = spreadOf(trials.map((trial) => trial[figure] ?? Infinity)) ?? {};
   return (trials.length > 1 ? [median, max] : [max])

@@ -1,3 +1,4 @@
+import { maxOf } from "../../src/base/extremes.ts";
 import type { Access } from "../load/grpcConnection.ts";
 import { httpRequest } from "../load/httpRequest.ts";
 
@@ -26,7 +27,7 @@ export async function countersOf(
   const loopDelayMs = (quantile: string) => {
     const sample = `quorlet_event_loop_delay_seconds{quantile="${quantile}"}`;
     const delays = known.map((page) => figure(page, sample)).filter((sec) => sec !== undefined);
-    return delays.length === 0 ? undefined : Math.max(...delays) * 1000;
+    return delays.length === 0 ? undefined : maxOf(delays) * 1000;
   };
   return {
     syncs: sum("etcd_disk_wal_fsync_duration_seconds_count"),

@@ -1,4 +1,6 @@
 // SVG charts: latency percentiles, throughput over time, latency against throughput, and ratios.
+
+import { maxOf, minOf } from "../../src/base/extremes.ts";
 import { comparisons, type Spread, sidesOf } from "../pairs.ts";
 import type { BenchResult } from "../result.ts";
 import { byRate } from "./summaryTables.ts";
@@ -94,10 +96,10 @@ function ratioChart(results: Side): string {
     ["CPU with TLS and authentication (lower is better)", cost, "cpu"],
     ["Memory with TLS and authentication (lower is better)", cost, "rss"],
   ] as const;
-  const top = Math.max(
+  const top = maxOf([
     1.2,
     ...groups.flatMap(([, rows, of]) => rows.map((row) => row[of]?.max ?? 0)),
-  );
+  ]);
   const x = (ratio: number) => Math.round(240 + (ratio / top) * 590);
   let y = 18;
   const parts = [
@@ -167,7 +169,7 @@ const valuesOf = (series: readonly Series[], at: 0 | 1): readonly number[] =>
   series.flatMap(({ points }) => points.map((point) => point[at]));
 
 function linearAxis(series: readonly Series[], at: 0 | 1, unit: string): Axis {
-  const max = Math.max(0.1, ...valuesOf(series, at));
+  const max = maxOf([0.1, ...valuesOf(series, at)]);
   const magnitude = 10 ** Math.floor(Math.log10(max / 5));
   const step = magnitude * ([1, 2, 5].find((factor) => 5 * factor * magnitude >= max) ?? 10);
   const count = Math.ceil(max / step);
@@ -181,8 +183,8 @@ function linearAxis(series: readonly Series[], at: 0 | 1, unit: string): Axis {
 function latencyAxis(series: readonly Series[]): Axis {
   const log = (ms: number) => Math.log10(Math.max(ms, 0.001));
   const logs = valuesOf(series, 1).map(log);
-  const low = Math.floor(Math.min(...logs));
-  const decades = Math.max(1, Math.ceil(Math.max(...logs)) - low);
+  const low = Math.floor(minOf(logs));
+  const decades = Math.max(1, Math.ceil(maxOf(logs)) - low);
   const values = Array.from({ length: decades + 1 }, (_, i) => Number(`1e${low + i}`));
   const ticks = values.map((ms) => [ms, ms >= 1000 ? `${ms / 1000} s` : `${ms} ms`] as const);
   return { position: (ms) => (log(ms) - low) / decades, ticks };

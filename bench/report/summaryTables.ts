@@ -1,4 +1,6 @@
 // The tables that summarize results. The terminal, Markdown and HTML show the same ones.
+
+import { maxOf } from "../../src/base/extremes.ts";
 import {
   comparisons,
   type RowComparison,
@@ -114,7 +116,7 @@ function capacityTable(results: readonly BenchResult[]): Table {
     capacity === 0
       ? "no rate found"
       : `${isLowerBound ? "at least " : ""}${capacity} operations per second`;
-  const slowest = Math.max(1, ...steps.map(({ latencyMs }) => latencyMs.p99));
+  const slowest = maxOf([1, ...steps.map(({ latencyMs }) => latencyMs.p99)]);
   const bar = (ms: number) =>
     "█".repeat(Math.round((20 * Math.log1p(ms)) / Math.log1p(slowest))).padEnd(20, "░");
   return {

@@ -1,4 +1,6 @@
 // Renders a table as text, Markdown or HTML.
+
+import { maxOf } from "../../src/base/extremes.ts";
 import type { MachineFacts } from "../measure/machine.ts";
 
 export interface Table {
@@ -38,15 +40,15 @@ export function textTable({ title, head, rows, isText, note = "" }: Table): read
 /** Aligns cells, and wraps the widest columns until the table fits. */
 export function columns(rows: readonly (readonly string[])[], isText = false): readonly string[] {
   const widths = (rows[0] ?? []).map((_, at) =>
-    Math.max(1, ...rows.map((row) => row[at]?.length ?? 0)),
+    maxOf([1, ...rows.map((row) => row[at]?.length ?? 0)]),
   );
   while (widths.reduce((sum, width) => sum + width + 2, 0) > columnsMax) {
-    const widest = Math.max(...widths);
+    const widest = maxOf(widths);
     widths[widths.indexOf(widest)] = widest - 1;
   }
   return rows.flatMap((row) => {
     const cells = widths.map((width, at) => ({ width, lines: wrap(row[at] ?? "", width) }));
-    const length = Math.max(...cells.map(({ lines }) => lines.length));
+    const length = maxOf(cells.map(({ lines }) => lines.length));
     return Array.from({ length }, (_, i) =>
       cells
         .map(

@@ -2,6 +2,7 @@
 import { unreachable } from "../../src/base/assert.ts";
 import { noLease } from "../../src/base/brand.ts";
 import { emptyBytes } from "../../src/base/bytes.ts";
+import { maxOf } from "../../src/base/extremes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { encodeCompactionRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { Caller, OnReply } from "../load/caller.ts";
@@ -82,7 +83,7 @@ export class WorkloadScenario implements Scenario {
   }
 
   #setCheckpoint(): void {
-    const revision = Math.max(...[...this.#sets.values()].map((set) => set.revision));
+    const revision = maxOf([...this.#sets.values()].map((set) => set.revision));
     this.#checkpoint = { revision, atMs: performance.now(), operationsSince: 0 };
   }
 

@@ -1,5 +1,6 @@
 // Reads a page that a member serves besides gRPC, such as /metrics.
 import { TLSSocket } from "node:tls";
+import { minOf } from "../base/extremes.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
 import { httpRequest } from "../protocol/net/httpRequest.ts";
 import { remoteChain } from "../server/tls/remoteCertificate.ts";
@@ -31,7 +32,7 @@ export function readPage(
       const { socket, headers, statusCode } = response;
       const times = { sentMs, receivedMs: Date.now(), dateMs: Date.parse(headers.date ?? "") };
       const chain = socket instanceof TLSSocket ? remoteChain(socket) : [];
-      const certificateExpiryMs = Math.min(...chain.map(({ validTo }) => Date.parse(validTo)));
+      const certificateExpiryMs = minOf(chain.map(({ validTo }) => Date.parse(validTo)));
       let text = "";
       response.setEncoding("utf8");
       response.on("data", (part: string) => {

@@ -6,7 +6,7 @@ import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { CallOptions } from "./connection/channel.ts";
 import { type IterationOptions, retryWithin } from "./connection/retry.ts";
 import { describe } from "./numbers.ts";
-import { type KeyRange, type RangeOptions, rangeOf } from "./requests.ts";
+import { type KeyRange, keyAfter, type RangeOptions, rangeOf } from "./requests.ts";
 import type { KeyValue, RangeResult } from "./results.ts";
 import { CompactedError, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
@@ -55,7 +55,7 @@ export async function* pagesOf(
     if (!page.more || last === undefined) return;
     revision ||= page.header.revision;
     // Continue with the next possible key.
-    from = Uint8Array.of(...last.key, 0);
+    from = keyAfter(last.key);
   }
 }
 

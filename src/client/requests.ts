@@ -94,6 +94,13 @@ const isBytes = (range: KeyRange): range is Bytes =>
 /** etcd's mark for a range without an end. */
 const noEnd: Uint8Array = Uint8Array.of(0);
 
+/** The next possible key. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
 /** The first key after all keys with this prefix. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let last = prefix.length - 1; last >= 0; last--) {

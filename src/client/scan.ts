@@ -17,7 +17,7 @@ import {
 import { pagesOf } from "./follow.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { messagesOf } from "./messages.ts";
-import { type KeyRange, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
+import { type KeyRange, keyAfter, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
 import { type KeyValue, parsed, toRangeResult } from "./results.ts";
 
 export interface ScanOptions
@@ -51,7 +51,7 @@ export async function* scanRange(
   const asked = { ...options, revision: options.revision || first.header.revision };
   const backoff = new Backoff();
   for (;;) {
-    const rest: KeyRange = { key: Uint8Array.of(...lastKey, 0), rangeEnd };
+    const rest: KeyRange = { key: keyAfter(lastKey), rangeEnd };
     try {
       for await (const pair of streamOf(parts, rest, asked)) {
         lastKey = pair.key;

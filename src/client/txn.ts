@@ -128,7 +128,7 @@ export class Txn {
    * All comparisons must be true to execute the `then` branch. Without any, it is always executed.
    */
   if(...compares: readonly Compare[]): this {
-    this.#compare.push(...compares.map(checkCondition));
+    for (const condition of compares.map(checkCondition)) this.#compare.push(condition);
     return this;
   }
 
@@ -138,13 +138,13 @@ export class Txn {
     const [, reject]: readonly unknown[] = ops;
     if (typeof reject === "function")
       reject(new TypeError("a transaction cannot be awaited; call commit() to send it"));
-    else this.#success.push(...ops.map(checkOperation));
+    else for (const operation of ops.map(checkOperation)) this.#success.push(operation);
     return this;
   }
 
   /** Adds operations to execute if any condition is false. */
   else(...ops: readonly RequestOp[]): this {
-    this.#failure.push(...ops.map(checkOperation));
+    for (const operation of ops.map(checkOperation)) this.#failure.push(operation);
     return this;
   }
 

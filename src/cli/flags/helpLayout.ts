@@ -1,4 +1,6 @@
 // Lays out help text for a terminal of 80 columns.
+
+import { maxOf } from "../../base/extremes.ts";
 import type { FlagTable } from "./flag.ts";
 
 const columns = 80;
@@ -12,7 +14,7 @@ export function wrap(text: string, indent = 0): string {
 }
 
 export function twoColumns(rows: readonly (readonly [term: string, text: string])[]): string {
-  const indent = 4 + Math.min(termWidthMax, Math.max(...rows.map(([term]) => term.length)));
+  const indent = 4 + Math.min(termWidthMax, maxOf(rows.map(([term]) => term.length)));
   const start = (term: string): string =>
     term.length > termWidthMax ? `  ${term}\n${" ".repeat(indent)}` : `  ${term}`.padEnd(indent);
   return rows.map(([term, text]) => `${start(term)}${wrap(text, indent)}\n`).join("");

@@ -1,5 +1,11 @@
 // The format "table", drawn in ASCII as by the official etcdctl 3.5, or with boxes as by Debian's.
+
+import { maxOf } from "../../base/extremes.ts";
+import { Failure } from "../failure.ts";
 import type { Report } from "./report.ts";
+
+/** Every row is as wide as the widest, so a single long value can make a table very large. */
+const tableCharactersMax = 1 << 28;
 
 /** Width in a terminal if every character takes one column. */
 const widthOf = (text: string): number => Array.from(text).length;
@@ -9,8 +15,10 @@ export function printTable({ table }: Report, isAscii: boolean): string | undefi
   const { head, rows } = table();
   const titles = head.map((title) => title.toUpperCase());
   const widths = titles.map((title, i) =>
-    Math.max(widthOf(title), ...rows.map((row) => widthOf(row[i] ?? ""))),
+    maxOf([widthOf(title), ...rows.map((row) => widthOf(row[i] ?? ""))]),
   );
+  if (widths.reduce((sum, width) => sum + width + 3, 2) * rows.length > tableCharactersMax)
+    throw new Failure("the table is too large; use -w simple or -w json");
   const rule = (left: string, cross: string, right: string): string =>
     isAscii
       ? `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`

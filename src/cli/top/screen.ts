@@ -1,4 +1,6 @@
 // The screen of `top`: members, alarms, and the most written prefixes.
+
+import { maxOf } from "../../base/extremes.ts";
 import { durationText, hexId, quoted, sizeText } from "../goText.ts";
 import type { MemberStatus } from "./member.ts";
 import type { Trend } from "./samples.ts";
@@ -141,13 +143,13 @@ function fittedTable(
 }
 
 function tableLines(shown: readonly Column[], rows: readonly ReachableRow[]): readonly string[] {
-  const indexMax = Math.max(0, ...rows.map(({ status }) => status.index));
+  const indexMax = maxOf([0, ...rows.map(({ status }) => status.index)]);
   const head = ["ENDPOINT", ...shown.map(({ title }) => title)];
   const lines = [
     head,
     ...rows.map((row) => [row.endpoint, ...shown.map(({ text }) => text(row, indexMax))]),
   ];
-  const widths = head.map((_, i) => Math.max(...lines.map((cells) => cells[i]?.length ?? 0)));
+  const widths = head.map((_, i) => maxOf(lines.map((cells) => cells[i]?.length ?? 0)));
   return lines.map((cells) =>
     cells
       .map((cell, i) => cell.padEnd(widths[i] ?? 0))

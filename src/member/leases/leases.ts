@@ -414,7 +414,7 @@ export class Leases implements LeaseRequests {
     this.#leader = leader;
     this.#leaderTerm = term;
     this.#leadership();
-    this.#collected.push(...this.#forwards.takeAll());
+    for (const forward of this.#forwards.takeAll()) this.#collected.push(forward);
     this.#unpark();
     if (leader === this.#config.id) return;
     // Peers send their questions to the new leader themselves.

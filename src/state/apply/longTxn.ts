@@ -1,6 +1,7 @@
 // A txn with many reads, executed in steps: its compares and ranges all see the state at one
 // revision.
 
+import { minOf } from "../../base/extremes.ts";
 import type { Task } from "../../base/task.ts";
 import type { Compare, RangeRequest, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
@@ -32,7 +33,7 @@ function* longTxn(
   const requested = rangesOf([...success, ...failure])
     .map((range) => range.revision)
     .filter((at) => at > 0 && at >= compactedRevision);
-  const release = store.hold(Math.min(revision, ...requested));
+  const release = store.hold(minOf([revision, ...requested]));
   try {
     const succeeded = yield* allHoldAt(store, compare, { revision, step });
     const ranges = rangesOf(succeeded ? success : failure);

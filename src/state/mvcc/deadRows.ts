@@ -1,6 +1,7 @@
 // Revisions whose rows are no longer visible, until they are deleted. They are found key by key,
 // but deleted in the order of revisions: neighbouring rows are then deleted together, and the
 // engine copies each page once instead of once per row. Each row has one bit, in pages.
+import { minOf } from "../../base/extremes.ts";
 
 const pageBits = 14;
 const pageRevisions = 1 << pageBits;
@@ -94,7 +95,7 @@ export class DeadRows {
   }
 
   #openNext(): OpenPage | undefined {
-    const number = Math.min(...this.#pages.keys());
+    const number = minOf(this.#pages.keys());
     const page = this.#pages.get(number);
     if (page === undefined) return undefined;
     const names = new Float64Array(page.others.keys()).sort();

@@ -146,7 +146,7 @@ function cut(
       fragment: false,
     };
     if ((wants & Want.fragment) !== 0 && bytes >= coding.fragmentBytesMax)
-      messages.push(...fragments(whole, coding.fragmentBytesMax));
+      for (const fragment of fragments(whole, coding.fragmentBytesMax)) messages.push(fragment);
     else messages.push(whole);
   }
   return messages;
