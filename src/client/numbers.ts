@@ -28,11 +28,11 @@ export function boundOf(name: string, value: number, least = 1): number {
 }
 
 /**
- * Checks that a number is a safe integer. undefined becomes 0.
+ * Checks that a number is a safe integer. undefined and null become 0.
  * @throws {RangeError}
  */
 export function integerOf(name: string, value: number | undefined): number {
-  if (value === undefined) return 0;
+  if (value === undefined || value === null) return 0;
   if (Number.isSafeInteger(value)) return value;
   throw new RangeError(`${name} must be an integer; received ${describe(value)}`);
 }
@@ -48,12 +48,14 @@ export function ttlSecOf(ttl: number): number {
 }
 
 /**
- * Looks a name up in a table.
+ * Looks a name up in a table, in any letter case.
  * @throws {RangeError} if the name is unknown.
  */
 export function oneOf<T>(name: string, table: Readonly<Record<string, T>>, key: string): T {
   const found = Object.hasOwn(table, key) ? table[key] : undefined;
   if (found !== undefined) return found;
+  for (const [valid, value] of Object.entries(table))
+    if (valid.toLowerCase() === String(key).toLowerCase()) return value;
   throw new RangeError(
     `${name} must be one of ${Object.keys(table).join(", ")}; received ${describe(key)}`,
   );

@@ -205,7 +205,7 @@ export function putRequest(pair: { key: Bytes; value: Bytes }, options: PutOptio
   return {
     key: toBytes(pair.key),
     value: toBytes(pair.value, "value"),
-    lease: leaseIdOf(options.lease),
+    lease: leaseIdOf(options.lease ?? undefined),
     prevKv: options.previous ?? false,
     ignoreValue: options.ignoreValue ?? false,
     ignoreLease: options.ignoreLease ?? false,

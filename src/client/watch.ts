@@ -50,6 +50,7 @@ interface Waiter {
 export class Watch implements AsyncIterable<WatchEvent> {
   readonly #host: WatchHost;
   readonly #options: WatchOptions;
+  readonly #filters: readonly number[];
   readonly #bufferBytesMax: number;
   readonly #timeoutMs: number | undefined;
   readonly #scope: KeyScope;
@@ -79,7 +80,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   ) {
     this.#scope = scope;
     this.#range = scope.keys(rangeOf(range));
-    for (const name of options.filters ?? []) oneOf("filters", WatchFilter, name);
+    this.#filters = (options.filters ?? []).map((name) => oneOf("filters", WatchFilter, name));
     this.#options = options;
     this.#host = host;
     const from = integerOf("from", options.from);
@@ -184,15 +185,14 @@ export class Watch implements AsyncIterable<WatchEvent> {
    * @internal
    */
   request(watchId: number): WatchCreateRequest {
-    const { previous, filters = [] } = this.#options;
     return {
       ...this.#range,
       startRevision: this.#received === undefined ? 0 : this.#received + 1,
       // Always request progress, so that a watch that is idle for days can resume after a
       // compaction.
       progressNotify: true,
-      filters: filters.map((name) => WatchFilter[name]),
-      prevKv: previous ?? false,
+      filters: this.#filters,
+      prevKv: this.#options.previous ?? false,
       watchId,
       fragment: false,
     };

@@ -102,8 +102,28 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
     await assert.rejects(async () => call(), /^TypeError: .*has no dry run/);
   t.mock.method(process, "emitWarning", () => {});
   assert.deepEqual(op.put("k", "v", untyped({ dryRun: false, value: "v" })), op.put("k", "v"));
-  assert.throws(() => root.watch("k", { filters: [untyped("nodelete")] }), /noDelete/);
+  assert.throws(() => root.watch("k", { filters: [untyped("delete")] }), /noDelete/);
   assert.deepEqual(rangeOf(untyped({ prefix: "a", from: undefined })), rangeOf({ prefix: "a" }));
+});
+
+test("option values match in any letter case, and null selects the default", async (t) => {
+  const client = (await testCluster(t)).client();
+  const { header } = await client.put("a", "1", untyped({ lease: null }));
+  await client.put("b", "2");
+  const sorted = untyped({ order: "DESCEND", sortBy: "Key", limit: null, revision: null });
+  assert.equal((await client.getAll({ all: true }, sorted)).pairs[0]?.keyText(), "b");
+  await client.delete("a");
+  await client.put("a", "2");
+  for (const [filter, expected] of [
+    ["noput", "delete"],
+    ["NODELETE", "put"],
+  ]) {
+    const options = { from: header.revision, filters: [untyped(filter)] };
+    for await (const { kind } of client.watch("a", options)) {
+      assert.equal(kind, expected);
+      break;
+    }
+  }
 });
 
 test("an unknown option warns once with a suggestion, and valid options never warn", async (t) => {

@@ -2,6 +2,7 @@
 import { parseDuration } from "../../base/duration.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import { NotANumber, parseInt64, quoted } from "../goText.ts";
+import { parseCsvRecord } from "./csvRecord.ts";
 import type { Flag, FlagTable } from "./flag.ts";
 
 export type { FlagTable };
@@ -100,8 +101,16 @@ function setFlag(said: Map<string, string>, { name, flag, text }: FlagArgument):
     throw usage(`invalid argument ${quoted(text)} for "${shown}" flag: ${why}`);
   }
   const before = flag.kind === "list" ? said.get(name) : undefined;
-  said.set(name, before === undefined ? text : `${before},${text}`);
+  said.set(name, before === undefined ? text : joinLists(before, text));
 }
+
+function listOf(text: string): readonly string[] {
+  const fields = parseCsvRecord(text);
+  return typeof fields === "string" ? [] : fields;
+}
+
+const joinLists = (first: string, second: string): string =>
+  [...listOf(first), ...listOf(second)].map((item) => `"${item.replaceAll('"', '""')}"`).join();
 
 const usage = (message: string): UsageError => new UsageError(message, ExitCode.error);
 
@@ -122,6 +131,10 @@ export function mistakeIn({ kind }: Flag, text: string): string | undefined {
     return /^[+-]?[\d.]+$/.test(text)
       ? `time: missing unit in duration ${quoted(text)}`
       : `time: invalid duration ${quoted(text)}`;
+  }
+  if (kind === "list") {
+    const fields = parseCsvRecord(text);
+    return typeof fields === "string" ? fields : undefined;
   }
   if (kind !== "integer") return undefined;
   try {
@@ -158,7 +171,7 @@ function typedValue({ kind, fallback = "" }: Flag, said: string | undefined): Va
     case "duration":
       return parseDuration(text) ?? 0;
     case "list":
-      return text === "" ? [] : text.split(",");
+      return listOf(text);
     case "text":
       return text;
   }
