@@ -1,4 +1,6 @@
 // The help of `quorlet` and `quorlet dev`.
+
+import { programName } from "../clientLine.ts";
 import { flagSection, twoColumns } from "../flags/helpLayout.ts";
 import { setupCommands } from "../setup/commandTable.ts";
 import { devFlags, memberAliasFlags, serverFlagGroups } from "./flags.ts";
@@ -13,30 +15,57 @@ export const serverCommands = {
   bench: "Measure throughput and latency",
 };
 
+/** The commands without a line of their own in the help. */
+const commandsByTopic = [
+  ["Keys", "get, put, del, txn, watch, ls, history, import, export, revert"],
+  ["Leases", "lease, lock, elect"],
+  ["Members", "member, move-leader, leave, token, downgrade"],
+  ["Access", "auth, user, role, credentials"],
+  ["Diagnosis", "doctor, top, endpoint, alarm"],
+  ["Storage", "snapshot, compaction, defrag, hashkv, make-mirror"],
+  ["Testing", "bench, check, fault"],
+  ["Other", "ctl (as etcdctl), utl (as etcdutl), completion, version"],
+] as const;
+
+/** Fits on a screen of 80 by 24 characters. */
 export function helpText(): string {
-  const commands = twoColumns([
-    ...Object.entries(serverCommands),
-    ["put, get, ...", "Send requests to a Quorlet or etcd cluster, like etcdctl"],
-    ["top", "Monitor the members of a cluster"],
-    ["check perf", "Check whether a running cluster is fast enough"],
-  ]);
-  const sections = Object.entries({
-    ...serverFlagGroups,
-    "Only for quorlet member, an alias of serve": memberAliasFlags,
-  }).map(([title, flags]) => flagSection(title, flags));
+  const starters = Object.entries(serverCommands).filter(([name]) =>
+    ["dev", "serve", "init", "join"].includes(name),
+  );
   return `Quorlet is a distributed key-value store compatible with etcd's v3 API.
 
 Usage: quorlet COMMAND [flags]
 
-${commands}
-Start with 'quorlet dev'. 'quorlet ctl --help' lists all client commands,
-'quorlet COMMAND --help' describes one, and 'quorlet --version' prints versions.
+Start a cluster:
+${twoColumns(starters)}
+Work with a cluster:
+${twoColumns(commandsByTopic)}
+Begin with 'quorlet dev'. 'quorlet COMMAND --help' describes a command, and
+'quorlet serve --help' lists the server's flags.
+`;
+}
 
-The flags of serve follow. As in etcd, each has an environment variable
-(--data-dir is ETCD_DATA_DIR). A LIST is comma-separated, and a DURATION looks
-like 500ms or 1h30m. To disable a boolean flag, write --FLAG=false.
+export function serveHelpText(): string {
+  const sections = Object.entries({
+    ...serverFlagGroups,
+    "Only for quorlet member, an alias of serve": memberAliasFlags,
+  }).map(([title, flags]) => flagSection(title, flags));
+  return `${serverCommands.serve}.
+
+Usage: quorlet serve [flags]
+
+As in etcd, each flag has an environment variable (--data-dir is ETCD_DATA_DIR).
+A LIST is comma-separated, and a DURATION looks like 500ms or 1h30m. To disable
+a boolean flag, write --FLAG=false.
 
 ${sections.join("\n")}`;
+}
+
+/** Under the name etcd, the help lists the server's flags, because scripts search it for them. */
+export function helpOf(args: readonly string[]): string {
+  if (args[0] === "dev") return devHelpText();
+  const isGeneral = args.length === 1 && !programName(process.argv)?.startsWith("etcd");
+  return isGeneral ? helpText() : serveHelpText();
 }
 
 export const devHelpText = (): string =>

@@ -40,7 +40,7 @@ import {
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
 import { startDevCluster } from "./devCluster.ts";
-import { devHelpText, firstSteps, helpText, ownName } from "./help.ts";
+import { firstSteps, helpOf, ownName } from "./help.ts";
 import { printAsJson, printError, printReady, printWarning, say, table } from "./print.ts";
 import { type ServeConfig, serveConfig } from "./serve.ts";
 import type { ServerUrl } from "./urls.ts";
@@ -359,7 +359,7 @@ export async function runServer(args: readonly string[]): Promise<void> {
   const isDev = args[0] === "dev";
   try {
     if (asksVersion(args)) printVersions();
-    else if (asksHelp(args)) process.stdout.write(isDev ? devHelpText() : helpText());
+    else if (asksHelp(args)) process.stdout.write(helpOf(args));
     else await dispatch(args);
   } catch (error) {
     if (

@@ -6,7 +6,7 @@ import { completions } from "../../../src/cli/complete.ts";
 import { asksHelp, asksVersion, serverCommand } from "../../../src/cli/serve/command.ts";
 import { type DevConfig, devConfig } from "../../../src/cli/serve/dev.ts";
 import { devFlags, memberAliasFlags, serverFlags } from "../../../src/cli/serve/flags.ts";
-import { devHelpText, helpText } from "../../../src/cli/serve/help.ts";
+import { devHelpText, serveHelpText } from "../../../src/cli/serve/help.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
 import { addressText, parseAddress } from "../../../src/server/host/address.ts";
 
@@ -111,7 +111,7 @@ test("the version is told for any line of flags that asks for it", () => {
 
 test("the help describes every flag once and fits 80 columns", () => {
   for (const [text, flags] of [
-    [helpText(), { ...serverFlags, ...memberAliasFlags }],
+    [serveHelpText(), { ...serverFlags, ...memberAliasFlags }],
     [devHelpText(), devFlags],
   ] as const) {
     assert.deepEqual(text.match(/(?<=^ {2}--)[a-z0-9-]+/gm), Object.keys(flags));
