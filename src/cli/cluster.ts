@@ -6,11 +6,11 @@ import { CallError, deadlineExceeded } from "../client/callError.ts";
 import { UserChannel } from "../client/connection/authChannel.ts";
 import { repeatablePaths } from "../client/connection/batchChannel.ts";
 import type { Channel, Credentials } from "../client/connection/channel.ts";
-import { GrpcSocket } from "../client/connection/grpcChannel.ts";
-import { Backoff, isTransient, pause, within } from "../client/connection/retry.ts";
+import { dialGrpc } from "../client/connection/grpcTransport.ts";
+import { retryWithin, type WaitOptions, within } from "../client/connection/retry.ts";
 import { SocketChannel } from "../client/connection/socketChannel.ts";
-import type { DialSocket } from "../client/connection/socketPort.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
+import type { Dial } from "../client/connection/transport.ts";
 import { messagesOf } from "../client/messages.ts";
 import { timeoutMsOf, timerMsMax } from "../client/numbers.ts";
 import { type Endpoint, parseEndpoint } from "./endpoints.ts";
@@ -118,34 +118,30 @@ export class Cluster {
    */
   async call(path: string, message: Uint8Array): Promise<Uint8Array> {
     checkSize("trying to send", message, this.#settings.requestBytesMax);
-    const response = await this.#callWithRetries(path, message);
+    const timeoutMs = this.#settings.commandTimeoutMs;
+    const endMs = performance.now() + timeoutMs;
+    const timeLeft = (): WaitOptions => ({ timeoutMs: endMs - performance.now() });
+    const channel = await this.connect(timeoutMs);
+    let lastError: EtcdError | undefined;
+    const response = await retryWithin(
+      timeLeft(),
+      () => channel.unary(path, message, timeLeft()),
+      (error) => {
+        lastError = error;
+        return repeatablePaths.has(path) || this.#mayRetryWrite(error);
+      },
+    ).catch((error) => {
+      const isLate = error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;
+      throw isLate ? this.#timeoutError(timeoutMs, lastError) : asInEtcdctl(error);
+    });
     checkSize("grpc: received", response, this.#settings.responseBytesMax);
     return response;
   }
 
-  async #callWithRetries(path: string, message: Uint8Array): Promise<Uint8Array> {
-    const timeoutMs = this.#settings.commandTimeoutMs;
-    const endMs = performance.now() + timeoutMs;
-    const channel = await this.connect(timeoutMs);
-    const backoff = new Backoff();
-    let lastError: EtcdError | undefined;
-    for (;;) {
-      try {
-        return await channel.unary(path, message, { timeoutMs: endMs - performance.now() });
-      } catch (error) {
-        if (!(error instanceof EtcdError)) throw error;
-        if (error.code === StatusCode.deadlineExceeded)
-          throw this.#timeoutError(timeoutMs, lastError);
-        const hadNoEffect =
-          error instanceof CallError
-            ? !error.maybeApplied
-            : error.message === errNoLeader.message && this.endpoints.length > 1;
-        if (!isTransient(error) || !(hadNoEffect || repeatablePaths.has(path)))
-          throw asInEtcdctl(error);
-        lastError = error;
-        await pause(timeoutMsOf(Math.min(backoff.failed(), endMs - performance.now())), undefined);
-      }
-    }
+  /** Only if it had no effect. "No leader" is reported at once unless there is another endpoint. */
+  #mayRetryWrite(error: EtcdError): boolean {
+    if (error instanceof CallError) return !error.maybeApplied;
+    return error.message === errNoLeader.message && this.endpoints.length > 1;
   }
 
   /**
@@ -184,10 +180,10 @@ export class Cluster {
       this.#settings;
     const valid = this.endpoints.filter((text) => this.#parsed.get(text) !== undefined);
     if (valid.length === 0) throw this.#timeoutError(commandTimeoutMs);
-    const handshakeTimeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
-    const dial: DialSocket = (text, events) => {
-      const { origin, socketPath: path } = this.#parsed.get(text) ?? unreachable("not an endpoint");
-      return new GrpcSocket(origin, events, { ...tls, ...(path && { path }), handshakeTimeoutMs });
+    const timeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
+    const dial: Dial = (text, listener) => {
+      const { origin, socketPath } = this.#parsed.get(text) ?? unreachable("not an endpoint");
+      dialGrpc(origin, listener, { socketPath, tls, timeoutMs });
     };
     const { commandMs = 0 } = this.#explicit;
     const options = {

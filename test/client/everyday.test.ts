@@ -78,13 +78,9 @@ test("everyday calls", async (t) => {
     const real = process;
     t.after(() => Object.assign(globalThis, { process: real }));
     globalThis.process = Object.create(real, { nextTick: { value: () => {} } });
-    const { GrpcSocket } = await import("../../src/client/connection/grpcChannel.ts");
+    const { dialGrpc } = await import("../../src/client/connection/grpcTransport.ts");
     using grpc = new Client(
-      new SocketChannel(
-        [memberUrl(`${endpoint}`, { isSecure: false })],
-        (url, events) => new GrpcSocket(url, events),
-        {},
-      ),
+      new SocketChannel([memberUrl(`${endpoint}`, { isSecure: false })], dialGrpc),
     );
     assert.equal((await grpc.get("k"))?.text(), "v");
   });

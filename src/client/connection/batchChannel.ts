@@ -1,7 +1,6 @@
-// The channel of a client that sends its calls in batches to one or more members. All calls of a
-// turn to one member form a batch. `MemberPool` chooses the member. If a member fails or is
-// silent, reads are repeated elsewhere, writes fail with `maybeApplied`, and streams end with
-// UNAVAILABLE. Calls wait while no member can accept them.
+// The channel of a client with connections to one or more members. `MemberPool` chooses the member
+// for each call. If a member fails or is silent, reads are repeated elsewhere, writes fail with
+// `maybeApplied`, and streams end with UNAVAILABLE. Calls wait while no member can accept them.
 import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import {
@@ -17,7 +16,6 @@ import { CallError, callAborted, clientClosed, deadlineExceeded } from "../callE
 import { boundOf, timeoutMsOf } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
 import { afterTurn, quietTimer, realTime } from "../platform.ts";
-import type { BatchPort } from "./batchPort.ts";
 import type { BatchStream } from "./batchStream.ts";
 import type {
   CallOptions,
@@ -37,6 +35,7 @@ import {
   probePath,
 } from "./memberConnection.ts";
 import { MemberPool } from "./memberPool.ts";
+import type { TransportListener } from "./transport.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
 
 export interface BatchChannelLimits {
@@ -105,11 +104,8 @@ export interface BatchChannelOptions extends ClientOptions {
   readonly limits?: Partial<BatchChannelLimits>;
   /** Called once, by `close`. */
   onClose?(): void;
-  /**
-   * Called when a connection was lost, before its open calls are completed.
-   * @returns the reason, if known.
-   */
-  onLost?(key: string): string | undefined;
+  /** Called when a connection was lost, before its open calls are completed. */
+  onLost?(connection: MemberConnection): void;
   /**
    * Called when a member is silent. Its connection stays open for the calls in progress.
    * @returns true if another connection to the same member is being opened.
@@ -155,7 +151,7 @@ export class BatchChannel implements Channel {
     }
     const probe = () => ({ id: this.#nextId(), method: this.#methodOf(probePath) });
     this.#pool = new MemberPool(this.#limits.idleTimeoutMs ?? this.#limits.silenceMsMax, {
-      check: (connection) => connection.check(probe, this.#paths),
+      check: (connection) => connection.check(probe),
       onSilent: (key) => options.onSilent?.(key) ?? false,
       moveReads: (connection) => this.#moveReads(connection),
       giveUp: (connection) => {
@@ -164,6 +160,7 @@ export class BatchChannel implements Channel {
       },
     });
     this.#hooks = {
+      paths: this.#paths,
       onResponse: (call, answer) => {
         this.#release(call);
         call.resolve(answer);
@@ -198,7 +195,7 @@ export class BatchChannel implements Channel {
     for (const connection of this.#pool.connections.values()) connection.header(name, value);
   }
 
-  /** Fails the calls of a connection now, without waiting until the port reports its end. */
+  /** Fails the calls of a connection now, without waiting until the transport reports its end. */
   detach(key: string): void {
     this.#pool.connections.get(key)?.close();
   }
@@ -206,20 +203,16 @@ export class BatchChannel implements Channel {
   /** Adds a connection to a member. Calls on an earlier connection with the same key are lost. */
   attach(
     key: string,
-    port: BatchPort,
-    { member, headers = [] }: { member?: MemberId; headers?: readonly [string, string][] } = {},
+    connect: (listener: TransportListener) => void,
+    { member, hasHeartbeats }: { member?: MemberId; hasHeartbeats?: boolean } = {},
   ): void {
-    this.#pool.connections.get(key)?.close();
-    if (this.#closed) {
-      port.close();
-      return;
-    }
-    const connection = new MemberConnection({ key, member }, port, this.#hooks);
-    for (const [name, value] of [...headers, ...this.#headers]) connection.header(name, value);
+    this.detach(key);
+    const connection = new MemberConnection(key, member, this.#hooks);
+    for (const [name, value] of this.#headers) connection.header(name, value);
+    if (hasHeartbeats) connection.expectHeartbeats();
     this.#pool.add(connection);
-    if (!connection.wasOpen) return;
-    this.#emit(key, "connected");
-    this.#sendWaiting();
+    if (this.#closed) connection.close();
+    connect(connection);
   }
 
   onConnection(listener: (event: ConnectionEvent) => void): () => void {
@@ -288,7 +281,7 @@ export class BatchChannel implements Channel {
       followsLeader: options.followsLeader ?? false,
       reader,
     };
-    const stream = connection.open(spec, this.#paths);
+    const stream = connection.open(spec);
     this.#streamCount++;
     this.#pool.armCheck();
     const { signal } = options;
@@ -360,25 +353,21 @@ export class BatchChannel implements Channel {
   #send(call: PendingCall, message: Uint8Array): void {
     const connection = this.#pool.best();
     if (connection === undefined) this.#fail(call, this.#noConnection());
-    else if (!this.#hasCapacity(connection)) this.#waiting.add(call, message);
-    else this.#sendBy(connection, call, message);
-  }
-
-  #hasCapacity(connection: MemberConnection): boolean {
-    return connection.wasOpen && connection.hasCapacity(this.#limits.callsAtOnceMax);
+    else if (connection.hasCapacity(this.#limits.callsAtOnceMax))
+      this.#sendBy(connection, call, message);
+    else this.#waiting.add(call, message);
   }
 
   #sendBy(connection: MemberConnection, call: PendingCall, message: Uint8Array): void {
     call.attempts++;
-    connection.add(call, { message, paths: this.#paths });
-    this.#requestFlush();
+    connection.add(call, message);
     this.#pool.armCheck();
   }
 
   #sendWaiting(): void {
     while (this.#waiting.count > 0) {
       const connection = this.#pool.best();
-      if (connection === undefined || !this.#hasCapacity(connection)) return;
+      if (!connection?.hasCapacity(this.#limits.callsAtOnceMax)) return;
       const next = this.#waiting.takeFirst();
       if (next !== undefined) this.#sendBy(connection, next.call, next.message);
     }
@@ -389,12 +378,10 @@ export class BatchChannel implements Channel {
     this.#flushRequested = true;
     // Do not use a microtask: callers that one batch of answers resumes make new calls in the same
     // turn.
-    afterTurn(() => this.#flush());
-  }
-
-  #flush(): void {
-    this.#flushRequested = false;
-    for (const connection of this.#pool.connections.values()) connection.flush();
+    afterTurn(() => {
+      this.#flushRequested = false;
+      for (const connection of this.#pool.connections.values()) connection.flush();
+    });
   }
 
   #noConnection(): EtcdError {
@@ -440,8 +427,8 @@ export class BatchChannel implements Channel {
     streams: readonly BatchStream[],
   ): void {
     this.#pool.remove(connection);
-    const why = this.#options.onLost?.(connection.key) ?? "";
-    if (connection.wasOpen) this.#emit(connection.key, "lost", why);
+    this.#options.onLost?.(connection);
+    if (connection.wasOpen) this.#emit(connection.key, "lost", connection.closeReason);
     const lost = connection.wasOpen ? unsure(errTimeoutConnectionLost) : this.#noConnection();
     const error = this.#closed ? clientClosed(true) : lost;
     const tooLong = connection.wasTooLong ? longestOf(calls) : undefined;

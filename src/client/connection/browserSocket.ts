@@ -1,5 +1,5 @@
 // WebSockets of a browser, or of another runtime that has them as a global.
-import type { DialSocket } from "./socketPort.ts";
+import { BatchTransport, type Dial, whenClosed } from "./transport.ts";
 
 /** The part of a browser's WebSocket that is used. */
 interface WebSocketLike {
@@ -14,8 +14,8 @@ interface WebSocketLike {
 
 export type WebSocketClass = new (url: string) => WebSocketLike;
 
-export function dialWith(Socket: WebSocketClass): DialSocket {
-  return (url, events) => {
+export function dialWith(Socket: WebSocketClass): Dial {
+  return (url, listener) => {
     const socket = new Socket(url);
     let isOpen = false;
     socket.binaryType = "arraybuffer";
@@ -24,21 +24,22 @@ export function dialWith(Socket: WebSocketClass): DialSocket {
     socket.onmessage = ({ data }) => {
       if (!isOpen) {
         isOpen = true;
-        events.onOpen();
+        listener.onOpen(
+          new BatchTransport({
+            send: (batch) => socket.send(batch),
+            hold() {},
+            progress: () => socket.bufferedAmount,
+          }),
+        );
       }
-      events.onBytes(data instanceof ArrayBuffer ? new Uint8Array(data) : undefined);
+      listener.onBatch(data instanceof ArrayBuffer ? new Uint8Array(data) : undefined);
     };
-    socket.onclose = ({ reason, code = 0 }) => {
-      const why = isOpen ? "the connection was lost" : "the member is unreachable";
-      events.onClose(reason || why, code);
+    socket.onclose = ({ reason, code }) => {
+      const fallback = isOpen ? "the connection was lost" : "the member is unreachable";
+      listener.onClose(reason || fallback, code);
     };
     // Browsers give no details here, and `onclose` follows.
     socket.onerror = () => {};
-    return {
-      send: (batch) => socket.send(batch),
-      close: () => socket.close(),
-      hold() {},
-      progress: () => socket.bufferedAmount,
-    };
+    whenClosed(listener, () => socket.close());
   };
 }

@@ -33,7 +33,8 @@ export class MessageCollector {
       const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1);
       this.#neededBytes = prefixBytes + length;
       if (bytes.length < this.#neededBytes) break;
-      messages.push(bytes.subarray(prefixBytes, this.#neededBytes));
+      // A plain array, as the other transports deliver it, and not a Buffer.
+      messages.push(new Uint8Array(bytes.buffer, bytes.byteOffset + prefixBytes, length));
       this.#chunks = [bytes.subarray(this.#neededBytes)];
       this.#bytes -= this.#neededBytes;
       this.#neededBytes = prefixBytes;

@@ -1,6 +1,6 @@
-// The client's connection to one member: its port, the unsent batch, and the unanswered calls.
+// The client's connection to one member: its transport, and its open calls and streams.
 import { MemberId } from "../../base/brand.ts";
-import { emptyBytes, joinBytes } from "../../base/bytes.ts";
+import { copyBytes, emptyBytes, joinBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
   errLeaderChanged,
@@ -10,17 +10,19 @@ import {
   StatusCode,
 } from "../../base/errors.ts";
 import {
-  BatchWriter,
+  beatMs,
   type Failure,
   type LeaderChange,
-  type ResponseVisitor,
   readResponses,
 } from "../../protocol/batch/callBatch.ts";
-import type { BatchPort } from "./batchPort.ts";
+import { quietTimer } from "../platform.ts";
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
+import type { Transport, TransportListener } from "./transport.ts";
 
-/** A batch of at least this size is sent before the turn ends. */
-const batchBytesMax = 1 << 20;
+/** The connection counts as lost after this many of the member's heartbeats are missing. */
+const missedBeatsMax = 3;
+/** "Message too big" in RFC 6455. */
+const tooBigCode = 1009;
 
 /** Every member answers this call, even if it does not implement it. */
 export const probePath = "/grpc.health.v1.Health/Check";
@@ -53,13 +55,15 @@ export interface PendingCall {
 }
 
 export interface ConnectionHooks {
+  /** The gRPC paths, by method number. */
+  readonly paths: readonly string[];
   /** The call has left the connection and must be completed. */
   onResponse(call: PendingCall, answer: Uint8Array): void;
   onFailure(call: PendingCall, error: EtcdError): void;
   /** The member has rejected a request as unavailable. */
   onUnhealthy(connection: MemberConnection): void;
   onLeader(leader: MemberId, term: number): void;
-  /** The port accepts calls. */
+  /** The connection accepts calls. */
   onOpen(connection: MemberConnection): void;
   /** Requests a call of `flush`. */
   requestFlush(): void;
@@ -77,16 +81,24 @@ export interface ConnectionHooks {
  */
 export type Readiness = 0 | 1 | 2;
 
-export class MemberConnection implements ResponseVisitor {
+export class MemberConnection implements TransportListener {
   /** Identifies the connection for its owner; the member's id if that is known in advance. */
   readonly key: string;
   /** When a request last failed because the member was unhealthy. Maintained by the pool. */
   failedAtMs: number | undefined;
   /** Defined while the member reports no leader. The pool counts the checks in which there is one. */
   leaderlessChecks: number | undefined;
-  readonly #port: BatchPort;
+  /** Why the connection has ended; empty if that is unknown. */
+  closeReason = "";
+  /** Whether the member has closed the connection because a batch was too long. */
+  wasTooLong = false;
   readonly #hooks: ConnectionHooks;
-  readonly #batch = new BatchWriter();
+  readonly #closing = new AbortController();
+  readonly signal: AbortSignal = this.#closing.signal;
+  /** Undefined until the connection opens. */
+  #transport: Transport | undefined;
+  /** Headers and stream operations that wait for the transport. */
+  readonly #deferred: ((transport: Transport) => void)[] = [];
   readonly #calls = new Map<number, PendingCall>();
   readonly #streams = new Map<number, BatchStream>();
   /** Received parts of incomplete answers, by call. */
@@ -98,22 +110,14 @@ export class MemberConnection implements ResponseVisitor {
   #quietChecks = 0;
   #progress = 0;
   #retired = false;
+  #beatTimer: { stop(): void } | undefined;
+  #missedBeats = 0;
   #closed = false;
 
-  constructor(
-    { key, member }: { readonly key: string; readonly member: MemberId | undefined },
-    port: BatchPort,
-    hooks: ConnectionHooks,
-  ) {
+  constructor(key: string, member: MemberId | undefined, hooks: ConnectionHooks) {
     this.key = key;
     this.#member = member;
-    this.#port = port;
     this.#hooks = hooks;
-    port.onBatch = (batch) => this.#onBatch(batch);
-    port.onOpen = () => hooks.onOpen(this);
-    port.onClose = () => this.#onClose();
-    // Only open calls and streams keep the process alive.
-    port.release();
   }
 
   /** The connected member, if it has identified itself. */
@@ -127,23 +131,17 @@ export class MemberConnection implements ResponseVisitor {
 
   /** If false, the member has received none of the calls. */
   get wasOpen(): boolean {
-    return this.#port.wasOpen;
-  }
-
-  /** Whether the member has refused a batch because of its size. */
-  get wasTooLong(): boolean {
-    return this.#port.wasTooLong;
+    return this.#transport !== undefined;
   }
 
   /** Whether the member can take another call. */
   hasCapacity(callsAtOnceMax: number): boolean {
-    const { callsMax = callsAtOnceMax } = this.#port;
-    return this.#calls.size < Math.min(callsAtOnceMax, callsMax);
+    return this.#calls.size < Math.min(callsAtOnceMax, this.#transport?.callsMax ?? 0);
   }
 
   /** False before the connection opens and while it drains. */
   get acceptsCalls(): boolean {
-    return this.wasOpen && this.#port.callsMax !== 0;
+    return (this.#transport?.callsMax ?? 0) > 0;
   }
 
   get isBusy(): boolean {
@@ -182,68 +180,68 @@ export class MemberConnection implements ResponseVisitor {
    * @param probe returns a method and an id for a call that tests the member.
    * @returns true once, when the member starts to count as silent.
    */
-  check(
-    probe: () => { readonly id: number; readonly method: number },
-    paths: readonly string[],
-  ): boolean {
-    const { progress } = this.#port;
+  check(probe: () => { readonly id: number; readonly method: number }): boolean {
+    const progress = this.#transport?.progress() ?? 0;
     if (!this.isBusy || !this.wasOpen || progress !== this.#progress) this.#quietChecks = 0;
     else this.#quietChecks++;
     this.#progress = progress;
     if (this.#quietChecks === quietChecksMax) {
       const { id, method } = probe();
-      this.#define(method, paths);
-      this.#write((batch) => batch.call({ id, method, timeoutMs: 1_000 }, emptyBytes));
+      this.#define(method);
+      this.#write((transport) => transport.call({ id, method, timeoutMs: 1_000 }, emptyBytes));
     }
     return this.#quietChecks === 2 * quietChecksMax + 1;
   }
 
+  /** Ends the connection when heartbeats stop. Parts of an incomplete batch count as heartbeats. */
+  expectHeartbeats(): void {
+    const progress = this.#transport?.progress();
+    this.#beatTimer = quietTimer(() => {
+      if (progress !== this.#transport?.progress()) this.#missedBeats = 0;
+      if (++this.#missedBeats > missedBeatsMax) this.onClose("the member stopped responding");
+      else this.expectHeartbeats();
+    }, beatMs);
+  }
+
   header(name: string, value: string): void {
-    this.#batch.header(name, value);
+    this.#write((transport) => transport.header(name, value));
   }
 
-  /**
-   * Adds the call to the batch of this turn.
-   * @param paths by method number.
-   */
-  add(
-    call: PendingCall,
-    { message, paths }: { message: Uint8Array; paths: readonly string[] },
-  ): void {
-    this.#define(call.method, paths);
-    this.#holdPort();
+  /** Sends a call. The connection must have capacity for it. */
+  add(call: PendingCall, message: Uint8Array): void {
+    this.#define(call.method);
+    this.#holdIfIdle(true);
     this.#calls.set(call.id, call);
-    this.#batch.call(call, message);
-    this.#postIfLarge();
+    this.#transport?.call(call, message);
+    this.#hooks.requestFlush();
   }
 
-  /** Opens a stream with the batch of this turn. */
-  open(spec: StreamSpec, paths: readonly string[]): BatchStream {
-    this.#define(spec.method, paths);
-    this.#holdPort();
+  open(spec: StreamSpec): BatchStream {
+    const { id, method } = spec;
+    this.#define(method);
+    this.#holdIfIdle(true);
     const stream = new BatchStream(spec, {
       message: (message) => {
-        this.#write((batch) => batch.message(spec.id, message));
-        this.#postIfLarge();
+        const kept = this.wasOpen ? message : copyBytes(message);
+        this.#write((transport) => transport.message(id, kept));
       },
-      halfClose: () => this.#write((batch) => batch.end(spec.id)),
-      credit: (bytes) => this.#write((batch) => batch.credit(spec.id, bytes)),
-      cancel: () => {
-        if (this.#takeStream(spec.id) !== undefined) this.#write((batch) => batch.cancel(spec.id));
-      },
+      halfClose: () => this.#write((transport) => transport.end(id)),
+      credit: (bytes) => this.#write((transport) => transport.credit(id, bytes)),
+      cancel: () => this.cancel(id),
     });
-    this.#streams.set(spec.id, stream);
-    this.#write((batch) => batch.open(stream.head));
+    this.#streams.set(id, stream);
+    this.#write((transport) => transport.open(stream.head));
     return stream;
   }
 
-  /** Removes a call and cancels it at the member. */
+  /** Removes a call or stream and cancels it at the member. */
   cancel(id: number): void {
-    if (this.#takeCall(id) !== undefined) this.#write((batch) => batch.cancel(id));
+    if (this.#take(this.#calls, id) ?? this.#take(this.#streams, id))
+      this.#write((transport) => transport.cancel(id));
   }
 
   flush(): void {
-    if (!this.#batch.isEmpty) this.#port.post(this.#batch.finish());
+    this.#transport?.flush();
   }
 
   /** Unanswered calls, oldest first. */
@@ -264,15 +262,49 @@ export class MemberConnection implements ResponseVisitor {
   endStreams({ all }: { readonly all: boolean }): void {
     for (const [id, stream] of [...this.#streams]) {
       if (!all && !stream.followsLeader) continue;
-      this.#takeStream(id);
-      this.#write((batch) => batch.cancel(id));
+      this.cancel(id);
       stream.onEnd(errLeaderChanged);
     }
   }
 
   close(): void {
-    this.#port.close();
-    this.#onClose();
+    this.onClose("");
+  }
+
+  onOpen(transport: Transport): void {
+    if (this.#closed) return;
+    this.#transport = transport;
+    this.#missedBeats = 0;
+    transport.hold(this.isBusy);
+    for (const write of this.#deferred.splice(0)) write(transport);
+    transport.flush();
+    this.#hooks.onOpen(this);
+  }
+
+  onActivity(): void {
+    this.#quietChecks = 0;
+    this.#missedBeats = 0;
+  }
+
+  onBatch(batch: unknown): void {
+    if (this.#closed) return;
+    this.onActivity();
+    if (!(batch instanceof Uint8Array && readResponses(batch, this))) this.close();
+  }
+
+  onClose(reason: string, code?: number): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.closeReason = reason;
+    this.wasTooLong = code === tooBigCode;
+    this.#beatTimer?.stop();
+    this.#closing.abort();
+    const calls = [...this.#calls.values()];
+    const streams = [...this.#streams.values()];
+    this.#calls.clear();
+    this.#parts.clear();
+    this.#streams.clear();
+    this.#hooks.onLost(this, calls, streams);
   }
 
   onPart(id: number, bytes: Uint8Array): void {
@@ -284,7 +316,7 @@ export class MemberConnection implements ResponseVisitor {
 
   onResponse(id: number, message: Uint8Array): void {
     const parts = this.#parts.get(id);
-    const call = this.#takeCall(id);
+    const call = this.#take(this.#calls, id);
     if (call === undefined) return;
     // Members that use gRPC never report that they have a leader again.
     if (this.#readiness === 0) this.#readiness = 1;
@@ -292,9 +324,9 @@ export class MemberConnection implements ResponseVisitor {
   }
 
   onFailure(id: number, { code, message }: Failure): void {
-    const call = this.#takeCall(id);
+    const call = this.#take(this.#calls, id);
     if (message === errNoLeader.message) this.#readiness = 0;
-    const stream = this.#takeStream(id);
+    const stream = this.#take(this.#streams, id);
     if (isMemberFault({ code, message })) this.#hooks.onUnhealthy(this);
     if (call !== undefined) this.#hooks.onFailure(call, new EtcdError(code, message));
     else stream?.onEnd(new EtcdError(code, message));
@@ -314,65 +346,36 @@ export class MemberConnection implements ResponseVisitor {
   }
 
   onEnd(id: number): void {
-    this.#takeStream(id)?.onEnd(undefined);
+    this.#take(this.#streams, id)?.onEnd(undefined);
   }
 
-  #define(method: number, paths: readonly string[]): void {
-    for (; this.#definedCount <= method; this.#definedCount++) {
-      this.#batch.define(this.#definedCount, paths[this.#definedCount] ?? "");
+  #define(method: number): void {
+    while (this.#definedCount <= method) {
+      const next = this.#definedCount++;
+      this.#write((transport) => transport.define(next, this.#hooks.paths[next] ?? ""));
     }
   }
 
-  #write(write: (batch: BatchWriter) => void): void {
+  #write(write: (transport: Transport) => void): void {
     if (this.#closed) return;
-    write(this.#batch);
-    this.#hooks.requestFlush();
+    if (this.#transport === undefined) this.#deferred.push(write);
+    else {
+      write(this.#transport);
+      this.#hooks.requestFlush();
+    }
   }
 
-  #postIfLarge(): void {
-    if (this.#batch.bytes >= batchBytesMax) this.flush();
-  }
-
-  #takeCall(id: number): PendingCall | undefined {
-    const call = this.#calls.get(id);
-    if (call === undefined) return undefined;
-    this.#calls.delete(id);
+  #take<T>(open: Map<number, T>, id: number): T | undefined {
+    const taken = open.get(id);
+    if (taken === undefined) return undefined;
+    open.delete(id);
     this.#parts.delete(id);
-    this.#releasePort();
-    return call;
+    this.#holdIfIdle(false);
+    return taken;
   }
 
-  #takeStream(id: number): BatchStream | undefined {
-    const stream = this.#streams.get(id);
-    if (stream === undefined) return undefined;
-    this.#streams.delete(id);
-    this.#parts.delete(id);
-    this.#releasePort();
-    return stream;
-  }
-
-  #holdPort(): void {
-    if (this.#calls.size === 0 && this.#streams.size === 0) this.#port.hold();
-  }
-
-  #releasePort(): void {
-    if (this.#calls.size === 0 && this.#streams.size === 0) this.#port.release();
-  }
-
-  #onBatch(batch: Uint8Array | undefined): void {
-    if (this.#closed) return;
-    this.#quietChecks = 0;
-    if (batch === undefined || !readResponses(batch, this)) this.close();
-  }
-
-  #onClose(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    const calls = [...this.#calls.values()];
-    const streams = [...this.#streams.values()];
-    this.#calls.clear();
-    this.#parts.clear();
-    this.#streams.clear();
-    this.#hooks.onLost(this, calls, streams);
+  /** Only open calls and streams keep the process alive. */
+  #holdIfIdle(isHeld: boolean): void {
+    if (!this.isBusy) this.#transport?.hold(isHeld);
   }
 }

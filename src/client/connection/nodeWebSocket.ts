@@ -1,72 +1,53 @@
-// A WebSocket on Node as a connection to a member.
-import type { IncomingMessage } from "node:http";
+// The WebSocket transport on Node.
 import { WebSocket } from "ws";
-import type { RawSocket, SocketEvents } from "./socketPort.ts";
+import { connectTimeoutMessage, dial } from "../../protocol/net/dial.ts";
+import { quietTimer } from "../platform.ts";
 import type { TlsOptions } from "./tlsOptions.ts";
+import {
+  BatchTransport,
+  handshakeMsDefault,
+  type TransportListener,
+  whenClosed,
+} from "./transport.ts";
 
-const handshakeMsMax = 5_000;
-/** Longest batch of a member, with one huge answer. */
+/** Largest batch from a member, with one very large response. */
 const frameBytesMax = 512 << 20;
 
-/** With these errors, no server has answered, so its protocol is unknown. */
-const unreachable: ReadonlySet<string> = new Set([
-  "ECONNREFUSED",
-  "EHOSTUNREACH",
-  "ENETUNREACH",
-  "ENOTFOUND",
-  "EAI_AGAIN",
-  "ETIMEDOUT",
-]);
-
-export interface WebSocketOptions {
-  readonly tls: TlsOptions | undefined;
-  /** Called instead of `onClose` if the server does not accept WebSockets. */
-  readonly onForeign?: () => void;
-}
-
-export function dialWebSocket(
+/**
+ * @returns the error if the server does not accept the WebSocket; it may still support gRPC.
+ * @throws if the server is unreachable.
+ */
+export async function openWebSocket(
   url: string,
-  events: SocketEvents,
-  { tls, onForeign }: WebSocketOptions,
-): RawSocket {
-  const socket = new WebSocket(url, {
-    ...tls,
+  listener: TransportListener,
+  tls: TlsOptions | undefined,
+): Promise<Error | undefined> {
+  const timer = quietTimer(() => listener.onClose(connectTimeoutMessage), handshakeMsDefault);
+  const socket = await dial(new URL(url), { tls, signal: listener.signal }).finally(timer.stop);
+  whenClosed(listener, () => socket.destroy());
+  const webSocket = new WebSocket(url, {
+    createConnection: () => socket,
     perMessageDeflate: false,
-    handshakeTimeout: handshakeMsMax,
+    handshakeTimeout: handshakeMsDefault,
     maxPayload: frameBytesMax,
   });
-  let connection: IncomingMessage["socket"] | undefined;
-  let isHeld = true;
-  let isForeign = false;
-  let why = "the connection was lost";
-  const apply = (): void => {
-    if (isHeld) connection?.ref();
-    else connection?.unref();
-  };
-  socket.on("upgrade", (response: IncomingMessage) => {
-    connection = response.socket;
-    apply();
+  return new Promise((resolve) => {
+    webSocket.on("error", resolve);
+    webSocket.on("open", () => {
+      let reason = "the connection was lost";
+      webSocket.on("error", (error) => {
+        reason = error.message;
+      });
+      webSocket.on("close", (code) => listener.onClose(reason, code));
+      webSocket.on("message", (data, isBinary) => listener.onBatch(isBinary ? data : undefined));
+      listener.onOpen(
+        new BatchTransport({
+          send: (batch) => webSocket.send(batch, { binary: true, compress: false }),
+          hold: (isHeld) => (isHeld ? socket.ref() : socket.unref()),
+          progress: () => socket.bytesRead - webSocket.bufferedAmount,
+        }),
+      );
+      resolve(undefined);
+    });
   });
-  socket.on("open", () => events.onOpen());
-  socket.on("message", (data: Buffer, isBinary: boolean) =>
-    events.onBytes(isBinary ? data : undefined),
-  );
-  socket.on("error", (error: NodeJS.ErrnoException) => {
-    // The message is empty if several addresses refuse the connection.
-    why = error.message || (error.code ?? String(error));
-    isForeign = connection === undefined && !unreachable.has(error.code ?? "");
-  });
-  socket.on("close", (code: number) => {
-    if (isForeign && onForeign !== undefined) onForeign();
-    else events.onClose(why, code);
-  });
-  return {
-    send: (batch) => socket.send(batch, { binary: true, compress: false }),
-    close: () => socket.terminate(),
-    progress: () => (connection?.bytesRead ?? 0) - socket.bufferedAmount,
-    hold: (held) => {
-      isHeld = held;
-      apply();
-    },
-  };
 }

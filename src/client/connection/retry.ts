@@ -46,12 +46,13 @@ export class Backoff {
 }
 
 /**
- * Repeats a call until it succeeds, fails permanently, or `signal` is aborted. The call must be
- * safe to repeat.
+ * Repeats a call until it succeeds, fails permanently, or `signal` is aborted.
+ * @param isSafe whether the call may be repeated after this temporary error. Default: always.
  */
 export async function retryTransient<T>(
   run: () => Promise<T>,
   signal: AbortSignal | undefined,
+  isSafe: (error: EtcdError) => boolean = () => true,
 ): Promise<T> {
   const backoff = new Backoff();
   for (;;) {
@@ -59,7 +60,7 @@ export async function retryTransient<T>(
     try {
       return await run();
     } catch (error) {
-      if (!isTransient(error)) throw error;
+      if (!isTransient(error) || !isSafe(error as EtcdError)) throw error;
       await pause(backoff.failed(), signal);
     }
   }
@@ -168,4 +169,6 @@ export function withItemTimeout<T>(
 export const retryWithin = <T>(
   options: WaitOptions,
   run: (wait: Pick<WaitOptions, "signal">) => Promise<T>,
-): Promise<T> => withTimeout(options, (wait) => retryTransient(() => run(wait), wait.signal));
+  isSafe?: (error: EtcdError) => boolean,
+): Promise<T> =>
+  withTimeout(options, (wait) => retryTransient(() => run(wait), wait.signal, isSafe));

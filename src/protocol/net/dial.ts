@@ -1,13 +1,14 @@
 // Opens every outgoing connection. The addresses of a name are tried as RFC 8305 describes: earlier
 // attempts continue while later ones start, and the first to connect is used. Node's own algorithm
 // abandons each attempt but the last after 250 ms, so it cannot reach a distant host.
-import { ADDRCONFIG, type LookupAddress } from "node:dns";
-import { lookup } from "node:dns/promises";
+import type { LookupAddress } from "node:dns";
 import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 
 /** Time before the next address is tried. RFC 8305 recommends this value. */
 const attemptDelayMs = 250;
+
+export const connectTimeoutMessage = "the connection attempt timed out";
 
 export interface DialOptions {
   /** A Unix socket to use instead of the URL's host and port. */
@@ -50,8 +51,11 @@ export async function dial(url: URL, options: DialOptions = {}): Promise<Socket>
   }
 }
 
-const resolveWithSystem = (host: string): Promise<LookupAddress[]> =>
-  lookup(host, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
+function resolveWithSystem(host: string): Promise<LookupAddress[]> {
+  // Loaded here, so that commands with an IP address start without it.
+  const { promises, ADDRCONFIG } = process.getBuiltinModule("node:dns");
+  return promises.lookup(host, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
+}
 
 /** Alternates between the address families, starting with the one that the resolver prefers. */
 function interleave(found: readonly LookupAddress[]): readonly string[] {
@@ -109,12 +113,9 @@ function limit<T>(step: Promise<T>, { signal, timeoutMs }: DialOptions): Promise
     onAbort = () => reject(signal?.reason);
     if (signal?.aborted) onAbort();
     signal?.addEventListener("abort", onAbort);
-    if (timeoutMs) timer = setTimeout(() => reject(connectTimeoutError()), timeoutMs);
+    if (timeoutMs) timer = setTimeout(() => reject(new Error(connectTimeoutMessage)), timeoutMs);
   }).finally(() => {
     clearTimeout(timer);
     signal?.removeEventListener("abort", onAbort);
   });
 }
-
-export const connectTimeoutError = (): Error =>
-  Object.assign(new Error("the connection attempt timed out"), { code: "ETIMEDOUT" });

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { type EtcdError, StatusCode } from "../../../src/base/errors.ts";
 import { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/connect.ts";
-import { GrpcSocket } from "../../../src/client/connection/grpcChannel.ts";
+import { dialGrpc } from "../../../src/client/connection/grpcTransport.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import { compare, op } from "../../../src/client/txn.ts";
 import { CompactedError, type WatchEvent } from "../../../src/client/watchEvent.ts";
@@ -39,7 +39,7 @@ const overGrpc = (endpoints: readonly string[]): Client =>
   new Client(
     new SocketChannel(
       endpoints.map((endpoint) => `http://${endpoint}`),
-      (url, events) => new GrpcSocket(url, events),
+      dialGrpc,
     ),
   );
 

@@ -66,7 +66,7 @@ test("an aborted signal closes all pending attempts", async (t) => {
 
 test("the timeout ends a lookup that hangs", async () => {
   const resolve = () => new Promise<never>(() => {});
-  await assert.rejects(dial(url, { resolve, timeoutMs: 1 }), { code: "ETIMEDOUT" });
+  await assert.rejects(dial(url, { resolve, timeoutMs: 1 }), /timed out/);
 });
 
 test("an abort during the TLS handshake closes the connection", async (t) => {

@@ -1,0 +1,95 @@
+// The interface between a connection to a member and the transport that carries its calls: batches
+// over a MessagePort or a WebSocket, or gRPC.
+import {
+  type BatchedCallHead,
+  BatchWriter,
+  type OpenHead,
+  type ResponseVisitor,
+} from "../../protocol/batch/callBatch.ts";
+
+/** An open transport. It copies all messages, and never calls its listener from these methods. */
+export interface Transport {
+  /** Numbers a path, before the first call that uses it. */
+  define(method: number, path: string): void;
+  /** Sets a header of all later calls. */
+  header(name: string, value: string): void;
+  call(head: BatchedCallHead, message: Uint8Array): void;
+  cancel(id: number): void;
+  /** Opens a stream, to which `message`, `end` (half-close) and `credit` then apply. */
+  open(head: OpenHead): void;
+  message(id: number, message: Uint8Array): void;
+  end(id: number): void;
+  credit(id: number, bytes: number): void;
+  /** Called at the end of a turn in which something was written. */
+  flush(): void;
+  /** Sets whether the transport keeps the process alive. */
+  hold(isHeld: boolean): void;
+  /** A number that changes with every byte sent or received, if the platform can tell. */
+  progress(): number;
+  /** Limit of concurrent calls; 0 while the member drains. */
+  readonly callsMax: number;
+}
+
+export interface TransportListener extends ResponseVisitor {
+  /** Aborted when the connection ends. The transport must then close, or stop connecting. */
+  readonly signal: AbortSignal;
+  onOpen(transport: Transport): void;
+  /** Decodes a batch of responses. Anything but a valid batch ends the connection. */
+  onBatch(batch: unknown): void;
+  /** The member has sent something, so it is not silent. `onBatch` implies this. */
+  onActivity(): void;
+  /**
+   * Only the first call has an effect.
+   * @param code see RFC 6455, section 7.4.
+   */
+  onClose(reason: string, code?: number): void;
+}
+
+/** Starts to connect. Failures are reported through `onClose`, after the call has returned. */
+export type Dial = (url: string, listener: TransportListener) => void;
+
+/** Default limit for opening a connection, and for the handshake that follows. */
+export const handshakeMsDefault = 5_000;
+
+/** Runs `release` when the connection ends, or now if it has already ended. */
+export function whenClosed({ signal }: TransportListener, release: () => void): void {
+  if (signal.aborted) release();
+  else signal.addEventListener("abort", release);
+}
+
+/** A batch of at least this size is sent before the turn ends. */
+const batchBytesMax = 1 << 20;
+
+interface BatchSocket extends Pick<Transport, "hold" | "progress"> {
+  /** Takes ownership of the bytes. */
+  send(batch: Uint8Array): void;
+}
+
+/** Sends everything that is written in one turn as one batch. */
+export class BatchTransport extends BatchWriter implements Transport {
+  readonly callsMax = Number.POSITIVE_INFINITY;
+  readonly hold: BatchSocket["hold"];
+  readonly progress: BatchSocket["progress"];
+  readonly #send: BatchSocket["send"];
+
+  constructor({ send, hold, progress }: BatchSocket) {
+    super();
+    this.#send = send;
+    this.hold = hold;
+    this.progress = progress;
+  }
+
+  override call(head: BatchedCallHead, message: Uint8Array): void {
+    super.call(head, message);
+    if (this.bytes >= batchBytesMax) this.flush();
+  }
+
+  override message(id: number, message: Uint8Array): void {
+    super.message(id, message);
+    if (this.bytes >= batchBytesMax) this.flush();
+  }
+
+  flush(): void {
+    if (!this.isEmpty) this.#send(this.finish());
+  }
+}
