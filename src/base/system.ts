@@ -124,6 +124,8 @@ function write(logger: Logger, level: Level, message: string, fields: LogFields 
 export function tuneThreads(): void {
   setFlagsFromString("--initial-old-space-size=64");
   setFlagsFromString("--min-semi-space-size=4");
+  // For IdleMemory. Set once, before any thread starts, because flags apply to the whole process.
+  setFlagsFromString("--expose-gc");
   keepFreedMemory();
   if (process.versions.v8.startsWith("11."))
     for (const flag of tieringFlags) setFlagsFromString(flag);

@@ -62,6 +62,9 @@ export interface TestCluster extends AsyncDisposable {
   close(): Promise<void>;
 }
 
+/** Values of the environment variable whose clusters have closed. */
+const closedHandles = new Set<string>();
+
 /**
  * Starts the cluster of a test run in a global set-up; `keySpace` then uses it. If `close` is not
  * called, the process still ends, with a warning.
@@ -69,9 +72,15 @@ export interface TestCluster extends AsyncDisposable {
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const started = await startCluster(options);
   const text = JSON.stringify(started.handle);
+  const previous = process.env[variable];
   process.env[variable] = text;
+  closedHandles.delete(text);
   return withEnd(started, () => {
-    if (process.env[variable] === text) delete process.env[variable];
+    closedHandles.add(text);
+    if (process.env[variable] !== text) return;
+    // A cluster that has closed meanwhile must not become the current one again.
+    if (previous === undefined || closedHandles.has(previous)) delete process.env[variable];
+    else process.env[variable] = previous;
   });
 }
 

@@ -1,9 +1,9 @@
 // Returns unused memory to the system. V8 collects garbage only while new memory is allocated.
 // After a large delete or many long answers, an idle member would otherwise keep hundreds of
 // megabytes.
+import type { Session } from "node:inspector";
 import { performance } from "node:perf_hooks";
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { getHeapStatistics } from "node:v8";
 import type { Log } from "../../base/ports.ts";
 
 /** Time between two checks. */
@@ -22,7 +22,7 @@ export interface ThreadMemory {
   /** Share of busy time since the last call. */
   busyShare(): number;
   usedBytes(): number;
-  collect(): void;
+  collect(onDone: () => void): void;
 }
 
 export class IdleMemory {
@@ -54,15 +54,15 @@ export class IdleMemory {
     this.#leastBytes = Math.min(this.#leastBytes, usedBytes);
     if (this.#quietLooks < quietLooksMin) return;
     if (!this.#trimStore() && usedBytes - this.#leastBytes < grownBytesMin) return;
-    this.#memory.collect();
-    this.#leastBytes = this.#memory.usedBytes();
-    this.#log.debug("released unused memory", { usedBytes, leastBytes: this.#leastBytes });
+    this.#memory.collect(() => {
+      this.#leastBytes = this.#memory.usedBytes();
+      this.#log.debug("released unused memory", { usedBytes, leastBytes: this.#leastBytes });
+    });
   }
 }
 
 export function thisThread(): ThreadMemory {
   let before = performance.eventLoopUtilization();
-  let collect: (() => void) | undefined;
   return {
     busyShare: () => {
       const now = performance.eventLoopUtilization();
@@ -74,22 +74,31 @@ export function thisThread(): ThreadMemory {
       const { used_heap_size: heap, external_memory: external } = getHeapStatistics();
       return heap + external;
     },
-    collect: () => {
-      collect ??= collector();
-      collect();
+    collect: (onDone) => {
+      // A server process has `gc` (see tuneThreads). A program that embeds a cluster usually does
+      // not, and its V8 flags must not be changed: they apply to all of its threads.
+      const { gc } = globalThis;
+      if (gc === undefined) {
+        // Some runtimes have no inspector. The memory then stays until V8 collects it.
+        collectWithInspector().then(onDone, onDone);
+        return;
+      }
+      gc();
       // The first collection leaves pages nearly empty; only the next one compacts them.
-      setTimeout(collect, everyMs / 2).unref();
+      setTimeout(() => gc(), everyMs / 2).unref();
+      onDone();
     },
   };
 }
 
-/**
- * Returns V8's function for garbage collection, which exists only in contexts that are created
- * while the flag is set.
- */
-function collector(): () => void {
-  setFlagsFromString("--expose-gc");
-  const collect: () => void = runInNewContext("gc");
-  setFlagsFromString("--no-expose-gc");
-  return collect;
+let session: Session | undefined;
+
+/** Opens no port. Pauses about three times as long as `gc`, because it also compacts the heap. */
+async function collectWithInspector(): Promise<void> {
+  const inspector = await import("node:inspector");
+  if (session === undefined) {
+    session = new inspector.Session();
+    session.connect();
+  }
+  await new Promise((resolve) => session?.post("HeapProfiler.collectGarbage", resolve));
 }

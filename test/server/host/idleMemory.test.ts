@@ -1,6 +1,7 @@
 // Memory is given back by a thread that is idle and has grown, and by no other.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { cachedDataVersionTag } from "node:v8";
 import { silentLog } from "../../../src/base/ports.ts";
 import {
   busyShareMax,
@@ -23,9 +24,10 @@ class Thread {
   usedBytes(): number {
     return this.used;
   }
-  collect(): void {
+  collect(onDone: () => void): void {
     this.collections++;
     this.used = this.needed;
+    onDone();
   }
 }
 
@@ -65,12 +67,16 @@ test("a store that was emptied is a reason, too", () => {
   assert.equal(thread.collections, 1);
 });
 
-test("a thread finds its garbage", () => {
+test("a thread collects its garbage without changing V8 flags", async (t) => {
+  const flags = cachedDataVersionTag();
+  const keepAlive = setInterval(() => {}, 10);
+  t.after(() => clearInterval(keepAlive));
   const { collect, usedBytes } = thisThread();
   let garbage: object[] | undefined = Array.from({ length: 1_000_000 }, (_, i) => ({ i }));
   const before = usedBytes();
   assert.equal(garbage.length, 1_000_000);
   garbage = undefined;
-  collect();
+  await new Promise<void>((resolve) => collect(resolve));
+  assert.equal(cachedDataVersionTag(), flags);
   assert.ok(usedBytes() < before - (16 << 20), `${usedBytes()} of ${before} bytes`);
 });
