@@ -3,6 +3,7 @@ import { Worker } from "node:worker_threads";
 import { ThreadGate } from "../base/threadGate.ts";
 import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
+import { releaseFiles, reserveFiles } from "../server/host/openFiles.ts";
 import { drainMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
 import { threadFile } from "./threadFile.ts";
 
@@ -26,14 +27,20 @@ export class MemberThread {
   #onDrained: (() => void) | undefined;
   #error: Error | undefined;
 
-  constructor(data: Omit<MemberThreadData, "gate">, hooks: MemberThreadHooks) {
+  constructor(data: Omit<MemberThreadData, "gate" | "files">, hooks: MemberThreadHooks) {
     this.#drainMs = handOverMsMax + drainMsMax(data.timing);
-    this.#worker = new Worker(threadFile(import.meta.url), {
-      workerData: { ...data, gate: this.#gate.cell } satisfies MemberThreadData,
-      name: data.name,
-      execArgv: threadFlags(process.execArgv),
-      transferList: data.logFeed === undefined ? [] : [data.logFeed.port],
-    });
+    const files = reserveFiles();
+    try {
+      this.#worker = new Worker(threadFile(import.meta.url), {
+        workerData: { ...data, gate: this.#gate.cell, files } satisfies MemberThreadData,
+        name: data.name,
+        execArgv: threadFlags(process.execArgv),
+        transferList: data.logFeed === undefined ? [] : [data.logFeed.port],
+      });
+    } catch (error) {
+      releaseFiles(files);
+      throw error;
+    }
     this.#worker.on("message", (message: FromMember) => {
       if (message.kind === "drained") this.#onDrained?.();
       else hooks.onMessage(message);
@@ -43,6 +50,7 @@ export class MemberThread {
     });
     this.#exited = new Promise((resolve) => {
       this.#worker.on("exit", () => {
+        releaseFiles(files);
         hooks.onExit(this.#error);
         resolve();
       });
@@ -73,7 +81,8 @@ export class MemberThread {
   /** Stops the member in order; resolves when the thread has ended. */
   async stop({ handOver }: { readonly handOver: boolean }): Promise<void> {
     this.post({ kind: "stop", handOver });
-    await this.#leave(handOver ? this.#drainMs : 0);
+    // After a drain, clients may still be reading their responses.
+    await this.#leave(handOver || this.#onDrained !== undefined ? this.#drainMs : 0);
   }
 
   /** Crashes the member: nothing more is written. Resolves when the thread has ended. */

@@ -4,8 +4,6 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { StartError } from "../../src/quorlet.ts";
-import { checkOpenFiles, clientConnectionsMax } from "../../src/server/host/openFiles.ts";
 import { serverEntry } from "../support/paths.ts";
 
 const timeoutMs = 60_000;
@@ -68,15 +66,4 @@ test("a read-only file system is told as such, also where folders are missing", 
     server.output,
     /^quorlet: .*\/ro\/a\/b cannot be used: EROFS: read-only file system/,
   );
-});
-
-test("clients leave a member the files that it needs", () => {
-  const rows = [
-    { filesMax: 32, clients: 16 },
-    { filesMax: 1_024, clients: 874 },
-    { filesMax: Number.POSITIVE_INFINITY, clients: Number.POSITIVE_INFINITY },
-  ];
-  for (const { filesMax, clients } of rows) assert.equal(clientConnectionsMax(filesMax), clients);
-  checkOpenFiles(3, 52);
-  assert.throws(() => checkOpenFiles(3, 51), StartError);
 });

@@ -17,7 +17,13 @@ import {
   windowBytesMax,
 } from "./frames.ts";
 import { HeldPing, type HeldPings } from "./heldPings.ts";
-import { Allowance, ByteBudget, type Http2Limits, smallAnswerBytes } from "./limits.ts";
+import {
+  Allowance,
+  ByteBudget,
+  type Http2Limits,
+  promptBytesMax,
+  smallAnswerBytes,
+} from "./limits.ts";
 import { type ChunkPool, Output } from "./output.ts";
 import { Requests } from "./requests.ts";
 import { ResponseBlocks, type UsualFields } from "./responseBlocks.ts";
@@ -46,6 +52,9 @@ type Phase = "preface" | "settings" | "open" | "ending" | "closed";
 const settingsCost = 50;
 const drainProbe = Buffer.from("drained?");
 const aliveProbe = Buffer.from("anybody?");
+/** Bounds for the estimate of unread output: the kernel's buffers, and the slowest client. */
+const kernelBytesMax = 8 << 20;
+const slowBytesPerMs = 64;
 
 export class Connection {
   readonly #socket: Duplex;
@@ -68,7 +77,10 @@ export class Connection {
   /** Chunks of the pool that a blocked socket still reads. */
   #unsent: Buffer[] = [];
   #sinceMs: number;
+  #isDraining = false;
   #finalGoaway = false;
+  /** Upper estimate of the bytes that were written to the socket and not read by the client. */
+  #unreadBytes = 0;
   readonly #ping = new HeldPing();
   /** Whether data has arrived since the last sweep. */
   #isHeard = true;
@@ -118,6 +130,11 @@ export class Connection {
     return this.#requests.size;
   }
 
+  /** Whether responses wait for flow control or the socket, or may still be in the kernel. */
+  get hasOutputInTransit(): boolean {
+    return this.#answers.bytes > 0 || this.#blocked || this.#unreadBytes > promptBytesMax;
+  }
+
   /** Starts to serve the socket; `first` was already read from it. */
   start(first: Buffer): void {
     const socket = this.#socket;
@@ -148,6 +165,7 @@ export class Connection {
       return;
     }
     if (this.#phase !== "open") return;
+    this.#isDraining = true;
     // Two steps (RFC 9113, 6.8), so that requests already sent are still served.
     this.#out.goaway(streamIdMax, ErrorCode.noError, "shutting down");
     this.#out.frame(FrameType.ping, 0, 0, drainProbe);
@@ -165,8 +183,12 @@ export class Connection {
     this.#idleFrames.refill(elapsedMs);
     this.#requests.resets.refill(elapsedMs);
     this.#requests.dropUnread(nowMs, elapsedMs);
+    const unreadBytes = Math.min(this.#unreadBytes, kernelBytesMax);
+    this.#unreadBytes = Math.max(0, unreadBytes - slowBytesPerMs * elapsedMs);
     const forMs = nowMs - this.#sinceMs;
     if (this.#phase === "ending") {
+      // During a shutdown, the server's deadline bounds the wait for a slow client.
+      if (this.#isDraining && this.hasOutputInTransit) return;
       if (forMs > this.#limits.lingerMsMax) this.destroy();
     } else if (this.#phase !== "open" || !this.#acknowledged) {
       if (forMs > this.#limits.handshakeMsMax) {
@@ -378,6 +400,7 @@ export class Connection {
   }
 
   #write(): void {
+    this.#unreadBytes += this.#out.bytes;
     const chunks = this.#socketCopies ? this.#out.take() : this.#out.takeForGood();
     if (chunks.length === 0) return;
     const socket = this.#socket;

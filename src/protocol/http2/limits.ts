@@ -1,8 +1,6 @@
 // All limits of the HTTP/2 server, with their defaults.
 
 export interface Http2Limits {
-  /** Connections of one server; further ones are closed at once. */
-  readonly connectionsMax: number;
   /** Open streams of one connection. Further ones are refused. */
   readonly streamsPerConnectionMax: number;
   /** Limit of open streams that the peer is told; it delays calls beyond it. 0: tell no limit. */
@@ -81,7 +79,6 @@ const kib = 1024;
 const mib = 1024 * kib;
 
 export const defaultHttp2Limits: Http2Limits = {
-  connectionsMax: 10_000,
   streamsPerConnectionMax: 262_144,
   streamsToldMax: 0,
   pingAfterMs: 7_200_000,
@@ -111,6 +108,12 @@ export const defaultHttp2Limits: Http2Limits = {
 
 /** Answers up to this size take too little room to matter. */
 export const smallAnswerBytes = mib;
+
+/**
+ * So much output reaches even a slow client at once. More may wait in the kernel, which discards it
+ * if the client sends anything after the socket was closed.
+ */
+export const promptBytesMax = 64 * kib;
 
 /** A token bucket: `burstMax` at once, `perSecMax` on average. */
 export class Allowance {

@@ -50,12 +50,14 @@ export class Http2Server {
     return this.#connections.size;
   }
 
-  /**
-   * Serves HTTP/2 on the socket; `first` was already read from it. Closes connections above the
-   * limit.
-   */
+  /** Whether a client may not have received all of its responses yet. */
+  get hasOutputInTransit(): boolean {
+    return [...this.#connections].some((connection) => connection.hasOutputInTransit);
+  }
+
+  /** Serves HTTP/2 on the socket; `first` was already read from it. */
   accept(socket: Duplex, first: Buffer, callerName?: string): void {
-    if (this.#onEmpty !== undefined || this.#connections.size >= this.#host.limits.connectionsMax) {
+    if (this.#onEmpty !== undefined) {
       socket.destroy();
       return;
     }

@@ -68,7 +68,6 @@ export interface GatewayLimits {
   readonly streamBacklogBytesMax: number;
   /** Queued bytes at which a client that does not read is disconnected. */
   readonly streamBacklogBytesEnd: number;
-  readonly connectionsMax: number;
 }
 
 const kib = 1024;
@@ -88,7 +87,6 @@ export const defaultGatewayLimits: GatewayLimits = {
   answerStallMsMax: 600_000,
   streamBacklogBytesMax: mib,
   streamBacklogBytesEnd: 64 * mib,
-  connectionsMax: 10_000,
 };
 
 export const jsonType = ["Content-Type", "application/json"] as const;

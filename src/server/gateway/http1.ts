@@ -5,7 +5,7 @@ import { Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
 import { errMessageTooLarge } from "../../base/errors.ts";
-import { ByteBudget } from "../../protocol/http2/limits.ts";
+import { ByteBudget, promptBytesMax } from "../../protocol/http2/limits.ts";
 import { badRequest, errBodyBacklog, refuseRequest } from "./errors.ts";
 import {
   type Fields,
@@ -32,6 +32,9 @@ export interface Http1Options {
 /** Number of waiting pipelined requests above which their socket is not read. */
 const pipelinedMax = 64;
 
+/** During a shutdown, idle connections are closed at this interval. */
+const closeIdleEveryMs = 20;
+
 const tunnelRefusal =
   "HTTP/1.1 404 Not Found\r\nconnection: close\r\n" +
   "content-type: text/plain; charset=utf-8\r\ncontent-length: 19\r\n\r\n404 page not found\n";
@@ -42,7 +45,8 @@ export class Http1Server {
   readonly #jsonSockets: JsonSockets;
   readonly #server: Server;
   readonly #held: ByteBudget;
-  readonly #sockets = new Set<Duplex>();
+  readonly #sockets = new Set<Socket>();
+  readonly #upgraded = new WeakSet<Duplex>();
   /** The last request's reply on each socket, until it is complete. */
   readonly #lastReplies = new WeakMap<Duplex, ServerResponse>();
   /** Number of pipelined requests on each socket that wait for an earlier response. */
@@ -85,15 +89,20 @@ export class Http1Server {
     return this.#sockets.size;
   }
 
+  /** Whether a WebSocket's client may still be reading. It confirms the end by closing. */
+  get hasOutputInTransit(): boolean {
+    return [...this.#sockets].some(
+      (socket) => this.#upgraded.has(socket) && socket.bytesWritten > promptBytesMax,
+    );
+  }
+
   /**
-   * Serves HTTP/1 on the paused socket; `first` was already read from it. Closes connections above
-   * the limit.
+   * Serves HTTP/1 on the paused socket; `first` was already read from it.
    *
    * @param options.pagesOnly serve only metrics and health.
    */
   accept(socket: Socket, first: Buffer, { pagesOnly = false } = {}): void {
-    const { connectionsMax } = this.#gateway.limits;
-    if (this.#onEmpty !== undefined || this.#sockets.size >= connectionsMax) {
+    if (this.#onEmpty !== undefined) {
       socket.destroy();
       return;
     }
@@ -125,16 +134,24 @@ export class Http1Server {
     const empty = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
     });
-    // This reports that the server never listened, but first does what is needed.
-    this.#server.close(() => {});
-    this.#server.closeIdleConnections();
     this.#jsonSockets.goAway();
-    if (this.#sockets.size === 0) return;
+    this.#closeIdle();
+    const closer = setInterval(() => this.#closeIdle(), closeIdleEveryMs);
     const timer = setTimeout(() => {
       for (const socket of [...this.#sockets]) socket.destroy();
     }, graceMs);
-    await empty;
+    if (this.#sockets.size > 0) await empty;
+    clearInterval(closer);
     clearTimeout(timer);
+    // This reports that the server never listened, but first stops its checks of time limits.
+    this.#server.close(() => {});
+  }
+
+  // Node regards a connection as idle when its response has ended, even if most of it is unsent.
+  #closeIdle(): void {
+    if ([...this.#sockets].every(({ writableLength }) => writableLength === 0)) {
+      this.#server.closeIdleConnections();
+    }
   }
 
   // Node has released the socket, whatever protocol the client requested.
@@ -147,6 +164,7 @@ export class Http1Server {
     socket.on("error", gone);
     this.#behindAnswers(socket, () => {
       if (handler !== undefined) {
+        this.#upgraded.add(socket);
         handler(request, socket, head);
         return;
       }
@@ -177,6 +195,7 @@ export class Http1Server {
 
   #onRequest(incoming: IncomingMessage, response: ServerResponse): void {
     const { socket } = incoming;
+    if (this.#onEmpty !== undefined) response.shouldKeepAlive = false;
     this.#lastReplies.set(socket, response);
     response.once("close", () => {
       if (this.#lastReplies.get(socket) === response) this.#lastReplies.delete(socket);

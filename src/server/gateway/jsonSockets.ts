@@ -15,14 +15,15 @@ const normalEnd = 1000;
 export class JsonSockets {
   readonly #gateway: Gateway;
   readonly #sockets: WebSockets;
+  /** Sockets with a request for a finite method. They close after its response. */
+  readonly #finite = new WeakSet<WebSocket>();
 
   constructor(gateway: Gateway) {
-    const { bodyBytesMax, connectionsMax } = gateway.limits;
+    const { bodyBytesMax } = gateway.limits;
     this.#gateway = gateway;
     this.#sockets = new WebSockets({
       origins: gateway.origins,
       messageBytesMax: bodyBytesMax,
-      connectionsMax,
       handleProtocols: (offered) => (offered.has(bearer) ? bearer : false),
     });
   }
@@ -33,12 +34,14 @@ export class JsonSockets {
       const { streamBacklogBytesMax } = this.#gateway.limits;
       const exchange = new SocketExchange(opened, streamBacklogBytesMax);
       exchange.start(this.#gateway, asSocketRequest(asked));
+      if (this.#gateway.isFinite(asked.path))
+        opened.once("message", () => this.#finite.add(opened));
     });
   }
 
-  /** Refuses new clients, and closes the others after sending everything written to them. */
+  /** Refuses new clients, and closes all sockets that do not wait for a finite method. */
   goAway(): void {
-    this.#sockets.goAway();
+    this.#sockets.goAway((socket) => this.#finite.has(socket));
   }
 }
 

@@ -4,6 +4,7 @@ import { unreachable } from "../../base/assert.ts";
 import { errDeadlineExceeded, errUnknownMethod } from "../../base/errors.ts";
 import type { Timers } from "../../protocol/http2/timers.ts";
 import type { MethodTable } from "../api/call.ts";
+import { isFiniteMethod } from "../api/finiteMethods.ts";
 import { DeadlineWheel, parseTimeoutMs } from "../grpc/deadlines.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import { type AccessRules, SiteAccess, strangeHostText } from "./access.ts";
@@ -94,6 +95,12 @@ export class Gateway {
 
   isCall(path: string): boolean {
     return this.#routes.has(path);
+  }
+
+  /** Whether the path's call finishes without waiting for another client. */
+  isFinite(path: string): boolean {
+    const route = this.#routes.get(path);
+    return route !== undefined && isFiniteMethod(route.rpc);
   }
 
   /**

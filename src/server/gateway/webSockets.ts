@@ -1,5 +1,4 @@
-// WebSockets of one type on a member's port: checks who may open them, limits their number, and
-// closes them.
+// WebSockets of one type on a member's port: checks who may open them, and closes them.
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
@@ -9,7 +8,6 @@ export interface WebSocketsOptions {
   readonly origins: readonly string[];
   /** A client that sends a longer message is disconnected. */
   readonly messageBytesMax: number;
-  readonly connectionsMax: number;
   /**
    * Accept the handshake of a refused page and close the socket with the reason, since browsers do
    * not show a page why its handshake failed.
@@ -29,7 +27,6 @@ const farewellMsMax = 2_000;
 
 export class WebSockets {
   readonly #origins: ReadonlySet<string>;
-  readonly #connectionsMax: number;
   readonly #tellsStrangers: boolean;
   readonly #serverOptions: ServerOptions;
   /** Created for the first client, so that a member starts without loading ws. */
@@ -38,10 +35,9 @@ export class WebSockets {
   #isClosed = false;
 
   constructor(options: WebSocketsOptions) {
-    const { origins, messageBytesMax, connectionsMax, tellsStrangers = false } = options;
+    const { origins, messageBytesMax, tellsStrangers = false } = options;
     const { handleProtocols } = options;
     this.#origins = new Set(origins);
-    this.#connectionsMax = connectionsMax;
     this.#tellsStrangers = tellsStrangers;
     this.#serverOptions = {
       noServer: true,
@@ -65,7 +61,7 @@ export class WebSockets {
   ): void {
     const isWelcome = this.#isWelcome(request);
     if (!isWelcome && !this.#tellsStrangers) refuse(socket, "403 Forbidden");
-    else if (this.#isClosed || this.#open.size >= this.#connectionsMax) {
+    else if (this.#isClosed) {
       refuse(socket, "503 Service Unavailable");
     } else {
       this.#server ??= new WebSocketServer(this.#serverOptions);
@@ -80,10 +76,13 @@ export class WebSockets {
     }
   }
 
-  /** Refuses new clients, and closes the others after sending everything written to them. */
-  goAway(): void {
+  /**
+   * Refuses new clients, and closes the others after sending everything written to them.
+   * @param mayStay selects sockets that their owner closes.
+   */
+  goAway(mayStay?: (socket: WebSocket) => boolean): void {
     this.#isClosed = true;
-    for (const socket of this.#open) socket.close(goingAway);
+    for (const socket of this.#open) if (!mayStay?.(socket)) socket.close(goingAway);
   }
 
   close(): void {

@@ -24,6 +24,7 @@ import type { LinkConditions } from "../transport/slowLink.ts";
 import type { Address } from "./address.ts";
 import type { AuthSettings } from "./authSettings.ts";
 import type { DiskFault } from "./diskFaults.ts";
+import type { FileCounters } from "./openFiles.ts";
 import type { StartProgress } from "./startProgress.ts";
 
 export interface MeshAddress extends Address {
@@ -70,6 +71,8 @@ export interface ClientListeners {
   readonly json?: boolean;
   /** Allow other processes to listen on the same ports, if Node supports it. */
   readonly reusePort?: boolean;
+  /** Most client connections of the member, on all addresses together. Default: 10,000. */
+  readonly connectionsMax?: number;
   /** Most open calls on one connection, which the client is told. Default: no limit. */
   readonly streamsMax?: number;
   /**
@@ -146,6 +149,8 @@ export interface MemberThreadData {
   readonly sharedFiles: SharedFiles;
   /** The cell of a ThreadGate; the thread must not be terminated while it holds the gate. */
   readonly gate: Int32Array<SharedArrayBuffer>;
+  /** Missing for a member that binds no port. */
+  readonly files?: FileCounters;
 }
 
 export type ActionOutcome =

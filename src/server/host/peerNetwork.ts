@@ -13,9 +13,15 @@ import { RelayLink } from "../../member/peer/relay.ts";
 import type { EnrollmentService } from "../enrollment/service.ts";
 import { PeerTls } from "../tls/peerTls.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
+import { ConnectionLimit } from "../transport/connectionLimit.ts";
 import type { Exclusion, PeerIdentity, PeerStatus } from "../transport/handshake.ts";
 import { MixedLink } from "../transport/mixed.ts";
-import { listenForPeers, type PeerAcceptor, type PeerListener } from "../transport/peerListener.ts";
+import {
+  listenForPeers,
+  type PeerAcceptor,
+  type PeerListener,
+  peerConnectionsMax,
+} from "../transport/peerListener.ts";
 import { PortLink } from "../transport/port.ts";
 import { RejectionLog } from "../transport/rejectionLog.ts";
 import type { LinkConditions } from "../transport/slowLink.ts";
@@ -53,6 +59,7 @@ export class PeerNetwork {
   readonly #log: Log;
   /** Rate-limited, so that a caller with changing ids cannot fill the log. */
   readonly #strangers: RateLimitedLog;
+  readonly #limit: ConnectionLimit;
   readonly #ports = new PortLink();
   #listeners: readonly PeerListener[] = [];
   #tls: PeerTls | undefined;
@@ -70,7 +77,14 @@ export class PeerNetwork {
   /** Peers in this process. */
   readonly #attached = new Set<MemberId>();
 
-  constructor(log: Log) {
+  /** @param connectionsMax limit of incoming connections, on all addresses together. */
+  constructor(log: Log, connectionsMax = peerConnectionsMax) {
+    const full = new RateLimitedLog(log, systemClock);
+    this.#limit = new ConnectionLimit(connectionsMax, (connections) =>
+      full.warn("full", "closed an unidentified connection: the peer port is full", {
+        connections,
+      }),
+    );
     this.#log = log;
     this.#strangers = new RateLimitedLog(log, systemClock);
     this.#ports.onGone = (peer) => this.onEvent?.({ kind: "peerGone", peer });
@@ -108,7 +122,11 @@ export class PeerNetwork {
       });
     }
     for (const { isTls, ...address } of listen) {
-      const rules = { reusePort, ...(isTls && this.#tls !== undefined && { tls: this.#tls }) };
+      const rules = {
+        reusePort,
+        limit: this.#limit,
+        ...(isTls && this.#tls !== undefined && { tls: this.#tls }),
+      };
       const bound = await bindEvery(address, (at) => listenForPeers(acceptor, { ...at, ...rules }));
       this.#listeners = [...this.#listeners, ...bound];
     }

@@ -20,6 +20,11 @@ export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
   if (ofPeople.some((kind) => error instanceof kind)) return true;
   if (error instanceof DataDirError) return phase === "start" || error.trouble.kind === "inUse";
   if (!(error instanceof LogFault) && !(error instanceof EngineFault)) return false;
+  if (isOutOfFiles(error.cause)) return false;
   const { kind } = error.trouble;
   return kind !== "noSpace" && (phase === "start" || kind !== "damaged");
 }
+
+/** Other code in the process, or another process, may use up the descriptors for a while. */
+const isOutOfFiles = (cause: unknown): boolean =>
+  cause instanceof Error && "code" in cause && (cause.code === "EMFILE" || cause.code === "ENFILE");

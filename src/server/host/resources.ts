@@ -17,7 +17,7 @@ import { http2LimitsOf } from "./clientListeners.ts";
 import type { FromMember, MemberThreadData } from "./control.ts";
 import type { DashboardRoutes } from "./dashboardRoutes.ts";
 import { MemberPages } from "./memberPages.ts";
-import { clientConnectionsMax } from "./openFiles.ts";
+import { FileBudget } from "./openFiles.ts";
 import { PeerNetwork } from "./peerNetwork.ts";
 
 interface ResourceHooks {
@@ -62,7 +62,8 @@ export class HostResources {
       format: data.logFormat,
       write: data.logFeed && feedWriter(data.logFeed),
     });
-    this.peers = new PeerNetwork(this.log);
+    const files = fileBudgetOf(data, this.log);
+    this.peers = new PeerNetwork(this.log, files?.shares.peers);
     this.pages = new MemberPages(this.log, {
       isTimed: data.metrics === "extensive",
       peerTls: data.mesh?.tls,
@@ -76,7 +77,9 @@ export class HostResources {
       stats,
       http2: { ...http2, ...http2LimitsOf(data.door) },
       grpc,
-      connectionsMax: clientConnectionsMax(),
+      connectionsMax: data.door?.connectionsMax,
+      metricsConnectionsMax: files?.shares.metrics,
+      files,
     });
     this.embedded = new BatchServer({
       requestFlush,
@@ -96,4 +99,21 @@ export class HostResources {
     this.listener.flush();
     this.embedded.flush();
   }
+}
+
+function fileBudgetOf({ files, mesh, door }: MemberThreadData, log: Log): FileBudget | undefined {
+  if (files === undefined) return undefined;
+  const budget = new FileBudget(files, {
+    hasPeerPort: mesh !== undefined,
+    hasMetricsPort: door?.more?.some(({ serves }) => serves === "metrics") === true,
+  });
+  const { clients } = budget.shares;
+  if (door?.connectionsMax !== undefined && door.connectionsMax > clients) {
+    log.warn("the open file limit allows fewer client connections than configured", {
+      configured: door.connectionsMax,
+      connections: clients,
+      hint: "raise ulimit -n",
+    });
+  }
+  return budget;
 }

@@ -112,8 +112,8 @@ export class Shutdown {
     let written = -1;
     let activeMs = 0;
     return this.#waitWhile(deadlineMs, () => {
-      const { bytes, isBuffered } = this.#host.listener.output;
-      if (isBuffered || bytes > written) activeMs = performance.now();
+      const { bytes, isInTransit } = this.#host.listener.output;
+      if (isInTransit || bytes > written) activeMs = performance.now();
       written = bytes;
       return performance.now() - activeMs < graceMs;
     });

@@ -24,7 +24,6 @@ export interface ClientSocketLimits {
    * A client with more unsent data is disconnected, so the backlog is at most this and one batch.
    */
   readonly backlogBytesMax: number;
-  readonly connectionsMax: number;
   /**
    * A client without unsent data is pinged at this interval, and disconnected after
    * `silentBeatsMax` intervals without a byte from it.
@@ -40,7 +39,6 @@ export const defaultClientSocketLimits: ClientSocketLimits = {
   frameBytesMax: 8 << 20,
   pauseBytes: 4 << 20,
   backlogBytesMax: 256 << 20,
-  connectionsMax: 10_000,
   beatMs,
   silentBeatsMax: 3,
   stallMsMax: 600_000,
@@ -86,7 +84,6 @@ export class ClientSocketServer {
     this.#sockets = new WebSockets({
       origins: options.origins ?? [],
       messageBytesMax: this.#limits.frameBytesMax,
-      connectionsMax: this.#limits.connectionsMax,
       tellsStrangers: true,
     });
   }

@@ -21,6 +21,7 @@ import { GrpcStats } from "../grpc/stats.ts";
 import { usualFields } from "../grpc/status.ts";
 import { ClientTlsServer } from "../tls/clientTls.ts";
 import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
+import { ConnectionLimit } from "../transport/connectionLimit.ts";
 import type { HttpFrontend } from "./httpFrontend.ts";
 
 export interface ListenerOptions {
@@ -29,8 +30,12 @@ export interface ListenerOptions {
   /** Asks the owner to call `flush` once, at the end of the turn; by default setImmediate does. */
   readonly requestFlush?: () => void;
   readonly http2?: Partial<Http2Limits>;
-  /** Limit of connections, if the process can hold fewer than `http2` allows. */
-  readonly connectionsMax?: number;
+  /** Limit of client connections, of all protocols and addresses together. */
+  readonly connectionsMax?: number | undefined;
+  /** Limit of connections to the addresses for metrics, which do not count as clients. */
+  readonly metricsConnectionsMax?: number | undefined;
+  /** The file descriptors for clients, which the members of a process share. */
+  readonly files?: { take(): boolean; give(): void } | undefined;
   readonly grpc?: Partial<GrpcLimits>;
   /** Counts the calls. */
   readonly stats?: GrpcStats;
@@ -79,13 +84,16 @@ const http1Refusal =
   "this port speaks gRPC only\n";
 const tlsHandshakeRecord = 0x16;
 const keepAliveAfterMs = 60_000;
+const defaultConnectionsMax = 10_000;
+const defaultMetricsConnectionsMax = 64;
 
 export class Listener {
   readonly #options: ListenerOptions;
   readonly #http2Limits: Http2Limits;
   readonly #timers: Timers;
   readonly #log: Log;
-  readonly #connectionsMax: number;
+  readonly #metricsLimit: ConnectionLimit;
+  #clientCount = 0;
   readonly #refusals: RateLimitedLog;
   readonly #servers: Server[] = [];
   /** Accepted connections whose protocol is not known yet, with the bytes read so far. */
@@ -102,8 +110,9 @@ export class Listener {
     this.#timers = options.timers ?? systemTimers;
     this.#log = options.log ?? silentLog;
     this.#refusals = new RateLimitedLog(this.#log, this.#timers);
-    const { connectionsMax } = this.#http2Limits;
-    this.#connectionsMax = Math.min(connectionsMax, options.connectionsMax ?? connectionsMax);
+    this.#metricsLimit = new ConnectionLimit(
+      options.metricsConnectionsMax ?? defaultMetricsConnectionsMax,
+    );
   }
 
   /**
@@ -216,30 +225,46 @@ export class Listener {
     await stopped;
   }
 
-  /** Bytes written to the open connections, and whether some of them are still buffered. */
-  get output(): { readonly bytes: number; readonly isBuffered: boolean } {
+  /** Bytes written to the open connections, and whether a client may not have received all yet. */
+  get output(): { readonly bytes: number; readonly isInTransit: boolean } {
     const sockets = [...this.#sockets, ...this.#tlsSockets];
     return {
       bytes: sockets.reduce((sum, { bytesWritten }) => sum + bytesWritten, 0),
-      isBuffered: sockets.some(({ writableLength }) => writableLength > 0),
+      isInTransit:
+        sockets.some(({ writableLength }) => writableLength > 0) ||
+        this.#http2?.hasOutputInTransit === true ||
+        this.#http1?.hasOutputInTransit === true,
     };
   }
 
   #onConnection(socket: Socket, setup: ConnectionSetup): void {
-    if (this.#sockets.size >= this.#connectionsMax) {
-      const connections = this.#connectionsMax;
-      this.#refusals.warn("full", "refused a client: too many connections", {
-        connections,
-      });
-      socket.destroy();
-      return;
-    }
+    if (setup.serves === "metrics") this.#metricsLimit.add(socket);
+    else if (!this.#admitClient(socket)) socket.destroy();
+    if (socket.destroyed) return;
     this.#sockets.add(socket);
     socket.on("close", () => this.#sockets.delete(socket));
     // For errors before the protocol is known; later owners add their own listeners.
     socket.on("error", () => socket.destroy());
     socket.setKeepAlive(true, keepAliveAfterMs);
     this.#register(socket, setup);
+  }
+
+  #admitClient(socket: Socket): boolean {
+    const { connectionsMax = defaultConnectionsMax, files } = this.#options;
+    const isFull = this.#clientCount >= connectionsMax;
+    if (isFull || files?.take() === false) {
+      this.#refusals.warn("full", "refused a client: too many connections", {
+        connections: this.#clientCount,
+        hint: isFull ? "raise --max-client-connections" : "raise ulimit -n",
+      });
+      return false;
+    }
+    this.#clientCount++;
+    socket.once("close", () => {
+      this.#clientCount--;
+      files?.give();
+    });
+    return true;
   }
 
   // Handles a readable socket, either plain or after its handshake.

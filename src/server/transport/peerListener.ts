@@ -11,17 +11,19 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
+import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import { enrollmentMsMax, enrollmentPath, joinProtocol } from "../enrollment/protocol.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
+import { ConnectionLimit } from "./connectionLimit.ts";
 import { protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
 import type { Refused } from "./rejectionLog.ts";
 import { refuse } from "./socket.ts";
 
 export const membersPath = "/quorlet/members";
 /** Most connections at once, including those that have not identified themselves. */
-const peerConnectionsMax = 256;
-/** Time for the TLS hello and the headers; then the connection is closed. */
-const helloMsMax = 5_000;
+export const peerConnectionsMax = 256;
+/** Time from accepting a connection to the end of its headers, including the TLS handshake. */
+export const helloMsMax = 5_000;
 /** Time for a caller with a rejected certificate to send its request and receive the reason. */
 const explainMsMax = 1_000;
 const tlsHandshakeRecord = 0x16;
@@ -39,6 +41,9 @@ export interface PeerListenerOptions {
   /** Allow other processes to listen on the same address, if Node supports it. */
   readonly reusePort?: boolean;
   readonly tls?: PeerTls;
+  /** Shared by the addresses of a member. */
+  readonly limit?: ConnectionLimit;
+  readonly timers?: Timers;
 }
 
 /** Accepts upgrade requests: a SocketLink. */
@@ -66,7 +71,9 @@ export async function listenForPeers(
   const { tls, host, path, port: wantedPort, reusePort = false } = options;
   // The remote end of a Unix socket has no address to compare with its certificate.
   const tcpTls = path === undefined ? tls : undefined;
+  const admission = new Admission(options);
   const server = serverOf(tls, link.enroll !== undefined, async (request, response) => {
+    admission.onRequest(request);
     removePathPrefix(request);
     if (link.enroll !== undefined && request.url?.startsWith(enrollmentPath)) {
       return link.enroll(
@@ -81,7 +88,7 @@ export async function listenForPeers(
     else
       response.writeHead(403, { connection: "close", [rejectionHeader]: printable(why) }).end(why);
   });
-  server.maxConnections = peerConnectionsMax;
+  server.on("connection", (socket) => admission.onConnection(socket));
   server.on("upgrade", async (request, stream, head) => {
     stream.on("error", () => stream.destroy());
     if (joiners.has(request.socket)) return void stream.destroy();
@@ -89,19 +96,62 @@ export async function listenForPeers(
     const why = await tcpTls?.addressFault(request.socket);
     if (why === undefined) link.accept(request, stream, head);
     else refuse(stream, { status: 403, why });
+    if (stream.writable) admission.onAccepted(request);
   });
   if (tls === undefined) reportTlsHandshakes(server, link);
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
     const address = path === undefined ? { host, port: wantedPort, reusePort } : { path };
     server.listen(address, () => {
-      server.off("error", reject);
+      // A failed accept, as with EMFILE, must not stop the member. The caller dials again.
+      server.off("error", reject).on("error", () => {});
       resolve();
     });
   });
   const port = path === undefined ? (server.address() as AddressInfo).port : 0;
   return { port, close: () => closed(server) };
 }
+
+/** Limits the number and the lifetime of connections until the link has accepted them. */
+class Admission {
+  readonly #limit: ConnectionLimit;
+  readonly #timers: Timers;
+  readonly #deadlines = new WeakMap<Socket, { cancel: () => void; hasRequest: boolean }>();
+
+  constructor({ limit, timers }: PeerListenerOptions) {
+    this.#limit = limit ?? new ConnectionLimit(peerConnectionsMax);
+    this.#timers = timers ?? systemTimers;
+  }
+
+  // Node's `headersTimeout` is checked only periodically, and starts after the TLS handshake.
+  onConnection(socket: Socket): void {
+    const cancel = this.#timers.after(helloMsMax, () => socket.destroy());
+    const deadline = { cancel, hasRequest: false };
+    this.#deadlines.set(socket, deadline);
+    socket.once("close", () => deadline.cancel());
+    this.#limit.add(socket);
+  }
+
+  onRequest(request: IncomingMessage): void {
+    const socket = acceptedSocket(request.socket);
+    const deadline = this.#deadlines.get(socket);
+    if (deadline === undefined || deadline.hasRequest) return;
+    deadline.hasRequest = true;
+    deadline.cancel();
+    deadline.cancel = this.#timers.after(enrollmentMsMax, () => socket.destroy());
+    this.#limit.mark(socket, "busy");
+  }
+
+  onAccepted(request: IncomingMessage): void {
+    const socket = acceptedSocket(request.socket);
+    this.#deadlines.get(socket)?.cancel();
+    this.#limit.mark(socket, "trusted");
+  }
+}
+
+/** The socket below a TLS socket. No public API leads to it. */
+const acceptedSocket = (socket: Socket & { readonly _parent?: Socket | null }): Socket =>
+  socket._parent ?? socket;
 
 /** A proxy that serves this member under a path need not remove that path. */
 function removePathPrefix(request: IncomingMessage): void {
@@ -156,11 +206,12 @@ function serverOf(
   acceptsJoiners: boolean,
   onRequest: RequestListener,
 ): Server {
-  const timeouts = { headersTimeout: helloMsMax, requestTimeout: helloMsMax };
-  if (tls === undefined) return createServer(timeouts, onRequest);
-  const options = { ...timeouts, ...tls.gate.serverOptions, handshakeTimeout: helloMsMax };
+  if (tls === undefined) return createServer(onRequest);
   const server = createTlsServer(
-    { ...options, ...(acceptsJoiners && { ALPNProtocols: ["http/1.1", joinProtocol] }) },
+    {
+      ...tls.gate.serverOptions,
+      ...(acceptsJoiners && { ALPNProtocols: ["http/1.1", joinProtocol] }),
+    },
     onRequest,
   );
   tls.gate.guard(server, explainRejection, admitJoiner);
@@ -170,8 +221,6 @@ function serverOf(
 function admitJoiner(socket: TLSSocket): boolean {
   if (socket.alpnProtocol !== joinProtocol) return false;
   joiners.add(socket);
-  const timer = setTimeout(() => socket.destroy(), enrollmentMsMax);
-  socket.once("close", () => clearTimeout(timer));
   return true;
 }
 

@@ -3,8 +3,12 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { request } from "node:http";
-import { test } from "node:test";
+import { connect as connectHttp2 } from "node:http2";
+import { type AddressInfo, connect as connectTcp, createServer } from "node:net";
+import { buffer, text } from "node:stream/consumers";
+import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { WebSocket } from "ws";
 import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { connect } from "../../../src/quorlet.ts";
 import { KvClient } from "../../support/kvClient.ts";
@@ -90,3 +94,107 @@ test("threads keep their quorum for a slow upload, but do not wait for locks", {
   assert.equal(await isLocked, false);
   assert.doesNotMatch(cluster.output, /shutdown timeout/);
 });
+
+/** A relay for one client, which stops reading from the member when a long response has begun. */
+async function slowLink(t: TestContext, endpoint: string, resumed: Promise<unknown>) {
+  const [host = "", port] = endpoint.split(":");
+  const server = createServer((client) => {
+    const member = connectTcp(Number(port), host);
+    client.on("error", () => member.destroy()).pipe(member);
+    member.on("error", () => client.destroy()).on("end", () => client.end());
+    let isStalled = false;
+    member.on("data", (chunk) => {
+      client.write(chunk);
+      if (isStalled || member.bytesRead < 20_000) return;
+      isStalled = true;
+      member.pause();
+      server.emit("stalled");
+      void resumed.then(() => member.resume());
+    });
+  }).listen(0, host);
+  t.after(() => server.close());
+  await once(server, "listening");
+  const address = `${host}:${(server.address() as AddressInfo).port}`;
+  return { address, stalled: once(server, "stalled") };
+}
+
+/** Each reads the keys from "k" to `end`, and returns the length of a complete response. */
+const readers: Record<string, (address: string, end: string) => Promise<number>> = {
+  grpc: (address, end) => readGrpc(address, end, 65_535),
+  "grpc with a large window": (address, end) => readGrpc(address, end, 1 << 30),
+  async json(address, end) {
+    const call = request(`http://${address}/v3/kv/range`, { method: "POST" }).end(rangeOf(end));
+    return (await text((await once(call, "response"))[0])).length;
+  },
+  async "json over a WebSocket"(address, end) {
+    const socket = new WebSocket(`ws://${address}/v3/kv/range`);
+    await once(socket, "open");
+    socket.send(rangeOf(end));
+    // A socket that the member has closed responds with a reset, and discards its output.
+    const pings = setInterval(() => socket.ping(), 100);
+    const [message] = await Promise.race([once(socket, "message"), once(socket, "close")]);
+    clearInterval(pings);
+    return message.length;
+  },
+  async typed(address, end) {
+    await using client = connect(`ws://${address}`);
+    const { pairs } = await client.getAll({ from: "k", to: end });
+    return pairs.reduce((sum, { value }) => sum + value.length, 0);
+  },
+};
+
+const rangeOf = (end: string): string => JSON.stringify({ key: btoa("k"), range_end: btoa(end) });
+
+async function readGrpc(address: string, end: string, windowBytes: number): Promise<number> {
+  const settings = { initialWindowSize: windowBytes };
+  const session = connectHttp2(`http://${address}`, { settings }).on("error", () => {});
+  await once(session, "connect");
+  session.setLocalWindowSize(windowBytes);
+  const call = session.request({
+    ":method": "POST",
+    ":path": "/etcdserverpb.KV/Range",
+    "content-type": "application/grpc",
+  });
+  call.end(Buffer.from(`\0\0\0\0\x07\n\x01k\x12\x02${end}`));
+  let status: unknown;
+  call.on("trailers", (fields) => {
+    status = fields["grpc-status"];
+  });
+  const { length } = await buffer(call);
+  return status === "0" ? length : 0;
+}
+
+for (const threads of [false, true]) {
+  test(`${threads ? "threads finish" : "a member finishes"} the responses that slow clients are reading`, {
+    timeout: 120_000,
+    skip: process.platform === "win32",
+  }, async (t) => {
+    // The election timeout extends the bound of the shutdown, for a busy machine.
+    await using cluster = await ProcessCluster.start(
+      threads
+        ? { members: 1, threads, flags: ["--memory"] }
+        : { members: 1, flags: ["--election-timeout=4000"] },
+    );
+    const writer = new KvClient(cluster.endpoint);
+    for (let i = 0; i < 9; i++) await writer.put(`k${i}`, "v".repeat(1e6));
+    await writer.close();
+    const resume = new AbortController();
+    const resumed = once(resume.signal, "abort");
+    const reads: Promise<void>[] = [];
+    for (const [name, read] of Object.entries(readers)) {
+      // One value fits into the kernel's buffers, and nine do not.
+      for (const values of [1, 9]) {
+        const { address, stalled } = await slowLink(t, cluster.endpoint, resumed);
+        const check = (bytes: unknown): void =>
+          assert.ok(Number(bytes) >= values * 1e6, `${name}, ${values} MB: ${bytes}`);
+        reads.push(read(address, `k${values}`).then(check, check));
+        await stalled;
+      }
+    }
+    const stopped = cluster.stop();
+    // Threads are otherwise terminated 3 s after the drain.
+    setTimeout(() => resume.abort(), threads ? 3_500 : 2_500);
+    await Promise.all([...reads, stopped]);
+    assert.doesNotMatch(cluster.output, /shutdown timeout/);
+  });
+}

@@ -171,8 +171,7 @@ test("a port in use is an error, before anything else happens", async (t) => {
 test("connections wait from listen to serve, and are closed beyond the limit", async () => {
   const warnings: string[] = [];
   const log = { ...silentLog, warn: (message: string) => void warnings.push(message) };
-  // As many as the process may have open count, where these are fewer.
-  const listener = new Listener({ http2: { connectionsMax: 9 }, connectionsMax: 1, log });
+  const listener = new Listener({ connectionsMax: 1, log });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   const early = await RawPeer.start(port);
   for (let i = 0; i < 2; i++) await (await RawPeer.open(port)).closed();
