@@ -82,8 +82,13 @@ export class Cluster implements AsyncDisposable {
 
   private constructor(options: ClusterOptions, seed: ClusterSeed) {
     this.#options = options;
-    const { cors, host = "127.0.0.1", tls, ui = "off" } = options;
-    this.#listeners = { ui, ...(cors && { cors }), ...(tls && { tls: clientTlsOf(tls, host) }) };
+    const { cors, host = "127.0.0.1", tls, ui = "off", clientConnectionsMax } = options;
+    this.#listeners = {
+      ui,
+      ...(clientConnectionsMax && { connectionsMax: clientConnectionsMax }),
+      ...(cors && { cors }),
+      ...(tls && { tls: clientTlsOf(tls, host) }),
+    };
     this.#seed = seed;
     this.#names = new Set(seed.members.map(({ name }) => name));
     this.#log = systemLog({

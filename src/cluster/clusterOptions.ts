@@ -25,6 +25,8 @@ export interface ClusterOptions {
   readonly clientPorts?: readonly number[];
   /** Address to listen on. Default 127.0.0.1. */
   readonly host?: string;
+  /** Most client connections of each member. Default 10,000. */
+  readonly clientConnectionsMax?: number;
   /** Origins whose web pages may connect, as in `["https://app.example"]`; "*": all. Default: the members' own. */
   readonly cors?: readonly string[];
   /**
@@ -115,6 +117,7 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
   walDir: true,
   clientPorts: true,
   host: true,
+  clientConnectionsMax: true,
   cors: true,
   ui: true,
   leaseReads: true,
@@ -163,9 +166,10 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
 /** @throws {RangeError} for an invalid option value. */
 export function checkOptions(options: ClusterOptions): void {
   warnUnknownOptions("Cluster.start", options, clusterOptions);
-  const { members = 1, storeEngine = "auto" } = options;
-  if (!Number.isInteger(members) || members < 1) {
-    throw new RangeError(`members must be an integer of at least 1; received ${describe(members)}`);
+  const { members = 1, clientConnectionsMax = 1, storeEngine = "auto" } = options;
+  for (const [name, value] of Object.entries({ members, clientConnectionsMax })) {
+    if (Number.isInteger(value) && value >= 1) continue;
+    throw new RangeError(`${name} must be an integer of at least 1; received ${describe(value)}`);
   }
   if (storeEngineOf(storeEngine) === undefined) {
     throw new RangeError(

@@ -453,6 +453,7 @@ test("what clients are told and asked, and what counts as slow", () => {
   const never = { afterMs: Number.POSITIVE_INFINITY, answerMsMax: 0 };
   const rows: readonly (readonly [arg: string, want: object])[] = [
     ["--enable-grpc-gateway=false", { json: false }],
+    ["--max-client-connections=50000", { connectionsMax: 50_000 }],
     ["--max-concurrent-streams=100", { streamsMax: 100 }],
     ["--grpc-keepalive-interval=10s", { keepAlive: { afterMs: 10_000, answerMsMax: 20_000 } }],
     ["--grpc-keepalive-interval=0", { keepAlive: never }],
