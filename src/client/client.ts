@@ -25,12 +25,18 @@ import {
 } from "./clusterResponses.ts";
 import { Election } from "./concurrency/election.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
-import type { Lease, LeaseOptions, TimeToLive } from "./concurrency/lease.ts";
+import {
+  type Lease,
+  type LeaseOptions,
+  leaseOptions,
+  type TimeToLive,
+} from "./concurrency/lease.ts";
 import { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import {
   acquireLock,
   type Lock,
   type LockOptions,
+  lockOptions,
   runLocked,
   tryAcquireLock,
 } from "./concurrency/lock.ts";
@@ -39,8 +45,10 @@ import { type WaitOptions, withItemTimeout, withTimeout } from "./connection/ret
 import {
   type FollowBatch,
   type FollowOptions,
+  followOptions,
   followRange,
   type PageOptions,
+  pageOptions,
   pagesOf,
 } from "./follow.ts";
 import { type HistoryOptions, readHistory } from "./history.ts";
@@ -51,16 +59,10 @@ import {
   callOptions,
   compactOptions,
   deleteOptions,
-  followOptions,
   getOptions,
   historyOptions,
-  leaseOptions,
-  lockOptions,
   onlyCallOptions,
-  pageOptions,
   putOptions,
-  revertOptions,
-  scanOptions,
   timeToLiveOptions,
   updateOptions,
   waitOptions,
@@ -93,8 +95,8 @@ import {
   toRangeResult,
   toTxnResult,
 } from "./results.ts";
-import { type RevertOptions, type RevertResult, revertRange } from "./revert.ts";
-import { type ScanOptions, scanRange } from "./scan.ts";
+import { type RevertOptions, type RevertResult, revertOptions, revertRange } from "./revert.ts";
+import { type ScanOptions, scanOptions, scanRange } from "./scan.ts";
 import { writeWithTtl } from "./ttl.ts";
 import { compare, Txn } from "./txn.ts";
 import { ask } from "./unaryCall.ts";

@@ -6,8 +6,10 @@ import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { CallOptions } from "./connection/channel.ts";
 import { type IterationOptions, retryWithin } from "./connection/retry.ts";
 import { describe } from "./numbers.ts";
+import { callOptions, filterOptions, readOptions, waitOptions } from "./options.ts";
 import { type KeyRange, keyAfter, type RangeOptions, rangeOf } from "./requests.ts";
 import type { KeyValue, RangeResult } from "./results.ts";
+import type { OptionsOf } from "./unknownOptions.ts";
 import { CompactedError, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
 export interface FollowOptions extends IterationOptions {
@@ -17,6 +19,8 @@ export interface FollowOptions extends IterationOptions {
    */
   readonly from?: number;
 }
+
+export const followOptions: OptionsOf<FollowOptions> = { from: true, ...waitOptions };
 
 export interface FollowBatch extends WatchBatch {
   /**
@@ -30,6 +34,13 @@ export interface FollowBatch extends WatchBatch {
 
 export type PageOptions = Omit<RangeOptions, "limit" | "sortBy" | "order" | "countOnly"> &
   CallOptions & { /** Pairs in a page. Default 1,000. */ readonly size?: number };
+
+export const pageOptions: OptionsOf<PageOptions> = {
+  size: true,
+  ...readOptions,
+  ...filterOptions,
+  ...callOptions,
+};
 
 const pageSizeDefault = 1_000;
 

@@ -1,18 +1,14 @@
-// The option names that each client method accepts.
-import type { LeaseOptions } from "./concurrency/lease.ts";
-import type { LockOptions } from "./concurrency/lock.ts";
+// The option names that client methods accept. Modules that import this one, such as locks and scans,
+// define their own tables.
 import { defaultBatchChannelLimits } from "./connection/batchChannel.ts";
 import type { CallOptions, ClientOptions } from "./connection/channel.ts";
 import type { SocketOptions } from "./connection/socketChannel.ts";
-import type { FollowOptions, PageOptions } from "./follow.ts";
 import type { DeleteOptions, PutOptions, RangeOptions } from "./requests.ts";
-import type { RevertOptions } from "./revert.ts";
-import type { ScanOptions } from "./scan.ts";
 import type { OptionsOf, OptionTable } from "./unknownOptions.ts";
 import type { WatchOptions } from "./watch.ts";
 
-const read = { revision: true, serializable: true, keysOnly: true } as const;
-const filters = {
+export const readOptions = { revision: true, serializable: true, keysOnly: true } as const;
+export const filterOptions = {
   minModRevision: true,
   maxModRevision: true,
   minCreateRevision: true,
@@ -28,8 +24,8 @@ export const callOptions: OptionsOf<CallOptions> = {
   repeatable: true,
 };
 export const getOpOptions: OptionsOf<RangeOptions> = {
-  ...read,
-  ...filters,
+  ...readOptions,
+  ...filterOptions,
   limit: true,
   sortBy: true,
   order: true,
@@ -49,20 +45,6 @@ export const deleteOptions: OptionTable = { ...deleteOpOptions, ...callOptions }
 export const compactOptions: OptionTable = { physical: true, ...callOptions };
 export const addMemberOptions: OptionTable = { learner: true, ...callOptions };
 export const timeToLiveOptions: OptionTable = { keys: true, ...callOptions };
-export const pageOptions: OptionsOf<PageOptions> = {
-  size: true,
-  ...read,
-  ...filters,
-  ...callOptions,
-};
-export const scanOptions: OptionsOf<ScanOptions> = { ...read, ...waitOptions };
-export const followOptions: OptionsOf<FollowOptions> = { from: true, ...waitOptions };
-export const revertOptions: OptionsOf<RevertOptions> = {
-  revision: true,
-  dryRun: true,
-  onChange: true,
-  ...waitOptions,
-};
 export const watchOptions: OptionsOf<WatchOptions> = {
   from: true,
   previous: true,
@@ -71,8 +53,6 @@ export const watchOptions: OptionsOf<WatchOptions> = {
   ...waitOptions,
   bufferBytesMax: true,
 };
-export const leaseOptions: OptionsOf<LeaseOptions> = { ttl: true, id: true, ...waitOptions };
-export const lockOptions: OptionsOf<LockOptions> = { ttl: true, lease: true, ...waitOptions };
 
 const limits: OptionTable = {
   ...Object.fromEntries(Object.keys(defaultBatchChannelLimits).map((name) => [name, true])),

@@ -9,10 +9,12 @@ import type { TimeToLive } from "./concurrency/lease.ts";
 import type { CallOptions } from "./connection/channel.ts";
 import { retryTransient, type WaitOptions } from "./connection/retry.ts";
 import { boundOf, requiredInteger } from "./numbers.ts";
+import { waitOptions } from "./options.ts";
 import type { KeyRange } from "./requests.ts";
 import { KeyValue, type TxnOpResult, type TxnResult } from "./results.ts";
 import type { ScanOptions } from "./scan.ts";
 import { compare, op } from "./txn.ts";
+import type { OptionsOf } from "./unknownOptions.ts";
 
 export interface RevertOptions extends WaitOptions {
   /** The revision to restore. It must not have been compacted. */
@@ -24,6 +26,13 @@ export interface RevertOptions extends WaitOptions {
   /** Cancels the revert. Transactions that have been committed are not rolled back. */
   readonly signal?: AbortSignal;
 }
+
+export const revertOptions: OptionsOf<RevertOptions> = {
+  revision: true,
+  dryRun: true,
+  onChange: true,
+  ...waitOptions,
+};
 
 export type RevertChange =
   | {

@@ -17,8 +17,10 @@ import {
 import { pagesOf } from "./follow.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { messagesOf } from "./messages.ts";
+import { readOptions, waitOptions } from "./options.ts";
 import { type KeyRange, keyAfter, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
 import { type KeyValue, parsed, toRangeResult } from "./results.ts";
+import type { OptionsOf } from "./unknownOptions.ts";
 
 export interface ScanOptions
   extends Pick<RangeOptions, "revision" | "keysOnly" | "serializable">,
@@ -29,6 +31,8 @@ interface ScanParts {
   readonly scope: KeyScope;
   readonly store: Pick<KeyStore, "getAll">;
 }
+
+export const scanOptions: OptionsOf<ScanOptions> = { ...readOptions, ...waitOptions };
 
 const firstPageSize = 1_000;
 /** Maximum number of unread bytes that the member may send. */

@@ -12,7 +12,7 @@ import {
   withItemTimeout,
   within,
 } from "../connection/retry.ts";
-import { callOptions, lockOptions, onlyCallOptions, waitOptions } from "../options.ts";
+import { callOptions, onlyCallOptions, waitOptions } from "../options.ts";
 import { type Bytes, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { op } from "../txn.ts";
@@ -20,7 +20,7 @@ import { checkWriteOptions, warnUnknownOptions } from "../unknownOptions.ts";
 import { CompactedError } from "../watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
-import { type LockOptions, withQueueEntry } from "./lock.ts";
+import { type LockOptions, lockOptions, withQueueEntry } from "./lock.ts";
 import { Ownership } from "./ownership.ts";
 import { awaitFirst, enterQueue } from "./queue.ts";
 

@@ -3,8 +3,8 @@
 import { LeaseId } from "../../base/brand.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
 import type { CallOptions } from "../connection/channel.ts";
-import { callOptions, timeToLiveOptions } from "../options.ts";
-import { checkWriteOptions, warnUnknownOptions } from "../unknownOptions.ts";
+import { callOptions, timeToLiveOptions, waitOptions } from "../options.ts";
+import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 
 export interface LeaseOptions {
   /** Time to live in seconds. The cluster raises a TTL that is below its minimum. */
@@ -16,6 +16,8 @@ export interface LeaseOptions {
   /** Cancels the request for the lease, not the lease itself. */
   readonly signal?: AbortSignal;
 }
+
+export const leaseOptions: OptionsOf<LeaseOptions> = { ttl: true, id: true, ...waitOptions };
 
 export interface TimeToLive {
   /** Seconds left; -1 if the lease does not exist. */

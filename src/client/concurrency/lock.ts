@@ -10,7 +10,9 @@ import {
   withTimeout,
 } from "../connection/retry.ts";
 import { describe } from "../numbers.ts";
+import { waitOptions } from "../options.ts";
 import { type Bytes, toBytes } from "../requests.ts";
+import type { OptionsOf } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 import { Ownership, type QueueLease } from "./ownership.ts";
@@ -22,6 +24,8 @@ export interface LockOptions extends WaitOptions {
   /** An existing lease to use instead of a new one. It is not revoked with the lock. */
   readonly lease?: Lease;
 }
+
+export const lockOptions: OptionsOf<LockOptions> = { ttl: true, lease: true, ...waitOptions };
 
 /** Longer than a failover. */
 const tryTimeoutMsDefault = 5_000;
