@@ -22,7 +22,8 @@ ENV ETCD_DATA_DIR=/var/lib/quorlet
 VOLUME /var/lib/quorlet
 EXPOSE 2379 2380
 STOPSIGNAL SIGTERM
-# Checks port 2379. For another address or TLS, set ETCDCTL_ENDPOINTS, ETCDCTL_CACERT and related variables.
-HEALTHCHECK --interval=10s --timeout=6s --start-period=2m CMD ["quorlet", "endpoint", "health"]
+# Checks a member of init or join with the keys in ETCD_DATA_DIR, and any other on port 2379. For another
+# address or your own certificates, set ETCDCTL_ENDPOINTS, ETCDCTL_CACERT and related variables.
+HEALTHCHECK --interval=10s --timeout=6s --start-period=2m CMD ["quorlet", "probe"]
 ENTRYPOINT []
 CMD ["etcd"]

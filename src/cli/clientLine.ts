@@ -22,6 +22,7 @@ const serverWords: ReadonlySet<string> = new Set([
   "leave",
   "token",
   "credentials",
+  "probe",
 ]);
 /**
  * Client flags that may precede a command. `--discovery-srv` is not included, since servers have it as

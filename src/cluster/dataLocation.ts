@@ -16,6 +16,7 @@ import { EngineFault } from "../storage/engineFault.ts";
 import type { EngineName, StoreEngine } from "../storage/engineNames.ts";
 import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
 import { type ClusterSeed, type MemberSeed, seedCluster, seedOf } from "./identity.ts";
+import { isSecured } from "./securedDirectory.ts";
 
 /** The parameters of one start of a member. */
 export interface Boot {
@@ -46,14 +47,20 @@ export interface DataLocation {
 }
 
 /**
- * Determines the members, without changing anything on disk.
+ * Determines the members of a cluster in this process, without changing anything on disk.
  *
+ * @throws {StartError} if the directory belongs to `quorlet init` or `quorlet join`.
  * @throws {DataDirError} if the directory cannot be used.
  */
 export async function planCluster(
   memberCount: number,
   dataDir: string | undefined,
 ): Promise<{ readonly seed: ClusterSeed; readonly isNew: boolean }> {
+  if (dataDir !== undefined && (await isSecured(dataDir))) {
+    throw new StartError(
+      `${dataDir} was set up by quorlet init or join and requires mutual TLS: run quorlet --data-dir ${dataDir}`,
+    );
+  }
   const state = dataDir === undefined ? undefined : await inspectDataDir(dataDir);
   if (state?.kind === "ours") return { seed: seedOf(state.marker), isNew: false };
   // The random token distinguishes clusters whose members have the same names.

@@ -152,7 +152,7 @@ export function threadDataOf(
  * 10 s to end with Docker and 30 s with Kubernetes; an NFS server keeps the lock of a crashed
  * machine for 90 s.
  */
-const directoryWaitMsMax = 120_000;
+export const directoryWaitMsMax = 120_000;
 
 export class SoloMember {
   readonly #options: SoloOptions;

@@ -1,5 +1,4 @@
 // Decides whether a command line runs one member, or asks for the version or help.
-import type { SoloOptions } from "../../cluster/solo.ts";
 import { serverArguments } from "./memberAlias.ts";
 import { flagOfVariable } from "./settings.ts";
 
@@ -8,16 +7,8 @@ export interface ServerCommand {
   /** Flags of the server. */
   readonly args: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
-  readonly setup?: ServerSetup;
-}
-
-/** What `quorlet init` and `quorlet join` add to the flags. */
-export interface ServerSetup {
-  readonly options: Partial<SoloOptions>;
-  /** Runs when a leader is known, before the member is reported as ready. */
-  beforeReady(): Promise<void>;
-  /** Runs when the member has stopped because it was removed from the cluster. */
-  onRemoved(): Promise<void>;
+  /** Called just before the member is reported as ready. Such output is for people, not JSON. */
+  readonly printNextSteps?: () => Promise<void>;
 }
 
 /**

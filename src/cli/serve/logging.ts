@@ -13,6 +13,8 @@ const streams: Readonly<Record<string, "stdout" | "stderr">> = {
   "/dev/stdout": "stdout",
 };
 
+export const isStream = (name: string): boolean => Object.hasOwn(streams, name);
+
 /** lumberjack's default for 0. */
 const maxsizeUsual = 100;
 
@@ -23,7 +25,7 @@ export function logOutputs(settings: Settings): LogOutputs {
   }
   const rotation = settings.bool("enable-log-rotation") ? rotationOf(settings) : undefined;
   const targets = names.map((name): LogTarget => {
-    const stream = Object.hasOwn(streams, name) ? streams[name] : undefined;
+    const stream = isStream(name) ? streams[name] : undefined;
     return stream === undefined ? { path: name, ...(rotation && { rotation }) } : { stream };
   });
   if (rotation !== undefined && targets.filter((target) => "path" in target).length !== 1) {

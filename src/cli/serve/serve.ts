@@ -47,14 +47,19 @@ export interface ServeConfig extends SharedOptions, Omit<MemberOptions, keyof Sh
   readonly warnings: readonly string[];
 }
 
+export const dataDirOf = (settings: Settings): string =>
+  settings.isSet("data-dir") ? settings.text("data-dir") : `${settings.text("name")}.etcd`;
+
 /** @throws {ConfigError} with one line and etcd's exit code. */
-export function serveConfig(sources: SettingSources): ServeConfig {
-  const settings = gatherSettings(sources);
+export function serveConfig(
+  sources: SettingSources,
+  settings: Settings = gatherSettings(sources),
+): ServeConfig {
   const name = settings.text("name");
   const listenPeers = urls(settings, "listen-peer-urls");
   const clients = clientListeners(settings);
   const advertisePeerUrls = advertisedPeers(settings);
-  const dataDir = settings.isSet("data-dir") ? settings.text("data-dir") : `${name}.etcd`;
+  const dataDir = dataDirOf(settings);
   const bootstrap = sources.isInUse?.(dataDir) === true ? laterStart : firstStart;
   return Object.freeze({
     name,

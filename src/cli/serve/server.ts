@@ -17,6 +17,7 @@ import { type PlannedMember, planMember, type WantedMember } from "../../cluster
 import { membersByRegistry } from "../../cluster/registry.ts";
 import { importEtcdutlOutput } from "../../cluster/restore/etcdutlOutput.ts";
 import { importEtcd } from "../../cluster/restore/fromEtcd.ts";
+import { isSecured } from "../../cluster/securedDirectory.ts";
 import { findServiceManager, type ServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
@@ -29,20 +30,16 @@ import { isInUse, nestedName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { programName } from "../clientLine.ts";
 import { isSetupName } from "../setup/commandTable.ts";
+import type { SecuredMember } from "../setup/securedMember.ts";
 import { withStoredCertificates } from "./autoTls.ts";
-import {
-  asksHelp,
-  asksVersion,
-  type ServerCommand,
-  type ServerSetup,
-  serverCommand,
-} from "./command.ts";
+import { asksHelp, asksVersion, type ServerCommand, serverCommand } from "./command.ts";
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
 import { startDevCluster } from "./devCluster.ts";
 import { firstSteps, helpOf, ownName } from "./help.ts";
 import { printAsJson, printError, printReady, printWarning, say, table } from "./print.ts";
-import { type ServeConfig, serveConfig } from "./serve.ts";
+import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
+import { gatherSettings, type Settings } from "./settings.ts";
 import type { ServerUrl } from "./urls.ts";
 
 async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<void> {
@@ -77,32 +74,57 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   }
 }
 
-async function runServe(command: ServerCommand): Promise<void> {
-  const config = serveConfig({ ...command, readFile: (path) => readFileSync(path), isInUse });
-  // init and join print commands for the user to copy.
-  if (config.log.format === "json" && command.setup === undefined) printAsJson();
+async function runServe({ printNextSteps, ...command }: ServerCommand): Promise<void> {
+  const sources = { ...command, readFile: readFileSync, isInUse };
+  const settings = gatherSettings(sources);
+  const secured = await openSecured(settings);
+  const config = serveConfig(sources, settings);
+  if (config.log.format === "json" && printNextSteps === undefined) printAsJson();
   for (const warning of config.warnings) printWarning(warning);
   const server = asServer();
-  const token = config.discovery.registry?.token ?? config.token;
-  const peerUrls = texts(config.advertisePeerUrls);
-  const members = await firstMembers(config, server);
-  if (members === undefined) return;
-  await takeOver(config, { members, token, manager: server.manager });
-  const { clients } = config;
+  const { signal } = server.shutdown;
+  const enrollment = await secured?.prepare(config, signal).catch((error) => {
+    if (!signal.aborted) throw error;
+  });
+  if (signal.aborted) return;
+  const planned = secured?.planned ?? (await bootstrap(config, server));
+  if (planned === undefined) return;
   await runSolo(
-    { ...server, setup: command.setup },
+    { ...server, secured, printNextSteps },
     {
       ...config,
-      ...(await plan({ ...config, peerUrls, members, token, ...tlsForCalls(config) })),
+      ...planned,
       ...logFeeds(config),
       logFormat: config.log.format,
       clientUrls: config.advertiseClientUrls,
       listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
-      listenClient: clients.listen,
+      listenClient: config.clients.listen,
       ...(await withStoredCertificates(config)),
-      ...command.setup?.options,
+      ...enrollment,
     },
   );
+}
+
+/** Completes the settings if the data directory belongs to `init` or `join`. */
+async function openSecured(settings: Settings): Promise<SecuredMember | undefined> {
+  const dataDir = dataDirOf(settings);
+  if (!(await isSecured(dataDir))) return undefined;
+  // The default depends on the name, which the stored settings replace.
+  settings.set("data-dir", { text: dataDir, source: settings.sourceOf("data-dir") });
+  const { SecuredMember } = await import("../setup/securedMember.ts");
+  return SecuredMember.open(dataDir, settings);
+}
+
+/** @returns the member's identity; undefined if the process is stopped meanwhile. */
+async function bootstrap(config: ServeConfig, server: Server): Promise<PlannedMember | undefined> {
+  const token = config.discovery.registry?.token ?? config.token;
+  const peerUrls = texts(config.advertisePeerUrls);
+  const members = await firstMembers(config, server);
+  if (members === undefined) return undefined;
+  await takeOver(config, { members, token, manager: server.manager });
+  const planned = await planMember({ ...config, peerUrls, members, token, ...tlsForCalls(config) });
+  if (planned.warning !== undefined) printWarning(planned.warning);
+  return planned;
 }
 
 /** Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl. */
@@ -187,12 +209,6 @@ function logFeeds({ log, logLevel }: ServeConfig): Pick<SoloOptions, "newLogFeed
   return { newLogFeed: () => thread.feed(log) };
 }
 
-async function plan(wanted: WantedMember): Promise<PlannedMember> {
-  const planned = await planMember(wanted);
-  if (planned.warning !== undefined) printWarning(planned.warning);
-  return planned;
-}
-
 /** @throws {StartError} if the certificates cannot be used. */
 function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
   if (peerTls === undefined) return {};
@@ -214,7 +230,6 @@ async function addresses(host: string): Promise<readonly string[]> {
 interface Server {
   readonly manager: ServiceManager | undefined;
   readonly shutdown: GracefulShutdown;
-  readonly setup?: ServerSetup | undefined;
 }
 
 /**
@@ -241,7 +256,13 @@ const leaderWaitMsMax = 5_000;
 /** Interval between progress reports during an import. */
 const progressMs = 5_000;
 
-async function runSolo({ manager, shutdown, setup }: Server, options: SoloOptions): Promise<void> {
+interface SoloServer extends Server {
+  readonly secured: SecuredMember | undefined;
+  readonly printNextSteps: ServerCommand["printNextSteps"];
+}
+
+async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> {
+  const { manager, shutdown, secured, printNextSteps } = server;
   const waiting = awaited(options);
   const member = new SoloMember({
     ...options,
@@ -255,18 +276,20 @@ async function runSolo({ manager, shutdown, setup }: Server, options: SoloOption
       if (kind === "removed")
         void member
           .close()
-          .then(setup?.onRemoved)
+          .then(() => secured?.onRemoved())
           .then(() => process.exit(0));
     },
   });
   shutdown.closes(() => member.close());
   try {
     await member.start();
+    await secured?.onStarted();
     printMember(member, options, waiting);
     const timer = setTimeout(() => manager?.ready(waiting), leaderWaitMsMax);
     await member
       .leaderKnown()
-      .then(setup?.beforeReady)
+      .then(() => secured?.untilReady())
+      .then(printNextSteps)
       .finally(() => clearTimeout(timer));
     member.logReady();
     printReady(member.clientUrls.join().replaceAll("http://", ""));

@@ -57,6 +57,11 @@ export const setupCommands = {
       ttl: flag("8760h", "lifetime of the certificate"),
     },
   },
+  probe: {
+    summary: "Check the health of this host's member, without credentials",
+    operands: "",
+    flags: { "data-dir": flag("", "data directory of the member on this host") },
+  },
 } satisfies Record<string, SetupCommand>;
 
 export type SetupName = keyof typeof setupCommands;

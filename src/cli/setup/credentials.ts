@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
 import { issueCertificate } from "../../server/tls/issue.ts";
-import { commonNameOf } from "../../server/tls/remoteCertificate.ts";
+import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import { writeFileDurably } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { usageError } from "../flags/serverSyntax.ts";
@@ -55,4 +55,4 @@ export async function writeCredentials(
 }
 
 const userOf = (file: string): string | undefined =>
-  commonNameOf(new X509Certificate(readFileSync(file)).toLegacyObject().subject);
+  commonNameIn(new X509Certificate(readFileSync(file)));

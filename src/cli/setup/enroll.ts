@@ -2,11 +2,12 @@
 import { randomBytes, X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../base/startError.ts";
-import { type PlannedMember, parseMembers } from "../../cluster/joining.ts";
+import { parseMembers } from "../../cluster/joining.ts";
 import { authorityNames } from "../../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
   fieldsOf,
+  type Json,
   joinProtocol,
   reasonOf,
   Status,
@@ -33,7 +34,8 @@ interface JoinOptions {
   readonly onRetry: (reason: string) => void;
 }
 
-export async function enroll(local: LocalMember, options: JoinOptions): Promise<PlannedMember> {
+/** @returns the cluster ID and members. */
+export async function enroll(local: LocalMember, options: JoinOptions): Promise<Json> {
   const { urls, fingerprint } = options.token;
   const deadlineMs = performance.now() + options.timeoutMs;
   /** Skipped for now, since the member that responds first may be partitioned from the others. */
@@ -90,7 +92,7 @@ async function joinThrough(
   target: Target,
   local: LocalMember,
   { token: { secret }, name, peerUrls, replace }: JoinOptions,
-): Promise<PlannedMember> {
+): Promise<Json> {
   let { joinId = newId(), replaces } = await local.record();
   if (replace === "") replaces = undefined;
   else if (replaces?.name !== replace) {
@@ -98,12 +100,12 @@ async function joinThrough(
     replaces = { name: replace, id: textField(found, "id") };
   }
   // Both IDs are stored first, so that a repeated request adds and removes the same members.
-  await local.update({ joinId, ...(replaces && { replaces }) });
+  await local.update({ joinId, firstStart: undefined, ...(replaces && { replaces }) });
   const request = { secret, id: joinId, name, peerUrls, replaces: replaces?.id };
   const response = await send(target, "join", request);
   const seed = parseMembers(response);
   const self = seed?.members.find(({ id }) => id === BigInt(`0x${joinId}`));
-  if (seed === undefined || self === undefined) throw new Error("the member list is incomplete");
+  if (self === undefined) throw new Error("the member list is incomplete");
   // Tokens that another cluster left in this directory must not become valid in this one.
   await local.pki.deleteSecrets();
   for (const ca of authorityNames) {
@@ -113,7 +115,7 @@ async function joinThrough(
       key: textField(pair, "key"),
     });
   }
-  return { seed, self: { ...self, name, joined: true } };
+  return { clusterId: response.clusterId, members: response.members };
 }
 
 const newId = (): string => randomBytes(8).toString("hex");

@@ -1,6 +1,9 @@
 // The member in a data directory on this host: its setup record, and requests to it.
+import { mkdir } from "node:fs/promises";
 import path from "node:path";
+import { silentLog } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
+import { directoryWaitMsMax } from "../../cluster/solo.ts";
 import { PkiDirectory } from "../../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
@@ -12,12 +15,27 @@ import {
 } from "../../server/enrollment/protocol.ts";
 import { hashOf } from "../../server/enrollment/tokenStore.ts";
 import { pkiName } from "../../storage/directory/dataDir.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { lockWithRetry } from "../../storage/directory/dataDirWait.ts";
 import { readJson, writeJsonFile } from "../../storage/jsonFile.ts";
 import { fingerprintOf, formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
 import { send } from "./request.ts";
 
+/** Values of server flags, by name. */
+export type Flags = Readonly<Record<string, string>>;
+
+export interface MemberConfig {
+  readonly flags: Flags;
+  readonly tlsSans: readonly string[];
+  readonly certTtlMs: number;
+}
+
 /** The contents of member.json. */
-interface SetupRecord {
+export interface SetupRecord {
+  /** From the latest `init` or `join`. Earlier releases do not write it. */
+  readonly config?: MemberConfig;
+  /** The cluster ID and members, for `parseMembers`. Removed once the member has its data. */
+  readonly firstStart?: Json | undefined;
   /** The member ID that `join` chose before its first request. */
   readonly joinId?: string | undefined;
   /** The value of --replace, and the member ID that it meant at the first attempt. */
@@ -32,6 +50,14 @@ interface SetupRecord {
   readonly removed?: boolean;
 }
 
+/** The key directories that this process has locked. */
+const locked = new Set<string>();
+
+interface LockWait {
+  readonly signal: AbortSignal;
+  readonly onWaiting: (message: string) => void;
+}
+
 export class LocalMember {
   readonly dataDir: string;
   readonly pki: PkiDirectory;
@@ -43,14 +69,37 @@ export class LocalMember {
 
   async record(): Promise<SetupRecord> {
     const file = this.pki.file("member.json");
-    const json = await readJson(file);
-    if (json === undefined || json.format === 1) return json ?? {};
+    const json = await readJson(file).catch((error) => {
+      throw DataDirError.from(this.pki.path, error);
+    });
+    if (json === undefined) return {};
+    if (json.format === 1 && (json.config === undefined || isConfig(json.config))) return json;
     throw new StartError(`${file} is damaged or has a newer format`);
   }
 
   async update(change: SetupRecord): Promise<void> {
     const record = { format: 1, ...(await this.record()), ...change };
     await writeJsonFile(this.pki.file("member.json"), record);
+  }
+
+  /** Locks the keys until the process exits. Without `wait`, fails at once if they are in use. */
+  async lock(wait?: LockWait): Promise<void> {
+    const directory = this.pki.path;
+    if (locked.has(directory)) return;
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await lockWithRetry(directory, {
+      who: "",
+      isOpen: async () => false,
+      patience: wait && { ms: directoryWaitMsMax, signal: wait.signal },
+      log: { ...silentLog, ...(wait && { warn: wait.onWaiting }) },
+    });
+    locked.add(directory);
+  }
+
+  lostData(): StartError {
+    return new StartError(
+      `${this.dataDir} has the keys of a cluster but not its data: restore the data, use join --replace, or remove ${this.pki.path} to create a new cluster`,
+    );
   }
 
   async checkNotRemoved(): Promise<void> {
@@ -88,6 +137,13 @@ export class LocalMember {
     const fingerprint = fingerprintOf(this.pki.read("peer-ca").cert);
     return formatToken({ urls, fingerprint, secret });
   }
+}
+
+function isConfig(value: unknown): boolean {
+  const { flags, tlsSans, certTtlMs } = fieldsOf(value);
+  const texts = [fieldsOf(flags).name, ...Object.values(fieldsOf(flags)), ...listOf(tlsSans)];
+  const hasLifetime = typeof certTtlMs === "number" && certTtlMs > 0;
+  return hasLifetime && Array.isArray(tlsSans) && texts.every((text) => typeof text === "string");
 }
 
 export const voterUrls = ({ members }: Json, kind: "peerUrls" | "clientUrls"): readonly string[] =>

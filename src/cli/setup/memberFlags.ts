@@ -1,64 +1,84 @@
-// Derives the server's flags from those of `init` and `join`.
-import { randomUUID } from "node:crypto";
+// Derives the configuration to store from the flags of `init` and `join`.
 import { isIP, isIPv4, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import type { PkiDirectory } from "../../server/enrollment/pkiDirectory.ts";
+import { resolve } from "node:path";
 import { addressText } from "../../server/host/address.ts";
 import { usageError } from "../flags/serverSyntax.ts";
+import { partsOf } from "../flags/values.ts";
 import { serverFlags } from "../serve/flags.ts";
+import { isStream } from "../serve/logging.ts";
 import type { Settings } from "../serve/settings.ts";
-import { required, type SetupLine } from "./setupLine.ts";
+import type { Flags, MemberConfig } from "./localMember.ts";
+import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
 
 /** Flags that would replace the generated certificates or membership. */
 const conflicting =
-  /^(config-file|initial-cluster.*|discovery.*|from-etcd|(peer-)?auto-tls|peer-client-(cert|key)-file)$/;
-/** High enough for concurrent joins and read replicas. */
-const learnersMax = 16;
+  /^(config-file|initial-cluster.*|discovery.*|from-etcd|(peer-)?(auto-tls|client-cert-auth|(cert|key|trusted-ca)-file)|peer-client-(cert|key)-file)$/;
+/** These apply to one start. The data directory itself records the location of the log. */
+const transient = new Set(["data-dir", "wal-dir", "force-new-cluster"]);
 
-export function memberFlags({ given, settings }: SetupLine, pki: PkiDirectory): readonly string[] {
-  const fixed = {
-    "cert-file": pki.file("server.pem"),
-    "key-file": pki.file("server.pem"),
-    "trusted-ca-file": pki.file("client-ca.crt"),
-    "client-cert-auth": true,
-    "peer-cert-file": pki.file("peer.pem"),
-    "peer-key-file": pki.file("peer.pem"),
-    "peer-trusted-ca-file": pki.file("peer-ca.crt"),
-    "peer-client-cert-auth": true,
-    // Behind NAT, a member connects from an address that it does not know.
-    "peer-skip-client-san-verification": true,
-    // Gives each new cluster its own ID.
-    "initial-cluster-token": randomUUID(),
-  };
-  for (const flag of Object.keys(serverFlags)) {
-    if (!settings.isSet(flag) || !(flag in fixed || conflicting.test(flag))) continue;
-    throw usageError(
-      `${settings.sourceOf(flag)} cannot be used with init or join, which configure certificates and membership`,
-    );
-  }
-  const passed = [...given].filter(([flag, text]) => flag in serverFlags && text !== "");
-  const flags = { ...defaults(settings), ...Object.fromEntries(passed), ...fixed };
-  return Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+interface MemberFlags {
+  /** The server's command line for this start. */
+  readonly args: readonly string[];
+  readonly config: MemberConfig;
 }
 
+export function memberFlags({ given, settings }: SetupLine): MemberFlags {
+  const set = Object.keys(serverFlags).filter((flag) => settings.isSet(flag));
+  const conflict = set.find((flag) => conflicting.test(flag));
+  if (conflict !== undefined) {
+    throw usageError(
+      `${settings.sourceOf(conflict)} cannot be used with init or join, which configure certificates and membership`,
+    );
+  }
+  const valuesOf = (flags: readonly string[]): Flags =>
+    Object.fromEntries(flags.map((flag) => [flag, settings.text(flag)]));
+  const line = { ...defaults(settings), ...valuesOf(set.filter((flag) => given.get(flag))) };
+  const stored = Object.entries({ ...valuesOf(set), ...line })
+    .filter(([flag]) => !transient.has(flag))
+    .map(([flag, text]) => [flag, withAbsolutePaths(flag, text)]);
+  return {
+    args: Object.entries(line).map(([flag, text]) => `--${flag}=${text}`),
+    config: {
+      flags: Object.fromEntries(stored),
+      tlsSans: settings.list("tls-san").map((host) => checkHost(settings, "tls-san", host)),
+      certTtlMs: lifetimeMs(settings, "cert-ttl", 5),
+    },
+  };
+}
+
+/** A later start may have another working directory. */
+function withAbsolutePaths(flag: string, text: string): string {
+  if (flag.endsWith("-file")) return resolve(text);
+  if (flag === "access-log") return text === "stdout" ? text : resolve(text);
+  if (flag === "log-outputs") {
+    return partsOf(text)
+      .map((name) => (isStream(name) ? name : resolve(name)))
+      .join();
+  }
+  if (flag !== "auth-token") return text;
+  return text.replace(/(?<=,\s*(?:pub|priv)-key\s*=)[^,]+/g, (file) => resolve(file.trim()));
+}
+
+export const httpsUrl = (host: string, port: number): string =>
+  `https://${addressText({ host, port })}`;
+
 /** The URLs shadow ETCD_ variables, which a container image may set to http:// URLs. */
-function defaults(settings: Settings): Readonly<Record<string, string | number>> {
+function defaults(settings: Settings): Flags {
   const host = checkHost(settings, "advertise", required(settings, "advertise"));
   const [client, peer] = [settings.integer("client-port"), settings.integer("peer-port")];
   if (client === peer) throw settings.invalid("peer-port", "different from --client-port");
-  const url = (at: string, port: number): string => `https://${addressText({ host: at, port })}`;
   const name = settings.isChanged("peer-port") ? `${host}-${peer}` : host;
   return {
     ...(!settings.isSet("name") && { name }),
-    ...(!settings.isSet("max-learners") && { "max-learners": learnersMax }),
-    "listen-client-urls": url(listenHost(host), client),
-    "listen-peer-urls": url(listenHost(host), peer),
-    "advertise-client-urls": url(host, client),
-    "initial-advertise-peer-urls": url(host, peer),
+    "listen-client-urls": httpsUrl(listenHost(host), client),
+    "listen-peer-urls": httpsUrl(listenHost(host), peer),
+    "advertise-client-urls": httpsUrl(host, client),
+    "initial-advertise-peer-urls": httpsUrl(host, peer),
   };
 }
 
-export function checkHost(settings: Settings, flag: string, text: string): string {
+function checkHost(settings: Settings, flag: string, text: string): string {
   const host = text.replace(/^\[(.*)\]$/, "$1").toLowerCase();
   const isName = /^(?![\d.]+$)[\w-]+(\.[\w-]+)*$/.test(host) && host.length <= 253;
   if (isName || (isIP(host) !== 0 && !/^[0.:]+$|%/.test(host))) return host;
@@ -66,7 +86,7 @@ export function checkHost(settings: Settings, flag: string, text: string): strin
 }
 
 /** All interfaces, since an advertised address may belong to a NAT gateway; loopback stays local. */
-function listenHost(host: string): string {
+export function listenHost(host: string): string {
   if (/^(localhost|127\.[\d.]+|::1)$/.test(host)) return host;
   if (isIPv4(host)) return "0.0.0.0";
   const addresses = Object.values(networkInterfaces()).flat();

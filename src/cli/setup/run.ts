@@ -1,6 +1,7 @@
 // Runs a setup command.
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../base/startError.ts";
+import { isSecured } from "../../cluster/securedDirectory.ts";
 import { EnrollmentError, reasonOf } from "../../server/enrollment/protocol.ts";
 import { hashOf, parseRecords, tokenId, tokenState } from "../../server/enrollment/tokenStore.ts";
 import { flagSection } from "../flags/helpLayout.ts";
@@ -54,6 +55,7 @@ async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand
   const command = name === "token" ? `token ${first}` : name;
   const is = (words: string, count: number): boolean =>
     command === words && operands.length === count;
+  if (is("probe", 0)) return probe(settings.text("data-dir")).then(() => undefined);
   const local = new LocalMember(required(settings, "data-dir"));
   if (is("init", 0)) return initMember(local, line);
   if (is("join", 0) || is("join", 1)) return joinMember(local, line);
@@ -64,6 +66,17 @@ async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand
   else if (is("token revoke", 2)) await revokeToken(local, second);
   else throw usageError(`invalid arguments; usage: ${usage(name)}`);
   return undefined;
+}
+
+/** Other members have no keys in their directory, so the ETCDCTL_ variables must describe them. */
+async function probe(dataDir: string): Promise<void> {
+  if (dataDir !== "" && (await isSecured(dataDir))) {
+    await new LocalMember(dataDir).request("health");
+    say(`The member in ${dataDir} is healthy.`);
+  } else {
+    const { runInProcess } = await import("../process.ts");
+    await runInProcess({ tool: "quorlet", args: ["endpoint", "health"] });
+  }
 }
 
 async function listTokens(local: LocalMember): Promise<void> {

@@ -14,6 +14,7 @@ export type Operation =
   | "resolve"
   | "join"
   | "members"
+  | "health"
   | "leave"
   | "token-create"
   | "token-list"

@@ -144,6 +144,10 @@ export class EnrollmentService {
     switch (operation) {
       case "members":
         return { ...this.#members(), isVoter: this.#admission.isVoter };
+      case "health":
+        await this.#admission.catchUp();
+        if (this.#member.alarms().length === 0) return {};
+        throw new EnrollmentError(Status.unavailable, "an alarm is active: run quorlet alarm list");
       case "leave":
         await this.#admission.leave();
         return {};

@@ -6,7 +6,7 @@ import { loadX509 } from "../libraries.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
 
 /** Certificates are backdated, so that hosts whose clocks are behind accept them. */
-const backdateMs = 86_400_000;
+export const backdateMs = 86_400_000;
 export const yearMs = 365 * 86_400_000;
 const organizationOid = "2.5.4.10";
 const commonNameOid = "2.5.4.3";

@@ -33,3 +33,9 @@ export function remoteChain(socket: TLSSocket): readonly X509Certificate[] {
 /** As in Go, the last of several common names counts. */
 export const commonNameOf = (name: PeerCertificate["subject"] | undefined): string | undefined =>
   [name?.CN].flat().at(-1);
+
+export function commonNameIn(certificate: X509Certificate): string | undefined {
+  // On Node.js 20, toLegacyObject() breaks node:tls unless that module is already loaded.
+  process.getBuiltinModule("node:tls");
+  return commonNameOf(certificate.toLegacyObject().subject);
+}

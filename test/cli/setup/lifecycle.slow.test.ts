@@ -97,9 +97,22 @@ test("an interrupted join resumes, with authentication enabled", async () => {
   assert.equal(await voters(b), "ab");
 });
 
+test("renewed credentials list the endpoints of all voters", async () => {
+  const line = ["credentials", "root", "--out", tempDir()];
+  const first = await succeeds(a.quorlet(line));
+  assert.equal(exportedVariables(first).ETCDCTL_ENDPOINTS?.split(",").length, 2);
+  assert.equal(await succeeds(a.quorlet(line)), first);
+});
+
 test("a read replica joins and serves reads", async () => {
   await ready(start(d, `join ${token} --read-replica`));
   assert.equal(await ctl(d, "get greeting"), "greeting\nhello");
+});
+
+test("the server alone restarts a read replica", async () => {
+  await d.kill();
+  await ready(d.quorlet([]));
+  await succeeds(d.quorlet(["probe"]));
 });
 
 test("a new join from the same address removes an abandoned one", async () => {
@@ -148,7 +161,10 @@ test("an interrupted replacement under the same name and address resumes", async
 test("the same command replaces a member that has lost its data again", async () => {
   await a.kill();
   deleteDataExceptKeys(a);
-  await ready(start(a, `join ${token} --replace a`));
+  await fails(a.quorlet([]), /keys of a cluster but not its data/);
+  // The server alone completes a join that the cluster has accepted.
+  await interrupt(a, `join ${token} --replace a`);
+  await ready(a.quorlet([]));
   assert.equal(await voters(a), "abcd");
 });
 

@@ -1,0 +1,44 @@
+// Derives the configuration of a member whose `init` or `join` stored only its URLs.
+import { X509Certificate } from "node:crypto";
+import { StartError } from "../../base/startError.ts";
+import type { Address } from "../../server/host/address.ts";
+import { backdateMs } from "../../server/tls/issue.ts";
+import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
+import type { DataMarker } from "../../storage/directory/dataDir.ts";
+import { parseServerUrl } from "../serve/urls.ts";
+import { isHttpsUrl } from "./joinToken.ts";
+import type { LocalMember, MemberConfig } from "./localMember.ts";
+import { httpsUrl, listenHost } from "./memberFlags.ts";
+
+const addressOf = (url: string): Address => parseServerUrl("initial-cluster", url).address;
+
+export async function derivedConfig(local: LocalMember, marker: DataMarker): Promise<MemberConfig> {
+  const { peerUrls = [], clientUrls: advertised = [], localUrl = "" } = await local.record();
+  const clientUrls = advertised.filter(isHttpsUrl);
+  const [[own], [peerUrl], [clientUrl]] = [marker.members, peerUrls, clientUrls];
+  if (!own || !peerUrl || !clientUrl || !isHttpsUrl(localUrl)) {
+    throw new StartError(
+      `${local.pki.file("member.json")} lacks the member's https:// addresses: run its init or join command once to store them`,
+    );
+  }
+  const certificate = new X509Certificate(local.pki.read("peer").cert);
+  // The certificate has the first 64 characters of the latest name, and the marker the first name.
+  const latest = commonNameIn(certificate) ?? own.name;
+  const peer = addressOf(localUrl);
+  // A listener on all interfaces was recorded as 127.0.0.1.
+  const host = peer.host === "127.0.0.1" ? listenHost(addressOf(peerUrl).host) : peer.host;
+  const names = certificate.subjectAltName?.matchAll(/(?:DNS|IP Address):([^,]+)/g) ?? [];
+  return {
+    flags: {
+      name: own.name.slice(0, 64) === latest ? own.name : latest,
+      "listen-client-urls": httpsUrl(host, addressOf(clientUrl).port),
+      "listen-peer-urls": httpsUrl(host, peer.port),
+      "advertise-client-urls": clientUrls.join(),
+      "initial-advertise-peer-urls": peerUrls.join(),
+      // A learner may be a read replica, so it is not promoted. Voters ignore this flag.
+      ...(own.joined && { "read-replica": "true" }),
+    },
+    tlsSans: [...names].map(([, name = ""]) => name.replace(/^(0:){7}1$/, "::1")),
+    certTtlMs: Date.parse(certificate.validTo) - Date.parse(certificate.validFrom) - backdateMs,
+  };
+}

@@ -1,0 +1,162 @@
+// What the server does for a directory of `init` or `join`: it reads the stored configuration,
+// renews the certificates, and records the member's first start and its removal.
+import { setTimeout as sleep } from "node:timers/promises";
+import { MemberId } from "../../base/brand.ts";
+import { StartError } from "../../base/startError.ts";
+import { type PlannedMember, parseMembers } from "../../cluster/joining.ts";
+import { markSecured } from "../../cluster/securedDirectory.ts";
+import type { SoloOptions } from "../../cluster/solo.ts";
+import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { addressText } from "../../server/host/address.ts";
+import { inspectDataDir } from "../../storage/directory/dataDir.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { printError, printWarning } from "../serve/print.ts";
+import type { ServeConfig } from "../serve/serve.ts";
+import type { Settings } from "../serve/settings.ts";
+import { parseServerUrl } from "../serve/urls.ts";
+import { derivedConfig } from "./derivedConfig.ts";
+import { LocalMember, type MemberConfig, type SetupRecord } from "./localMember.ts";
+import { applyStoredSettings } from "./storedSettings.ts";
+
+/** Timers do not follow the wall clock across a suspend or a correction, so renewal polls it. */
+const renewalCheckMsMax = 10_000;
+const promotionPollMs = 250;
+
+export class SecuredMember {
+  /** Set until the member's first start has created its data. */
+  readonly planned: PlannedMember | undefined;
+  readonly #local: LocalMember;
+  readonly #config: MemberConfig;
+  #becomesVoter = false;
+  #renewals: NodeJS.Timeout | undefined;
+
+  private constructor(local: LocalMember, config: MemberConfig, planned?: PlannedMember) {
+    this.#local = local;
+    this.#config = config;
+    this.planned = planned;
+  }
+
+  /** Adds the stored settings to `settings`. Never creates a cluster in place of a lost one. */
+  static async open(dataDir: string, settings: Settings): Promise<SecuredMember> {
+    const local = new LocalMember(dataDir);
+    await local.checkNotRemoved();
+    const record = await local.record();
+    const found = await inspectDataDir(dataDir);
+    const planned = found.kind === "empty" ? plannedIn(record) : undefined;
+    if (found.kind === "empty" && planned === undefined) {
+      throw record.hasServed === true ? local.lostData() : unfinished(local);
+    }
+    if (!local.pki.hasAuthorities) {
+      throw new StartError(
+        `the data in ${dataDir} requires mutual TLS, but its keys are missing: restore ${local.pki.path}, or run join --replace with an empty data directory`,
+      );
+    }
+    let { config } = record;
+    if (config === undefined) {
+      if (found.kind === "empty") throw unfinished(local);
+      config = await derivedConfig(local, found.marker);
+      settings.warnings.push(
+        `${dataDir} was set up by an earlier release, which stored only the name and addresses: run its init or join command once to store any other flags`,
+      );
+    }
+    applyStoredSettings(settings, config.flags, local);
+    if (planned !== undefined && settings.isSet("from-etcd")) throw unfinished(local);
+    return new SecuredMember(local, config, planned);
+  }
+
+  /** Locks the keys and issues the member's certificates. */
+  async prepare(
+    config: ServeConfig,
+    signal: AbortSignal,
+  ): Promise<Pick<SoloOptions, "enrollment" | "changePolicy">> {
+    const local = this.#local;
+    await local.lock({ signal, onWaiting: printWarning });
+    try {
+      // The process that held the lock may have left the cluster.
+      await local.checkNotRemoved();
+      await this.#keepCertificatesValid(config);
+      await local.update(urlsOf(config));
+    } catch (error) {
+      throw error instanceof StartError ? error : DataDirError.from(local.pki.path, error);
+    }
+    this.#becomesVoter = config.placement?.readReplica !== true;
+    return {
+      enrollment: { directory: local.pki.path, becomesVoter: this.#becomesVoter },
+      changePolicy: { ...config.changePolicy, addsLearnersWhileDegraded: true, requiresTls: true },
+    };
+  }
+
+  /** The member has opened its data, so from now on an empty directory means that it was lost. */
+  async onStarted(): Promise<void> {
+    await markSecured(this.#local.dataDir);
+    const { firstStart } = await this.#local.record();
+    if (firstStart !== undefined) await this.#local.update({ firstStart: undefined });
+  }
+
+  /** Called when a leader is known. Resolves when the member has its final role. */
+  async untilReady(): Promise<void> {
+    const local = this.#local;
+    if ((await local.record()).hasServed !== true) await local.update({ hasServed: true });
+    while (this.#becomesVoter) {
+      const response = await local.request("members").catch(() => undefined);
+      if (response?.isVoter === true) return;
+      await sleep(promotionPollMs);
+    }
+  }
+
+  /** Called when the member has stopped because it was removed from the cluster. */
+  async onRemoved(): Promise<void> {
+    clearInterval(this.#renewals);
+    await this.#local.update({ removed: true });
+    await this.#local.pki.deleteSecrets();
+  }
+
+  async #keepCertificatesValid(config: ServeConfig): Promise<void> {
+    const { tlsSans, certTtlMs: validMs } = this.#config;
+    const clients = config.advertiseClientUrls.map((url) =>
+      parseServerUrl("advertise-client-urls", url),
+    );
+    const advertised = [...config.advertisePeerUrls, ...clients].map(({ address }) => address.host);
+    const hosts = [...new Set([...advertised, ...tlsSans, "localhost", "127.0.0.1", "::1"])];
+    const subject = { commonName: config.name.slice(0, 64), hosts, validMs };
+    let issuedMs = Date.now();
+    let isRenewing = false;
+    await this.#local.pki.renew(subject);
+    const check = async (): Promise<void> => {
+      const nowMs = Date.now();
+      if (isRenewing || (nowMs >= issuedMs && nowMs < issuedMs + validMs / 2)) return;
+      isRenewing = true;
+      try {
+        await this.#local.pki.renew(subject);
+        issuedMs = nowMs;
+      } catch (error) {
+        printError(`failed to renew the member's certificates, retrying: ${reasonOf(error)}`);
+      }
+      isRenewing = false;
+    };
+    this.#renewals = setInterval(check, Math.min(validMs / 20, renewalCheckMsMax)).unref();
+  }
+}
+
+/** The URLs that other commands on this host use. */
+export function urlsOf(config: ServeConfig): SetupRecord {
+  const [listen = ""] = config.listenPeers.map(({ address }) => addressText(address));
+  return {
+    peerUrls: config.advertisePeerUrls.map(({ text }) => text),
+    clientUrls: config.advertiseClientUrls,
+    localUrl: `https://${listen.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:")}`,
+  };
+}
+
+function plannedIn({ firstStart, joinId, config }: SetupRecord): PlannedMember | undefined {
+  const [seed, name] = [parseMembers(firstStart), config?.flags.name];
+  const id = joinId === undefined ? seed?.members[0]?.id : MemberId(BigInt(`0x${joinId}`));
+  const self = seed?.members.find((member) => member.id === id);
+  if (seed === undefined || self === undefined || name === undefined) return undefined;
+  return { seed, self: { ...self, name, ...(joinId !== undefined && { joined: true }) } };
+}
+
+const unfinished = ({ dataDir, pki }: LocalMember): StartError =>
+  new StartError(
+    `${dataDir} holds an unfinished init or join: repeat that command, or remove ${pki.path} to discard it`,
+  );

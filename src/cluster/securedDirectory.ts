@@ -1,0 +1,49 @@
+// Recognizes the data directories of `quorlet init` and `quorlet join`, which must never be served
+// without mutual TLS.
+import { existsSync } from "node:fs";
+import { readdir, realpath } from "node:fs/promises";
+import path from "node:path";
+import { StartError } from "../base/startError.ts";
+import { isInUse, nestedName, pkiName, stateDirectory } from "../storage/directory/dataDir.ts";
+import { readJson, writeFileDurably } from "../storage/jsonFile.ts";
+
+/** Stored beside the data, so that a copy of the data without the keys is recognized too. */
+const markerOf = (dataDir: string): string => path.join(stateDirectory(dataDir), "requires-tls");
+
+export async function markSecured(dataDir: string): Promise<void> {
+  const file = markerOf(dataDir);
+  if (existsSync(file)) return;
+  await writeFileDurably(file, `Serve this data only with the keys in ${pkiName}.\n`);
+}
+
+/** @throws {StartError} if the keys are unreadable, or `dataDir` is inside such a directory. */
+export async function isSecured(dataDir: string): Promise<boolean> {
+  for (const inner of [path.resolve(dataDir), await realpath(dataDir).catch(() => "")]) {
+    const parent = path.dirname(inner);
+    if (path.basename(inner) === nestedName && (await hasKeys(parent))) {
+      throw new StartError(
+        `${dataDir} is part of a data directory that requires mutual TLS: run quorlet --data-dir ${parent}`,
+      );
+    }
+  }
+  if ((await hasKeys(dataDir)) || existsSync(markerOf(dataDir))) return true;
+  // An `init` or `join` that failed early leaves the folder, even beside the data of other members.
+  return existsSync(path.join(dataDir, pkiName)) && !isInUse(dataDir);
+}
+
+/** Whether the directory has received the CAs of a cluster. */
+async function hasKeys(dataDir: string): Promise<boolean> {
+  const directory = path.join(dataDir, pkiName);
+  try {
+    if ((await readdir(directory)).some((name) => /\.(pem|crt)$/.test(name))) return true;
+    return (await readJson(path.join(directory, "member.json")))?.localUrl !== undefined;
+  } catch (cause) {
+    // Errors of the data directory itself are reported when it is opened.
+    if (!existsSync(directory)) return false;
+    const reason = cause instanceof Error ? cause.message : cause;
+    throw new StartError(
+      `cannot read the member's keys (${reason}): ${dataDir} and its contents must belong to the user that runs the member`,
+      { cause },
+    );
+  }
+}
