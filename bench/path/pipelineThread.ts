@@ -1,5 +1,6 @@
 // One member of the pipeline benchmark in its thread: raft, log, state machine and store as a member has
 // them, and callers in the place of the listener.
+
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
@@ -11,6 +12,7 @@ import { bootMember } from "../../src/member/boot.ts";
 import { defaultTiming } from "../../src/member/events.ts";
 import type { Member } from "../../src/member/member.ts";
 import type { ProposalCompletion } from "../../src/member/service.ts";
+import { defaultMemberSettings } from "../../src/member/settings.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { openStore } from "../../src/server/host/openStore.ts";
@@ -86,18 +88,21 @@ class PipelineThread {
       owner: { clusterId: 1n, memberId: self },
       log: silentLog,
     });
-    const config = { clusterId: 1n, id: self, incarnation: 1, timing: defaultTiming, members: [] };
-    this.#member = bootMember(config, {
-      clock: systemClock,
-      random: systemRandom,
-      log: silentLog,
-      link: this.#link,
-      raftLog: this.#log,
-      home: this.#home,
-      requestTurn: () => this.#requestTurn(),
-      fail: (error) => post({ kind: "failed", why: error.message }),
-      onLeader: ({ role }) => role === "leader" && post({ kind: "leader" }),
-    });
+    const identity = { clusterId: 1n, id: self, incarnation: 1, members: [] };
+    this.#member = bootMember(
+      { identity, settings: defaultMemberSettings },
+      {
+        clock: systemClock,
+        random: systemRandom,
+        log: silentLog,
+        link: this.#link,
+        raftLog: this.#log,
+        home: this.#home,
+        requestTurn: () => this.#requestTurn(),
+        fail: (error) => post({ kind: "failed", why: error.message }),
+        onLeader: ({ role }) => role === "leader" && post({ kind: "leader" }),
+      },
+    );
     this.#link.onFrame = (from, bytes) => this.#member.handle({ kind: "frame", from, bytes });
     this.#ticker = setInterval(() => this.#member.handle({ kind: "tick" }), defaultTiming.tickMs);
     post({ kind: "started" });
@@ -186,7 +191,7 @@ class Callers {
     this.#template = new Template(put, load.keySize);
     this.#keys = new KeyPicker({ keySpace: load.keySpace, random: new Prng(load.seed) });
     this.#active = load.clients;
-    this.#firstEntry = member.status().applied;
+    this.#firstEntry = member.service.status().applied;
   }
 
   start(): void {
@@ -220,7 +225,7 @@ class Callers {
     }
     this.#started++;
     caller.startedMs = performance.now();
-    this.#member.propose(CommandKind.put, this.#template.fill(this.#keys), caller);
+    this.#member.service.propose(CommandKind.put, this.#template.fill(this.#keys), caller);
   }
 
   #end(): void {
@@ -229,7 +234,7 @@ class Callers {
       timeline: Array.from(this.#timeline, (count) => count ?? 0),
       elapsedMs: performance.now() - this.#startedMs,
       refused: this.#refused,
-      entries: this.#member.status().applied - this.#firstEntry,
+      entries: this.#member.service.status().applied - this.#firstEntry,
     });
   }
 }

@@ -1,5 +1,5 @@
 // Converts a cluster's options to the limits of its members' logs.
-import type { CompactionBounds } from "../member/store/logCompaction.ts";
+import type { CompactionBounds } from "../member/settings.ts";
 
 export function compactionOf(options: {
   readonly snapshotEntries?: number;

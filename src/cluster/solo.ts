@@ -5,12 +5,14 @@ import type { RequestLimits } from "../base/requestLimits.ts";
 import { StartError } from "../base/startError.ts";
 import { type LogFormat, type LogLevel, systemLog } from "../base/system.ts";
 import { defaultTiming, type MemberTiming, type SlowMs } from "../member/events.ts";
-import type { Placement } from "../member/memberParts.ts";
-import type { ChangePolicy } from "../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
-import type { AutoCompaction } from "../member/store/autoCompactor.ts";
-import type { DataCheckSettings } from "../member/store/dataChecks.ts";
-import type { QuotaSettings } from "../member/store/quota.ts";
+import type {
+  AutoCompaction,
+  ChangePolicy,
+  DataCheckSettings,
+  Placement,
+  QuotaSettings,
+} from "../member/settings.ts";
 import type { Address } from "../server/host/address.ts";
 import type { AuthSettings } from "../server/host/authSettings.ts";
 import type {
@@ -55,7 +57,7 @@ export interface SoloOptions {
   readonly timing?: MemberTiming;
   /** When this member, as leader, refuses membership changes. Defaults are etcd's. */
   readonly changePolicy?: Partial<ChangePolicy>;
-  readonly placement?: Placement;
+  readonly placement?: Partial<Placement>;
   /**
    * Leaders answer reads under their lease (src/docs/internals/consensus.md says when that is safe). Default
    * false.

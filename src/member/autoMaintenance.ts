@@ -5,41 +5,41 @@ import type { EtcdError } from "../base/errors.ts";
 import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
 import { AlarmAction, AlarmKind, encodeAlarmRequest } from "../protocol/proto/maintenanceCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import type { RaftNode } from "../raft/node.ts";
-import type { Applier } from "../state/apply/applier.ts";
+import { CalledWriter } from "../state/apply/calledCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import type { MemberConfig, MemberPorts } from "./memberParts.ts";
-import type { MemberInfo } from "./membership/memberInfo.ts";
-import type { HashCompletion, ProposalCompletion } from "./service.ts";
-import { type AutoCompaction, AutoCompactor } from "./store/autoCompactor.ts";
-import { DataChecks, noDataChecks } from "./store/dataChecks.ts";
-import { noQuota, Quota } from "./store/quota.ts";
+import { memberItself } from "../state/auth/access.ts";
+import type { Admission } from "./admission.ts";
+import type { MemberContext } from "./context.ts";
+import type { MembershipManager } from "./membership/membershipManager.ts";
+import type { ProposalCompletion } from "./service.ts";
+import type { AutoCompaction } from "./settings.ts";
+import { AutoCompactor } from "./store/autoCompactor.ts";
+import { DataChecks } from "./store/dataChecks.ts";
+import { Quota } from "./store/quota.ts";
+import type { StoreMaintenance } from "./store/storeMaintenance.ts";
 
-export interface AutoMaintenanceParts {
-  readonly raft: RaftNode;
-  /** The present one; a snapshot replaces it. */
-  readonly applier: () => Applier;
-  readonly members: () => readonly MemberInfo[];
-  /** Proposes a command of the member itself, which needs no user. */
-  readonly propose: (kind: CommandKind, body: Uint8Array, completion: ProposalCompletion) => void;
-  readonly hash: (revision: number, completion: HashCompletion) => void;
+interface AutoMaintenanceParts {
+  readonly admission: Admission;
+  readonly store: StoreMaintenance;
+  readonly membership: MembershipManager;
 }
 
 export class AutoMaintenance {
-  readonly #config: MemberConfig;
-  readonly #ports: MemberPorts;
+  readonly #context: MemberContext;
+  readonly #commandWriter = new CalledWriter(memberItself);
   readonly #parts: AutoMaintenanceParts;
   readonly compactor: AutoCompactor | undefined;
   readonly quota: Quota;
   readonly checks: DataChecks;
 
-  constructor(config: MemberConfig, ports: MemberPorts, parts: AutoMaintenanceParts) {
-    this.#config = config;
-    this.#ports = ports;
+  constructor(context: MemberContext, parts: AutoMaintenanceParts) {
+    const { autoCompaction } = context.settings;
+    this.#context = context;
     this.#parts = parts;
-    this.compactor = config.autoCompaction && this.#newAutoCompactor(config.autoCompaction);
+    this.compactor = autoCompaction && this.#newAutoCompactor(autoCompaction);
     this.quota = this.#newQuota();
     this.checks = this.#newDataChecks();
+    parts.store.onWritten(() => this.quota.onWritten());
   }
 
   tick(): void {
@@ -49,12 +49,12 @@ export class AutoMaintenance {
   }
 
   #newAutoCompactor(wanted: AutoCompaction): AutoCompactor {
-    const { clock, log } = this.#ports;
+    const { ports, raft, state } = this.#context;
     return new AutoCompactor(wanted, {
-      clock,
-      log,
-      revision: () => this.#parts.applier().revision,
-      isLeader: () => this.#parts.raft.role === "leader",
+      clock: ports.clock,
+      log: ports.log,
+      revision: () => state.current.revision,
+      isLeader: () => raft.role === "leader",
       compact: (revision, done) => {
         const body = encodeCompactionRequest(new Writer(), { revision, physical: false });
         this.#proposeItself(CommandKind.compact, body, done);
@@ -63,36 +63,34 @@ export class AutoMaintenance {
   }
 
   #newQuota(): Quota {
-    const { home, clock, log } = this.#ports;
+    const { identity, settings, ports, raft, state } = this.#context;
+    const { home, clock, log } = ports;
     const kind = AlarmKind.noSpace;
-    return new Quota(this.#config.quota ?? noQuota, {
-      self: this.#config.id,
+    return new Quota(settings.quota, {
+      self: identity.id,
       clock,
       log,
       storeBytes: () => home.engine.size().inUseBytes,
-      unflushedBytes: () => this.#parts.applier().unflushedBytes,
-      raised: () =>
-        this.#parts
-          .applier()
-          .alarms.list(kind)
-          .map(({ memberId }) => MemberId(memberId)),
-      isLeftBehind: (member) =>
-        this.#parts.raft.role === "leader" && this.#parts.applier().members.isRemoved(member),
+      unflushedBytes: () => state.current.unflushedBytes,
+      raised: () => state.current.alarms.list(kind).map(({ memberId }) => MemberId(memberId)),
+      isLeftBehind: (member) => raft.role === "leader" && state.current.members.isRemoved(member),
       setAlarm: ({ member, isOn }, done) => this.#setAlarm({ member, kind, isOn }, done),
     });
   }
 
   #newDataChecks(): DataChecks {
-    const { clock, log, link, fail } = this.#ports;
-    return new DataChecks(this.#config.dataChecks ?? noDataChecks, {
+    const { identity, settings, ports, raft, state } = this.#context;
+    const { clock, log, link, fail } = ports;
+    const { membership, store } = this.#parts;
+    return new DataChecks(settings.dataChecks, {
       clock,
       log,
-      self: this.#config.id,
-      peers: () => this.#parts.members().flatMap(({ id }) => (id === this.#config.id ? [] : [id])),
+      self: identity.id,
+      peers: () => membership.roster.list().flatMap(({ id }) => (id === identity.id ? [] : [id])),
       isConnected: (peer) => link.connected(peer),
-      isLeader: () => this.#parts.raft.role === "leader",
-      compactedRevision: () => this.#parts.applier().store.compactedRevision,
-      hash: (revision, completion) => this.#parts.hash(revision, completion),
+      isLeader: () => raft.role === "leader",
+      compactedRevision: () => state.current.store.compactedRevision,
+      hash: (revision, completion) => store.hash(revision, completion, "peer"),
       send: (to, frame) => link.send(to, frame),
       raise: (member, done) =>
         this.#setAlarm({ member, kind: AlarmKind.corrupt, isOn: true }, done),
@@ -109,17 +107,20 @@ export class AutoMaintenance {
     this.#proposeItself(CommandKind.alarm, body, done);
   }
 
-  /**
-   * @param done called once.
-   */
+  /** Proposes a command in the member's own name, which needs no permission. */
   #proposeItself(
     kind: CommandKind,
     body: Uint8Array,
     done: (error: EtcdError | undefined) => void,
   ): void {
-    this.#parts.propose(kind, body, {
+    const { auth } = this.#context.state.current;
+    const { propose } = this.#parts.admission;
+    const completion: ProposalCompletion = {
       onOutcome: (outcome) => done(outcome.kind === "refused" ? outcome.error : undefined),
       onRefused: done,
-    });
+    };
+    if (!auth.isEnabled) propose(kind, body, completion);
+    else
+      propose(CommandKind.called, this.#commandWriter.write(kind, body, auth.revision), completion);
   }
 }

@@ -1,23 +1,22 @@
 // Builds a member from the data on its disk: first the state machine, then raft.
 
 import { type MemberId, Term } from "../base/brand.ts";
-import { encodeEvent } from "../protocol/proto/watchCodec.ts";
+import { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import { RaftNode } from "../raft/node.ts";
-import { Applier, type ApplierOptions } from "../state/apply/applier.ts";
+import type { Applier } from "../state/apply/applier.ts";
 import type { IndexBuilder } from "../state/mvcc/indexBuilder.ts";
 import { drawHashSeed } from "../state/mvcc/keyHash.ts";
-import { WatchHub } from "../state/watch/hub.ts";
 import { LogFault, type RaftLog } from "../storage/wal/log.ts";
+import { AppliedState } from "./appliedState.ts";
+import type { MemberContext, MemberPorts } from "./context.ts";
 import { MemberCounters } from "./counters.ts";
 import { Member } from "./member.ts";
-import type { MemberConfig, MemberPorts } from "./memberParts.ts";
 import { forceAlone } from "./membership/forceAlone.ts";
+import { Scheduler } from "./scheduler.ts";
 import { RequestTimes } from "./turn/requestTimes.ts";
 
-/** etcd's interval of progress messages to idle watchers. */
-const watchProgressMsDefault = 600_000;
-/** How long a client that does not read its deferred watch events may delay a compaction. */
-const watchStallMsMax = 5_000;
+type MemberConfig = Pick<MemberContext, "identity" | "settings">;
+
 /** Most data in one append to a peer. A larger entry is sent alone. */
 const appendBytesMax = 1 << 20;
 /** Most unacknowledged appends to one peer. */
@@ -37,62 +36,52 @@ export function bootMember(
   ports: MemberPorts,
   builder?: IndexBuilder,
 ): Member {
-  const { recentBytesMax, readBounds, longDeletes } = config;
-  const tally = new MemberCounters(config.slowMs?.request);
-  const times = new RequestTimes(ports, tally, config.slowMs?.apply);
-  const hashSeed = drawHashSeed(ports.random);
-  const options = {
-    ...(recentBytesMax !== undefined && { recentBytesMax }),
-    ...(readBounds !== undefined && { readBounds }),
-    ...(longDeletes && { longDeletes }),
-    ...(config.taskLimits?.chunkKeys && { chunkKeys: config.taskLimits.chunkKeys }),
-    hashSeed,
-    tally: tally.apply,
+  const { identity, settings } = config;
+  const { recentBytesMax, readBounds, longDeletes, chunkKeys, stepRows } = settings.thresholds;
+  const counters = new MemberCounters(settings.slowMs.request);
+  const times = new RequestTimes(ports, counters, settings.slowMs.apply);
+  const state = new AppliedState(ports.home, {
+    builder,
+    recentBytesMax,
+    readBounds,
+    longDeletes,
+    chunkKeys,
+    hashSeed: drawHashSeed(ports.random),
+    tally: counters.apply,
     times,
-    ...(ports.onRowsRead && { onProgress: ports.onRowsRead }),
-  };
-  const openApplier = (built: ApplierOptions): Applier => {
-    const applier = Applier.open(ports.home.engine, { ...options, ...built });
-    ports.onState?.(applier);
-    return applier;
-  };
-  const applier = openApplier({ builder });
-  meet(config.id, ports.raftLog, applier);
-  if (config.forceAlone === true) forceAlone(config.id, ports, bootRaft(config, ports, applier));
-  const raft = bootRaft(config, ports, applier);
-  // Campaign at once: no other member's vote or leadership could be disturbed.
-  if (isAlone(raft, config.id)) raft.campaign();
-  const hub = new WatchHub({
-    store: applier.store,
-    encode: encodeEvent,
-    random: ports.random,
-    wake: ports.requestTurn,
-    progressTicks: progressTicksOf(config),
-    stalledTicksMax: watchStallMsMax / config.timing.tickMs,
-    ...config.taskLimits?.watch,
-    ...(config.eventBytesMax !== undefined && { fragmentBytesMax: config.eventBytesMax }),
+    onProgress: ports.onRowsRead,
   });
-  return new Member(config, ports, { raft, applier, hub, tally, times, hashSeed, openApplier });
+  if (ports.onState !== undefined) {
+    ports.onState(state.current);
+    state.onReplaced(ports.onState);
+  }
+  meet(identity.id, ports.raftLog, state.current);
+  if (identity.forceAlone) forceAlone(identity.id, ports, bootRaft(config, ports, state.current));
+  const raft = bootRaft(config, ports, state.current);
+  // Campaign at once: no other member's vote or leadership could be disturbed.
+  if (isAlone(raft, identity.id)) raft.campaign();
+  const scheduler = new Scheduler(ports, stepRows);
+  const rateLimitedLog = new RateLimitedLog(ports.log, ports.clock);
+  return new Member({ ...config, ports, raft, state, scheduler, counters, times, rateLimitedLog });
 }
 
 function bootRaft(
-  { id, timing, preVote = true, readMode = "readIndex", window = {} }: MemberConfig,
+  { identity, settings }: MemberConfig,
   { raftLog, random }: MemberPorts,
   { applied, members }: Applier,
 ): RaftNode {
-  const { maxAppendBytes = appendBytesMax, inflightMax = inflightAppendsMax } = window;
   return new RaftNode(
     {
-      id,
-      electionTicksMin: timing.electionTicks,
-      heartbeatTicks: timing.heartbeatTicks,
-      maxAppendBytes,
-      inflightMax,
+      id: identity.id,
+      electionTicksMin: settings.timing.electionTicks,
+      heartbeatTicks: settings.timing.heartbeatTicks,
+      maxAppendBytes: settings.thresholds.appendBytesMax ?? appendBytesMax,
+      inflightMax: inflightAppendsMax,
       inflightBytesMax,
       uncommittedBytesMax,
-      preVote,
+      preVote: settings.preVote,
       checkQuorum: true,
-      readMode,
+      readMode: settings.leaseReads ? "lease" : "readIndex",
       applied,
       configurations: members.configurations,
     },
@@ -103,10 +92,6 @@ function bootRaft(
 
 function isAlone({ latestMembership: { voters, outgoing } }: RaftNode, id: MemberId): boolean {
   return outgoing.length === 0 && voters.length === 1 && voters[0] === id;
-}
-
-function progressTicksOf({ watchProgressMs, timing }: MemberConfig): number {
-  return Math.max(1, Math.round((watchProgressMs ?? watchProgressMsDefault) / timing.tickMs));
 }
 
 /**

@@ -1,28 +1,16 @@
-// Counts of a member, and a summary of them for the metrics. They are plain numbers, so that no
-// operation sends or allocates anything for them.
+// The counters of a member. They are plain numbers, so that no operation allocates anything for them.
 
 import type { MemberId } from "../base/brand.ts";
 import { exponentialBounds, Histogram } from "../base/histogram.ts";
 import type { Log } from "../base/ports.ts";
 import type { RateLimitedLog } from "../base/rateLimitedLog.ts";
-import type { Applier } from "../state/apply/applier.ts";
 import { ApplyCounters } from "../state/apply/applyCounters.ts";
 import { RequestCounters } from "../state/apply/requestCounters.ts";
-import type { WatchHub } from "../state/watch/hub.ts";
 import type { MemberTiming } from "./events.ts";
-import type { MemberStatus } from "./service.ts";
 import { SnapshotCounters } from "./snapshots/snapshotCounters.ts";
-import type { QuotaNumbers } from "./store/quota.ts";
-import type { Pending } from "./turn/pending.ts";
-import type { Reads } from "./turn/reads.ts";
 
 /** etcd's histogram bounds for disk operations, in seconds. */
 export const diskBoundsSec: readonly number[] = exponentialBounds(0.001, 2, 14);
-/**
- * Commands that wait longer for their outcome are logged; etcd's default of
- * --warning-unary-request-duration.
- */
-const slowRequestMs = 300;
 /** Time after which an unanswered quorum round for reads is repeated. */
 export const readRetryMs = 500;
 const batchBounds: readonly number[] = exponentialBounds(1, 2, 14);
@@ -77,7 +65,7 @@ export class MemberCounters {
   #seenDone = new Float64Array(this.apply.done.length);
   #seenRefused = new Float64Array(this.apply.done.length);
 
-  constructor(slowMs = slowRequestMs) {
+  constructor(slowMs: number) {
     this.#slowRequestMs = slowMs;
   }
 
@@ -167,95 +155,4 @@ const lateHeartbeat =
 
 function newOf(counts: Float64Array, seen: Float64Array, kind: number): number {
   return (counts[kind] ?? 0) - (seen[kind] ?? 0);
-}
-
-/** Values of a member at one moment. Counts start at zero with the member or with its store. */
-export interface MemberNumbers {
-  readonly status: MemberStatus;
-  readonly tally: MemberCounters;
-  readonly pendingCommands: number;
-  readonly failedCommands: number;
-  readonly pendingReads: number;
-  readonly failedReads: number;
-  /** Quorum rounds for reads that had to be repeated. */
-  readonly slowReads: number;
-  readonly sendingTo: readonly MemberId[];
-  readonly receivingFrom: MemberId | undefined;
-  readonly isDefragmenting: boolean;
-  /** States that are pinned for backups. */
-  readonly openBackups: number;
-  /** Renewals by this member as leader. */
-  readonly renewedLeases: number;
-  /** Time of the member's clock. */
-  readonly nowMs: number;
-  readonly quota: QuotaNumbers;
-  readonly authRevision: number;
-  readonly keys: number;
-  readonly compactedRevision: number;
-  /** Applied bytes that are not written to the store yet. */
-  readonly unflushedBytes: number;
-  readonly store: {
-    readonly ranges: number;
-    readonly puts: number;
-    readonly deletes: number;
-    readonly txns: number;
-    readonly putBytes: number;
-    readonly compactedRows: number;
-  };
-  readonly watch: {
-    readonly streams: number;
-    readonly watchers: number;
-    readonly behind: number;
-    readonly events: number;
-    readonly pendingEvents: number;
-  };
-}
-
-export function numbersOf(parts: {
-  readonly status: MemberStatus;
-  readonly tally: MemberCounters;
-  readonly applier: Applier;
-  readonly hub: WatchHub;
-  readonly pending: Pending;
-  readonly reads: Reads;
-  readonly snapshots: {
-    readonly sendingTo: readonly MemberId[];
-    readonly receivingFrom: MemberId | undefined;
-  };
-  readonly isDefragmenting: boolean;
-  readonly openBackups: number;
-  readonly renewedLeases: number;
-  readonly nowMs: number;
-  readonly quota: QuotaNumbers;
-}): MemberNumbers {
-  const { status, tally, applier, hub, pending, reads, snapshots } = parts;
-  const { store } = applier;
-  return {
-    status,
-    tally,
-    pendingCommands: pending.commands,
-    failedCommands: pending.failedCount,
-    pendingReads: reads.count,
-    failedReads: reads.failedCount,
-    slowReads: reads.slowCount,
-    sendingTo: snapshots.sendingTo,
-    receivingFrom: snapshots.receivingFrom,
-    isDefragmenting: parts.isDefragmenting,
-    openBackups: parts.openBackups,
-    renewedLeases: parts.renewedLeases,
-    nowMs: parts.nowMs,
-    quota: parts.quota,
-    authRevision: applier.auth.revision,
-    keys: store.liveKeyCount,
-    compactedRevision: store.compactedRevision,
-    unflushedBytes: applier.unflushedBytes,
-    store: store.counters,
-    watch: {
-      streams: hub.streamCount,
-      watchers: hub.watcherCount,
-      behind: hub.behindCount,
-      events: hub.eventCount,
-      pendingEvents: hub.pendingEventCount,
-    },
-  };
 }

@@ -1,24 +1,67 @@
-// What the dashboard sees of a member. Nothing here checks permissions, and nothing may be changed.
+// What the host, the metrics and the dashboard see of a member. Nothing here checks permissions.
 
-import type { Message } from "../raft/message.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
+import type { Components } from "./components.ts";
+import type { MemberObserver } from "./events.ts";
+import type { Leases } from "./leases/leases.ts";
+import type { MemberDirectory } from "./membership/memberDirectory.ts";
+import { type MemberNumbers, numbersOf } from "./numbers.ts";
+import type { MemberService } from "./service.ts";
 
-/** Valid within one turn, since a snapshot replaces the applier. */
-export interface MemberInternals {
-  readonly applier: Applier;
+export class MemberInternals {
   readonly hub: WatchHub;
   readonly raftLog: RaftLog;
-  /** See raft/deferral.ts. */
-  readonly isDeferring: boolean;
-}
+  /** The members of the cluster, and whether to accept a connecting peer. */
+  readonly roster: MemberDirectory;
+  readonly leases: Leases;
+  readonly #components: Components;
+  readonly #service: MemberService;
 
-/** Called within the member's turn, a few times for each batch and never for each command. */
-export interface MemberObserver {
-  onMessages(messages: readonly Message[]): void;
-  /** A batch of this member's callers is closed. */
-  onBatch(sequence: number, commands: number): void;
-  /** Its callers are answered. */
-  onOutcome(sequence: number): void;
+  constructor(components: Components, service: MemberService) {
+    this.#service = service;
+    this.#components = components;
+    this.hub = components.watches.hub;
+    this.leases = components.leases;
+    this.raftLog = components.ports.raftLog;
+    this.roster = components.membership.roster;
+  }
+
+  /** Valid within one turn, since a snapshot replaces it. */
+  get applier(): Applier {
+    return this.#components.state.current;
+  }
+
+  /** See raft/deferral.ts. */
+  get isDeferring(): boolean {
+    return this.#components.rounds.isDeferring;
+  }
+
+  /** Why a write through this member would not commit; undefined if there is no sign of that. */
+  get writeObstacle(): string | undefined {
+    return this.#components.admission.writeObstacle;
+  }
+
+  /** Whether a lease or an automatic compaction is overdue after the clock was moved. */
+  get isBehindClock(): boolean {
+    const { leases, maintenance } = this.#components;
+    return leases.isExpiring || maintenance.compactor?.isCompacting === true;
+  }
+
+  /** Whether no request is waiting for its outcome. */
+  get isIdle(): boolean {
+    const { pending, reads } = this.#components;
+    return pending.commands === 0 && reads.count === 0;
+  }
+
+  /** Sets the only observer; undefined for none. */
+  observe(observer: MemberObserver | undefined): void {
+    this.#components.outbox.observer = observer;
+    this.#components.pending.observer = observer;
+  }
+
+  numbers(): MemberNumbers {
+    return numbersOf(this.#components, this.#service.status());
+  }
 }

@@ -1,7 +1,8 @@
 // Runs the member's background tasks. In each turn, every task that is ready takes one step and gets
 // an equal share of the remaining time budget.
+
+import type { Clock } from "../base/ports.ts";
 import type { Task, Wait } from "../base/task.ts";
-import type { MemberPorts } from "./memberParts.ts";
 
 /** Time for all tasks in one turn. A step always makes some progress, even after it. */
 export const backgroundBudgetMs = 5;
@@ -19,7 +20,12 @@ interface Running {
   wait: Wait;
 }
 
-type Ports = Pick<MemberPorts, "clock" | "requestTurn" | "requestTurnIn">;
+/** See `MemberPorts`. */
+interface Ports {
+  readonly clock: Clock;
+  readonly requestTurn: () => void;
+  readonly requestTurnIn?: (ms: number) => void;
+}
 
 export class Scheduler {
   readonly #ports: Ports;

@@ -27,6 +27,8 @@ export interface ProposalCompletion {
   onRefused(error: EtcdError): void;
 }
 
+export type Propose = (kind: CommandKind, body: Uint8Array, completion: ProposalCompletion) => void;
+
 /** Called when the local state is current enough for a linearizable read. */
 export interface ReadCompletion {
   onReady(): void;
@@ -37,35 +39,9 @@ export interface ReadCompletion {
   onRefused(error: EtcdError): void;
 }
 
-/**
- * Receives the result of a change of membership. Exactly one of the two methods is called, once.
- */
-export interface ChangeCompletion {
-  /**
-   * The change is applied on this member.
-   * @param members all members, in no order.
-   */
-  onChanged(members: readonly MemberInfo[]): void;
-  /** After a timeout, the change may still be made later. */
-  onRefused(error: EtcdError): void;
-}
-
-/** Called when the requested member leads. */
-export interface TransferCompletion {
-  onMoved(): void;
-  onRefused(error: EtcdError): void;
-}
-
-/** Receives the hash of the key space. */
-export interface HashCompletion {
-  onHash(result: KeySpaceHash): void;
-  onRefused(error: EtcdError): void;
-}
-
-/** Receives the result of a defragmentation. Exactly one of the two methods is called, once. */
-export interface DefragmentCompletion {
-  onDone(): void;
-  /** The store is unchanged. */
+/** Receives the result of any other request. Exactly one of the two methods is called, once. */
+export interface Completion<Result> {
+  onResult(result: Result): void;
   onRefused(error: EtcdError): void;
 }
 
@@ -184,24 +160,24 @@ export interface MemberService {
   /** Continues a read in later turns that needs no quorum round. */
   readOn(completion: ReadCompletion): void;
   /** Hashes the history up to `revision`, or the current one if 0, in small steps between turns. */
-  hashKv(revision: number, completion: HashCompletion): void;
+  hashKv(revision: number, completion: Completion<KeySpaceHash>): void;
   /**
    * Calls back, perhaps within the call, when the rows removed by the applied compaction at
    * `revision` are deleted from the store.
    */
   compactionSettled(revision: number, done: () => void): void;
   /** Rebuilds this member's store without free pages while it continues to serve. */
-  defragment(completion: DefragmentCompletion): void;
+  defragment(completion: Completion<void>): void;
   status(): MemberStatus;
   /** Active alarms as applied on this member, sorted by kind. */
   alarms(): readonly AlarmRecord[];
   /** The members as applied on this one, in no order. */
   members(): readonly MemberInfo[];
   /**
-   * Requests a change through any member. Changes are made one after the other. May call back
-   * within the call.
+   * Requests a change through any member. Changes are made one after the other, and one that has
+   * timed out may still be made. The result lists all members. May call back within the call.
    */
-  changeMembership(request: ChangeRequest, completion: ChangeCompletion): void;
+  changeMembership(request: ChangeRequest, completion: Completion<readonly MemberInfo[]>): void;
   /** Works only on the leader. May call back within the call. */
-  transferLeadership(to: MemberId, completion: TransferCompletion): void;
+  transferLeadership(to: MemberId, completion: Completion<void>): void;
 }

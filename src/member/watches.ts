@@ -1,5 +1,5 @@
 // The member's interface for watches that api/ uses. The watch hub implements it.
-import type { WatchGuard, WatchSink, WatchStream } from "../state/watch/stream.ts";
+import type { WatchSink, WatchStream } from "../state/watch/stream.ts";
 
 /** The watchers of one client stream. */
 export type WatchCalls = Pick<
@@ -11,5 +11,5 @@ export interface Watches {
   /**
    * Starts a client stream, which `close` ends. The sink is called during `Member.turn` and ticks.
    */
-  open(sink: WatchSink, guard?: WatchGuard): WatchCalls;
+  open(sink: WatchSink): WatchCalls;
 }

@@ -134,7 +134,7 @@ export class Call {
       return;
     }
     // Who lost what it had acknowledged serves nothing until it has it again.
-    const isWhole = this.at.member?.status().isRepairing !== true;
+    const isWhole = this.at.member?.service.status().isRepairing !== true;
     check(
       isWhole,
       name,
@@ -167,7 +167,8 @@ export class Call {
       ((error === errCompacted && this.#shown < this.#parts.compacted()) ||
         (error === errLeaderChanged && this.at.applier !== this.#applier));
     // Nor even the past.
-    const isRepairing = error === errNoLeader && this.at.member?.status().isRepairing === true;
+    const isRepairing =
+      error === errNoLeader && this.at.member?.service.status().isRepairing === true;
     check(
       isGone || isStreamEnded || isRepairing,
       name,

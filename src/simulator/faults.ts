@@ -151,7 +151,7 @@ export class Faults {
   }
 
   #leader(): SimMember | undefined {
-    return this.#members.find(({ member }) => member?.status().role === "leader");
+    return this.#members.find(({ member }) => member?.service.status().role === "leader");
   }
 
   #upTo(usMax: number): number {
@@ -201,7 +201,7 @@ export class Faults {
   #transfer(to: SimMember): void {
     const { sites } = this.#world;
     const completion = {
-      onMoved: () => sites.count("transfer.done"),
+      onResult: () => sites.count("transfer.done"),
       onRefused: () => sites.count("transfer.refused"),
     };
     this.#leader()?.visit((service) => service.transferLeadership(to.id, completion));

@@ -1,7 +1,8 @@
 // Swarm testing: each seed enables a random subset of the features and shrinks some thresholds, so
 // that small data takes the paths of large data.
 import type { Prng } from "../base/prng.ts";
-import type { MemberConfig, TaskLimits } from "../member/memberParts.ts";
+import type { Overrides } from "../base/withDefaults.ts";
+import type { MemberSettings, QuotaSettings, Thresholds } from "../member/settings.ts";
 
 /** The values of each feature when it is on. 0 is off, or the production limit. */
 const choices = {
@@ -60,23 +61,24 @@ export function drawFeatures(random: Prng): Features {
 }
 
 /** @param hasFaults the quota is raised when the faults end, so that the final checks can write. */
-export function configOf(features: Features, hasFaults: () => boolean): Partial<MemberConfig> {
-  const { historyMs, quotaBytes, corruptionCheckMs: everyMs, fragmentBytes } = features;
-  const quota = {
+export function quotaOf({ quotaBytes }: Features, hasFaults: () => boolean): QuotaSettings {
+  return {
     get bytes() {
+      if (quotaBytes === 0) return Number.POSITIVE_INFINITY;
       return hasFaults() ? quotaBytes : 2 ** 30;
     },
   };
+}
+
+export function maintenanceOf(features: Features): Overrides<MemberSettings> {
+  const { historyMs, corruptionCheckMs: everyMs } = features;
   return {
-    taskLimits: limitsOf(features),
     dataChecks: { atStart: everyMs > 0, everyMs, compactedEveryMs: everyMs },
-    ...(historyMs > 0 && { autoCompaction: { mode: "periodic", periodMs: historyMs } }),
-    ...(quotaBytes > 0 && { quota }),
-    ...(fragmentBytes > 0 && { eventBytesMax: fragmentBytes }),
+    autoCompaction: historyMs > 0 ? { mode: "periodic", periodMs: historyMs } : undefined,
   };
 }
 
-function limitsOf(features: Features): TaskLimits {
+export function thresholdsOf(features: Features): Thresholds {
   const { stepRows, changedKeys, chunkKeys, congestedBytes, watchRows, watchBytes } = features;
   return {
     backupPages: 2,
@@ -88,6 +90,7 @@ function limitsOf(features: Features): TaskLimits {
     watch: {
       ...(watchRows > 0 && { roundRowsMax: watchRows }),
       ...(watchBytes > 0 && { bytesAtOnceMax: watchBytes }),
+      ...(features.fragmentBytes > 0 && { fragmentBytesMax: features.fragmentBytes }),
     },
   };
 }

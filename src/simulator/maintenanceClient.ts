@@ -89,7 +89,7 @@ export class MaintenanceClient {
     if (odds.features.backupUs > 0 && random.oneIn(4))
       member.later(random.integer(2 * odds.disk.storeUsMax), () => this.#backup(member, service));
     service.defragment({
-      onDone: () => {
+      onResult: () => {
         end();
         this.#world.sites.count("defragment.done");
         check(

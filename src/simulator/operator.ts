@@ -71,7 +71,7 @@ export class Operator {
     this.#open.add(asked);
     if (trace.on) trace.line(`operator requests from m${at.id}: ${kind} m${id}`);
     const completion = {
-      onChanged: () => {
+      onResult: () => {
         this.#open.delete(asked);
         sites.count(`member.${kind}`);
       },
@@ -87,7 +87,7 @@ export class Operator {
   #whomToAsk(): SimMember | undefined {
     const { random, odds } = this.#world;
     const { members } = this.#parts;
-    const leads = ({ member }: SimMember): boolean => member?.status().role === "leader";
+    const leads = ({ member }: SimMember): boolean => member?.service.status().role === "leader";
     const leaders = random.oneIn(odds.operator.asksLeaders) ? members.filter(leads) : [];
     const asked = leaders.length > 0 ? leaders : members;
     return asked[random.integer(asked.length)];

@@ -67,7 +67,7 @@ export class Recorder {
     const life = simulated.member;
     if (life === undefined || this.#probes.get(simulated)?.life === life) return;
     const probe = new Probe(simulated.id, simulated.clock);
-    life.observe(probe);
+    life.internals.observe(probe);
     this.#probes.set(simulated, { life, probe });
   }
 }

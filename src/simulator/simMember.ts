@@ -5,16 +5,18 @@ import type { MemberId } from "../base/brand.ts";
 import { type Log, silentLog } from "../base/ports.ts";
 import type { Prng } from "../base/prng.ts";
 import { bootMember } from "../member/boot.ts";
+import type { MemberIdentity } from "../member/context.ts";
 import { defaultTiming, type MemberEvent } from "../member/events.ts";
 import type { Member } from "../member/member.ts";
-import type { MemberConfig } from "../member/memberParts.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import { FrameKind, frameKind } from "../member/peer/frame.ts";
 import type { PeerLink } from "../member/peer/link.ts";
 import { RelayLink } from "../member/peer/relay.ts";
 import type { MemberService } from "../member/service.ts";
+import { type MemberSettings, memberSettings } from "../member/settings.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import { memberItself } from "../state/auth/access.ts";
+import type { LongDeleteBounds } from "../state/mvcc/state.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 import type { CheckerSet } from "./checkerSet.ts";
@@ -23,7 +25,7 @@ import { Coverage } from "./coverage.ts";
 import type { SimDisk } from "./disk.ts";
 import type { Doubles } from "./doubles.ts";
 import type { EventOwner, EventQueue } from "./eventQueue.ts";
-import { configOf } from "./features.ts";
+import { maintenanceOf, quotaOf, thresholdsOf } from "./features.ts";
 import type { Network } from "./network.ts";
 import type { Odds } from "./odds.ts";
 import { backendWith } from "./simBackend.ts";
@@ -141,31 +143,34 @@ export class SimMember implements EventOwner {
     this.#relay = odds.relay > 0 ? this.#newRelay(direct) : undefined;
     const link = this.#relay ?? direct;
     let applier: Applier | undefined;
-    const member = bootMember(this.#config(), {
-      clock: this.clock,
-      random,
-      log: this.#log(),
-      link: doubles.link?.(link, this.id) ?? link,
-      raftLog,
-      home: doubles.engine === undefined ? home : backendWith(home, doubles.engine),
-      requestTurn: () => this.#requestTurn(),
-      ...(odds.features.timers > 0 && { requestTurnIn: (ms: number) => this.#requestTurnIn(ms) }),
-      onState: (state) => {
-        applier = state;
-        if (this.#life === undefined) return;
-        this.#onState(this.#life, state);
-        checkBuiltIndex(this.id, state, home.engine);
+    const member = bootMember(
+      { identity: this.#identity(), settings: this.#settings() },
+      {
+        clock: this.clock,
+        random,
+        log: this.#log(),
+        link: doubles.link?.(link, this.id) ?? link,
+        raftLog,
+        home: doubles.engine === undefined ? home : backendWith(home, doubles.engine),
+        requestTurn: () => this.#requestTurn(),
+        ...(odds.features.timers > 0 && { requestTurnIn: (ms: number) => this.#requestTurnIn(ms) }),
+        onState: (state) => {
+          applier = state;
+          if (this.#life === undefined) return;
+          this.#onState(this.#life, state);
+          checkBuiltIndex(this.id, state, home.engine);
+        },
+        fail: (error) => this.#onFail(error),
+        onRemoved: () => this.#onRemoved(),
+        onLinks: (members) => {
+          for (const { id } of members) this.#parts.onNamed(id);
+          this.#relay?.setPeers(members.map(({ id }) => id).filter((id) => id !== this.id));
+        },
       },
-      fail: (error) => this.#onFail(error),
-      onRemoved: () => this.#onRemoved(),
-      onLinks: (members) => {
-        for (const { id } of members) this.#parts.onNamed(id);
-        this.#relay?.setPeers(members.map(({ id }) => id).filter((id) => id !== this.id));
-      },
-    });
+    );
     if (applier === undefined) throw new AssertionFailure("a member has a state");
     // Whoever is no user of ours asks in the member's own name once users count.
-    const open = odds.features.userClients > 0 ? member.as(memberItself) : member;
+    const open = odds.features.userClients > 0 ? member.service.as(memberItself) : member.service;
     const service = doubles.service?.(open) ?? open;
     const turn = (): void => this.#turn(life);
     const life: Incarnation = {
@@ -176,7 +181,7 @@ export class SimMember implements EventOwner {
       turn,
       turnDue: false,
       timerUs: Number.POSITIVE_INFINITY,
-      hub: member.insides.hub,
+      hub: member.internals.hub,
     };
     this.#life = life;
     if (trace.on)
@@ -199,31 +204,55 @@ export class SimMember implements EventOwner {
   }
 
   /** Assigned, not spread: so that all members have one shape, and the code that reads them one path. */
-  #config(): MemberConfig {
-    const { odds } = this.#world;
-    const config = {
+  #identity(): MemberIdentity {
+    const { id } = this;
+    const attributes = { birth: Number(id), name: `m${id}`, clientUrls: [] };
+    return {
       clusterId: 9n,
-      id: this.id,
+      id,
       incarnation: this.#incarnation,
-      timing: defaultTiming,
       members: this.#parts.given(),
-      recentBytesMax: odds.recentBytesMax,
-      readBounds,
-      longDeletes: longDeletesOf(odds),
+      // Membership changes treat a member without a name as not started.
+      ...(this.#world.odds.operator.gapUs > 0 && { attributes }),
+    };
+  }
+
+  #settings(): MemberSettings {
+    const { odds, queue } = this.#world;
+    const { features, operator, compactEntries } = odds;
+    return memberSettings({
+      quota: quotaOf(features, () => queue.nowUs < odds.faultsUs),
+      ...maintenanceOf(features),
+      preVote: queue.nowUs >= odds.preVoteFromUs,
+      leaseReads: odds.leaseReads > 0,
       watchProgressMs,
       leaseCheckpointSec: odds.leaseCheckpointSec,
       placement: {
-        leaderPriority: Number(this.id) === odds.features.preferredLeader ? 1 : 0,
-        readReplica: Number(this.id) === odds.features.readReplica,
+        leaderPriority: Number(this.id) === features.preferredLeader ? 1 : 0,
+        readReplica: Number(this.id) === features.readReplica,
       },
-    };
-    return Object.assign(
-      config,
-      raftOf(this.#world),
-      duties(this.id, odds),
-      compactionOf(odds),
-      configOf(odds.features, () => this.#world.queue.nowUs < odds.faultsUs),
-    );
+      ...(operator.gapUs > 0 && {
+        changePolicy: {
+          strict: operator.strict > 0,
+          learnersMax: 2,
+          promoteLearners: operator.promote > 0,
+        },
+      }),
+      // Small margins cause frequent snapshots.
+      ...(compactEntries > 0 && {
+        compaction: {
+          snapshotEntries: compactEntries,
+          catchUpEntries: Math.floor(compactEntries / 2),
+        },
+      }),
+      thresholds: {
+        ...thresholdsOf(features),
+        recentBytesMax: odds.recentBytesMax,
+        appendBytesMax: odds.appendBytesMax,
+        readBounds,
+        longDeletes: longDeletesOf(odds),
+      },
+    });
   }
 
   /** The member is gone at once. */
@@ -385,9 +414,9 @@ export class SimMember implements EventOwner {
   #turn(life: Incarnation): void {
     life.turnDue = false;
     life.member.turn();
-    if (life.member.insides.isDeferring) this.#world.sites.count("replication.deferred");
+    if (life.member.internals.isDeferring) this.#world.sites.count("replication.deferred");
     this.coverage.afterTurn(life.applier, life.hub);
-    this.#parts.checkers.afterTurn(life.member.status(), life.log, life.applier);
+    this.#parts.checkers.afterTurn(life.member.service.status(), life.log, life.applier);
   }
 
   /** A snapshot was taken over. */
@@ -405,39 +434,8 @@ export class SimMember implements EventOwner {
   }
 }
 
-function raftOf({ queue, odds }: World): Partial<MemberConfig> {
-  return {
-    preVote: queue.nowUs >= odds.preVoteFromUs,
-    readMode: odds.leaseReads > 0 ? "lease" : "readIndex",
-    window: { maxAppendBytes: odds.appendBytesMax },
-  };
-}
-
 /** As small as may be: then there are many steps to die between. A slow store has to come to an end all the same. */
-function longDeletesOf({ longDeleteKeysMin, disk }: Odds): MemberConfig["longDeletes"] {
+function longDeletesOf({ longDeleteKeysMin, disk }: Odds): LongDeleteBounds {
   const batchRowsMax = Math.max(8, disk.storeUsMax / 10_000);
   return { keysMin: longDeleteKeysMin, stepKeys: 1, batchRowsMax };
-}
-
-/** Small margins: then snapshots happen all the time. */
-function compactionOf({ compactEntries }: Odds): Pick<Partial<MemberConfig>, "compaction"> {
-  if (compactEntries === 0) return {};
-  const catchUpEntries = Math.floor(compactEntries / 2);
-  return { compaction: { snapshotEntries: compactEntries, catchUpEntries } };
-}
-
-/** Where members change, each tells its name: one that has none counts as not started. */
-function duties(
-  id: MemberId,
-  { operator }: Odds,
-): Pick<Partial<MemberConfig>, "told" | "changePolicy"> {
-  if (operator.gapUs === 0) return {};
-  return {
-    told: { birth: Number(id), name: `m${id}`, clientUrls: [] },
-    changePolicy: {
-      strict: operator.strict > 0,
-      learnersMax: 2,
-      promoteLearners: operator.promote > 0,
-    },
-  };
 }

@@ -83,7 +83,9 @@ function* script(cluster: SimCluster): Generator<Pick<Chapter, "title" | "text">
 }
 
 function electedAmong(cluster: SimCluster, members: readonly SimMember[]): SimMember {
-  return until(cluster, () => members.find(({ member }) => member?.status().role === "leader"));
+  return until(cluster, () =>
+    members.find(({ member }) => member?.service.status().role === "leader"),
+  );
 }
 
 /** Two puts, one after the other. */

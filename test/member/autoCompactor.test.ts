@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errCompacted, errTimeout } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/ports.ts";
-import { type AutoCompaction, AutoCompactor } from "../../src/member/store/autoCompactor.ts";
+import type { AutoCompaction } from "../../src/member/settings.ts";
+import { AutoCompactor } from "../../src/member/store/autoCompactor.ts";
 
 const minuteMs = 60_000;
 const hours = (count: number): number => 60 * count;

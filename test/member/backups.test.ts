@@ -82,7 +82,7 @@ test("a file holds all that was applied when it was asked for, and nothing later
   compact(cluster.leader(), 3);
   remove(cluster.leader(), "a");
   cluster.settle();
-  const taker = new BackupTaker(cluster.leader());
+  const taker = new BackupTaker(cluster.leader().service);
   cluster.settle();
   assert.equal(taker.fileBytes, undefined, "its rows are not in the store yet");
   cluster.tick(5);
@@ -102,7 +102,7 @@ test("a file holds all that was applied when it was asked for, and nothing later
     `consistent_index=${u64(applied)}`,
     `finishedCompactRev=${u64(3)}_${u64(0)}`,
     `scheduledCompactRev=${u64(3)}_${u64(0)}`,
-    `term=${u64(cluster.leader().term)}`,
+    `term=${u64(cluster.leader().service.term)}`,
   ]);
   const urls = '"peerURLs":["http://m1:2380"],"name":"m1","clientURLs":["http://m1:2379"]';
   assert.deepEqual(texts("members"), [`1={"id":1,${urls}}`]);
@@ -118,7 +118,7 @@ test("writes go on beside, and are not in it; a turn reads and sends a bounded p
   const { cluster, engine } = scene;
   putMany(scene, 3 * backupRowsMax, 100);
   cluster.tick(5);
-  const taker = new BackupTaker(cluster.leader());
+  const taker = new BackupTaker(cluster.leader().service);
   let pieces = 0;
   let longest = 0;
   let late = 0;
@@ -136,7 +136,7 @@ test("writes go on beside, and are not in it; a turn reads and sends a bounded p
   const rows = readBolt(taker.file).buckets.get("key") ?? [];
   assert.equal(rows.length, 3 * backupRowsMax);
   assert.ok(late > 5);
-  assert.equal(cluster.leader().status().revision, 1 + 3 * backupRowsMax + late);
+  assert.equal(cluster.leader().service.status().revision, 1 + 3 * backupRowsMax + late);
   assert.equal(engine.openPins, 0);
 });
 
@@ -145,23 +145,23 @@ test("who takes nothing holds a state and no more, for some time", () => {
   const { cluster, engine } = scene;
   putMany(scene, 4, 20 * pieceBytes);
   cluster.tick(5);
-  const taker = new BackupTaker(cluster.leader(), 3);
+  const taker = new BackupTaker(cluster.leader().service, 3);
   cluster.settle();
   cluster.tick(backupStalledTicksMax);
   assert.equal(taker.pieces, 3);
   assert.equal(engine.openPins, 1);
-  assert.equal(cluster.leader().numbers().openBackups, 1);
+  assert.equal(cluster.leader().internals.numbers().openBackups, 1);
   taker.resume(4);
   cluster.settle();
   assert.equal(taker.pieces, 7);
   cluster.tick(backupStalledTicksMax + 1);
   assert.equal(taker.error, errTimeout);
   assert.equal(engine.openPins, 0);
-  assert.equal(cluster.leader().numbers().openBackups, 0);
+  assert.equal(cluster.leader().internals.numbers().openBackups, 0);
   assert.equal(
     cluster
       .leader()
-      .numbers()
+      .internals.numbers()
       .tally.snapshots.pinSec.counts.reduce((a, b) => a + b),
     1,
   );
@@ -172,15 +172,18 @@ test("a caller that leaves frees its state at once, and so does a member that st
   const { cluster, engine } = scene;
   putMany(scene, 4, 20 * pieceBytes);
   cluster.tick(5);
-  const takers = Array.from({ length: backupsMax }, () => new BackupTaker(cluster.leader(), 1));
-  assert.equal(new BackupTaker(cluster.leader()).error, errTooManyRequests);
+  const takers = Array.from(
+    { length: backupsMax },
+    () => new BackupTaker(cluster.leader().service, 1),
+  );
+  assert.equal(new BackupTaker(cluster.leader().service).error, errTooManyRequests);
   cluster.settle();
   assert.equal(engine.openPins, backupsMax);
   takers[0]?.cancel();
   takers[1]?.cancel();
   assert.equal(engine.openPins, backupsMax - 2);
   takers[0]?.resume(9);
-  const early = new BackupTaker(cluster.leader());
+  const early = new BackupTaker(cluster.leader().service);
   const { id } = cluster.leader();
   const member = cluster.member(id);
   member.handle({ kind: "stop" });
@@ -189,7 +192,7 @@ test("a caller that leaves frees its state at once, and so does a member that st
     [...takers, early].map(({ error }) => error),
     [undefined, undefined, ...Array(backupsMax - 2).fill(errStopped), errStopped],
   );
-  assert.equal(new BackupTaker(member).error, errStopped);
+  assert.equal(new BackupTaker(member.service).error, errStopped);
 });
 
 test("a state that the store let go of is taken anew, or the file is cut off", () => {
@@ -197,7 +200,7 @@ test("a state that the store let go of is taken anew, or the file is cut off", (
   const { cluster, engine } = scene;
   putMany(scene, 2 * backupRowsMax, 100);
   cluster.tick(5);
-  const early = new BackupTaker(cluster.leader());
+  const early = new BackupTaker(cluster.leader().service);
   cluster.leader().turn();
   assert.equal(engine.pins.length, 1);
   assert.equal(early.fileBytes, undefined);
@@ -205,7 +208,7 @@ test("a state that the store let go of is taken anew, or the file is cut off", (
   cluster.settle();
   assert.equal(engine.pins.length, 2);
   assert.equal(readBolt(early.file).buckets.get("key")?.length, 2 * backupRowsMax);
-  const late = new BackupTaker(cluster.leader(), 1);
+  const late = new BackupTaker(cluster.leader().service, 1);
   cluster.settle();
   engine.pins[2]?.close();
   late.resume(1);

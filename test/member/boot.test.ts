@@ -1,12 +1,13 @@
 // A member begins only where its log and its store meet.
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { bootMember } from "../../src/member/boot.ts";
-import { defaultTiming } from "../../src/member/events.ts";
 import type { Member } from "../../src/member/member.ts";
+import { defaultMemberSettings } from "../../src/member/settings.ts";
 import { type Entry, EntryKind } from "../../src/raft/types.ts";
 import { encodeSavedState, freshState, savedStateKey } from "../../src/state/mvcc/savedState.ts";
 import { Table } from "../../src/storage/engine.ts";
@@ -43,30 +44,33 @@ function storeAt(applied: number): MemoryEngine {
 }
 
 function boot(raftLog: MemoryLog, engine: MemoryEngine): Member {
-  const config = { clusterId: 9n, id, incarnation: 1, timing: defaultTiming, members: [] };
-  return bootMember(config, {
-    clock: { nowMs: () => 0 },
-    random: new Prng(1),
-    log: silentLog,
-    link: {
-      send: () => {},
-      sendBulk: () => false,
-      onFrame: undefined,
-      connected: () => false,
-      close: () => {},
+  const identity = { clusterId: 9n, id, incarnation: 1, members: [] };
+  return bootMember(
+    { identity, settings: defaultMemberSettings },
+    {
+      clock: { nowMs: () => 0 },
+      random: new Prng(1),
+      log: silentLog,
+      link: {
+        send: () => {},
+        sendBulk: () => false,
+        onFrame: undefined,
+        connected: () => false,
+        close: () => {},
+      },
+      raftLog,
+      home: new MemoryBackend({ defer: (run) => run() }, engine),
+      requestTurn: () => {},
+      fail: (error) => assert.fail(error),
     },
-    raftLog,
-    home: new MemoryBackend({ defer: (run) => run() }, engine),
-    requestTurn: () => {},
-    fail: (error) => assert.fail(error),
-  });
+  );
 }
 
 test("a member without others leads at once, not after an election timeout", () => {
   const member = boot(logOf({ compacted: 0, last: 3 }), storeAt(0));
   // No tick in between.
   for (let turns = 0; turns < 4; turns++) member.turn();
-  assert.equal(member.status().role, "leader");
+  assert.equal(member.service.status().role, "leader");
 });
 
 const rows = [
@@ -82,7 +86,7 @@ for (const { compacted, last, applied, why, lost } of rows) {
   test(`log (${compacted}, ${last}], store at ${applied}: ${why ?? lost?.source}`, () => {
     const run = (): Member => boot(logOf({ compacted, last }), storeAt(applied));
     if (lost === undefined) {
-      assert.equal(run().status().applied, applied);
+      assert.equal(run().service.status().applied, applied);
       return;
     }
     assert.throws(run, (error: unknown) => {

@@ -25,7 +25,7 @@ class SlowEngine extends MemoryEngine {
 function afterLongTxn(who: "leader" | "follower", ticksAtRow: (row: number) => number) {
   const engines: SlowEngine[] = [];
   const cluster = new LocalCluster(who === "leader" ? 3 : 2, 1, {
-    recentBytesMax: 0,
+    thresholds: { recentBytesMax: 0 },
     engineOf: (options) => {
       const engine = new SlowEngine(options);
       engines.push(engine);
@@ -39,7 +39,7 @@ function afterLongTxn(who: "leader" | "follower", ticksAtRow: (row: number) => n
   const grant = command.grant(7n, 2);
   propose(leader, grant.kind, grant.body);
   cluster.settle();
-  const { term } = leader;
+  const { term } = leader.service;
   const at = cluster.ids.findIndex((id) => (id === leader.id) === (who === "leader"));
   const [slow, engine] = [cluster.ids[at], engines[at]];
   assert.ok(slow !== undefined && engine !== undefined);
@@ -60,7 +60,7 @@ function afterLongTxn(who: "leader" | "follower", ticksAtRow: (row: number) => n
 function keepsTerm(...how: Parameters<typeof afterLongTxn>): boolean {
   const { cluster, term } = afterLongTxn(...how);
   cluster.tick(longTicks);
-  return cluster.leader().term === term;
+  return cluster.leader().service.term === term;
 }
 
 const steadily = (row: number): number => (row % rowsPerTick === 0 ? 1 : 0);

@@ -1,4 +1,5 @@
 // The checks of a request to add or update a member.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
@@ -6,9 +7,9 @@ import { errMemberBadUrls, errPeerUrlWithoutTls, errUnhealthy } from "../../src/
 import {
   type ClusterView,
   changeRefusalOf,
-  defaultChangePolicy,
   shapeRefusal,
 } from "../../src/member/membership/changeRequest.ts";
+import { defaultMemberSettings } from "../../src/member/settings.ts";
 
 test("a member is added if the active voters are a quorum of the enlarged cluster", () => {
   for (const [i, required] of [1, 2, 3, 3, 4, 4, 5].entries()) {
@@ -23,7 +24,7 @@ test("a member is added if the active voters are a quorum of the enlarged cluste
     });
     for (let active = 1; active <= members.length; active++) {
       const view: ClusterView = {
-        policy: defaultChangePolicy,
+        policy: defaultMemberSettings.changePolicy,
         self: MemberId(1n),
         members,
         isRemoved: () => false,
@@ -40,7 +41,7 @@ test("a member is added if the active voters are a quorum of the enlarged cluste
 
 test("with mutual TLS, both the receiving member and the leader reject other peer URLs", () => {
   const id = MemberId(1n);
-  const policy = { ...defaultChangePolicy, requiresTls: true };
+  const policy = { ...defaultMemberSettings.changePolicy, requiresTls: true };
   const view: ClusterView = {
     policy,
     self: id,
@@ -58,7 +59,7 @@ test("with mutual TLS, both the receiving member and the leader reject other pee
     for (const urls of [[], ["http://a:1"], ["ws://a:1"], ["unix://a:1"], ["https://a:1", "a:2"]]) {
       assert.equal(shapeRefusal(request(urls), policy), errPeerUrlWithoutTls);
       assert.equal(changeRefusalOf(request(urls), view), errMemberBadUrls);
-      assert.equal(shapeRefusal(request(urls), defaultChangePolicy), undefined);
+      assert.equal(shapeRefusal(request(urls), defaultMemberSettings.changePolicy), undefined);
     }
     const secure = request(["https://a:1", "wss://a:2/path", "unixs://a:3"]);
     assert.equal(shapeRefusal(secure, policy) ?? changeRefusalOf(secure, view), undefined);

@@ -25,8 +25,8 @@ export function started(count: number, seed: number, options?: LocalOptions): Lo
 
 export function change(member: Member, request: ChangeRequest): Result {
   const result: Result = { text: "waiting" };
-  member.changeMembership(request, {
-    onChanged: () => {
+  member.service.changeMembership(request, {
+    onResult: () => {
       result.text = "done";
     },
     onRefused: (error) => {
@@ -38,8 +38,8 @@ export function change(member: Member, request: ChangeRequest): Result {
 
 export function transfer(member: Member, to: MemberId): Result {
   const result: Result = { text: "waiting" };
-  member.transferLeadership(to, {
-    onMoved: () => {
+  member.service.transferLeadership(to, {
+    onResult: () => {
       result.text = "done";
     },
     onRefused: (error) => {
@@ -59,7 +59,7 @@ export function put(member: Member, key: string, value = "v"): Result {
     ignoreValue: false,
     ignoreLease: false,
   };
-  member.propose(CommandKind.put, Buffer.from(encodePutRequest(new Writer(), request)), {
+  member.service.propose(CommandKind.put, Buffer.from(encodePutRequest(new Writer(), request)), {
     onOutcome: ({ kind }) => {
       result.text = kind === "put" ? "done" : kind;
     },
@@ -93,7 +93,8 @@ export function listOf(members: readonly MemberInfo[]): string {
 export function followerOf(cluster: LocalCluster): Member {
   const leader = cluster.leader();
   for (const member of cluster.members.values()) {
-    if (member !== leader && !member.isLearner && !cluster.cut.has(member.id)) return member;
+    if (member !== leader && !member.service.status().isLearner && !cluster.cut.has(member.id))
+      return member;
   }
   throw new Error("no follower");
 }

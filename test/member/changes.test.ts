@@ -20,15 +20,15 @@ import {
 
 function assertLists(cluster: LocalCluster, want: string): void {
   for (const member of cluster.members.values()) {
-    assert.equal(listOf(member.members()), want, `at m${member.id}`);
+    assert.equal(listOf(member.service.members()), want, `at m${member.id}`);
   }
 }
 
 function assertEqualStates(cluster: LocalCluster): void {
   const states = [...cluster.members.values()].map((member) => {
     let found = "";
-    member.hashKv(0, {
-      onHash: ({ hash, revision }) => {
+    member.service.hashKv(0, {
+      onResult: ({ hash, revision }) => {
         found = `${hash} at ${revision}`;
       },
       onRefused: (error) => assert.fail(error),
@@ -81,7 +81,7 @@ suite("growing and shrinking", () => {
       write();
     }
     assertLists(cluster, "m5");
-    assert.equal(cluster.leader().state.revision, 1 + key);
+    assert.equal(cluster.leader().service.state.revision, 1 + key);
   });
 
   test("one voter alone may be joined by a second that has not started, and waits for it then", () => {
@@ -115,7 +115,7 @@ suite("growing and shrinking", () => {
     const written = put(cluster.leader(), "k");
     cluster.settle();
     assert.equal(written.text, "done");
-    assert.equal(cluster.leader().members().length, 2);
+    assert.equal(cluster.leader().service.members().length, 2);
   });
 
   test("a removed member that comes back from its disk knows it at once", () => {
@@ -156,15 +156,15 @@ suite("learners", () => {
     assert.match(early.text, /in sync with leader/);
     cluster.join(memberId(4));
     cluster.tick(5);
-    assert.ok(cluster.member(memberId(4)).isLearner);
-    assert.equal(cluster.member(memberId(4)).status().isLearner, true);
+    assert.ok(cluster.member(memberId(4)).service.status().isLearner);
+    assert.equal(cluster.member(memberId(4)).service.status().isLearner, true);
     assertEqualStates(cluster);
     const promoted = change(followerOf(cluster), { kind: "promote", id: memberId(4) });
     cluster.settle();
     assert.equal(promoted.text, "done");
     cluster.tick(1);
     assertLists(cluster, "m1 m2 m3 m4");
-    assert.equal(cluster.member(memberId(4)).isLearner, false);
+    assert.equal(cluster.member(memberId(4)).service.status().isLearner, false);
     const again = change(followerOf(cluster), { kind: "promote", id: memberId(4) });
     cluster.settle();
     assert.match(again.text, /can only promote a learner member$/);
@@ -222,10 +222,10 @@ suite("learners", () => {
     assert.equal(transfer(cluster.leader(), memberId(3)).text, "bad leader transferee");
     for (const id of [1, 2].map(memberId)) cluster.cut.add(id);
     cluster.tick(100);
-    assert.equal(cluster.member(memberId(3)).status().role, "follower");
+    assert.equal(cluster.member(memberId(3)).service.status().role, "follower");
     assert.equal(
-      cluster.member(memberId(3)).status().term,
-      cluster.member(memberId(1)).status().term,
+      cluster.member(memberId(3)).service.status().term,
+      cluster.member(memberId(1)).service.status().term,
     );
   });
 });
@@ -234,7 +234,7 @@ const lax: LocalOptions = { changePolicy: { strict: false } };
 
 test("who told of a log is held to it, from the first time on", () => {
   const cluster = started(3, 27);
-  const { roster } = cluster.leader();
+  const { roster } = cluster.leader().internals;
   const newcomer = memberId(4);
   assert.equal(roster.standingOf(newcomer, 7), "stranger");
   change(cluster.leader(), addVoter(4));
@@ -258,7 +258,7 @@ test("a removed member does not fall back to the initial member list", () => {
   const leader = cluster.leader();
   const [first, second] = cluster.ids.filter((id) => id !== leader.id);
   assert.ok(first && second);
-  const { roster } = cluster.member(second);
+  const { roster } = cluster.member(second).internals;
   for (const id of [first, second]) {
     change(leader, { kind: "remove", id });
     cluster.tick(2);
@@ -345,7 +345,7 @@ suite("requests on their way", () => {
     const member = cluster.leader();
     const frame = Buffer.of(1, 4, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9, 9);
     member.handle({ kind: "frame", from: followerOf(cluster).id, bytes: frame });
-    assert.equal(member.badFrames, 1);
+    assert.deepEqual([...member.internals.numbers().tally.badFrames.values()], [1]);
   });
 });
 
@@ -384,7 +384,7 @@ suite("handing leadership over", () => {
     assert.notEqual(cluster.leader().id, leader.id);
     assert.notEqual(cluster.leader().id, behind);
     assert.equal(waiting.text, "done", "the next leader answers what the old one was asked");
-    assert.ok(leader.isIdle);
+    assert.ok(leader.internals.isIdle);
     followerOf(cluster).handOver(() => told.push("a follower has nothing to hand over"));
     assert.equal(told.length, 2);
   });

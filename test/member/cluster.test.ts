@@ -8,7 +8,7 @@ import { assertEqualStates, kindOf, put } from "./support.ts";
 function started(seed: number): LocalCluster {
   const cluster = new LocalCluster(3, seed);
   cluster.tick(30);
-  assert.equal(cluster.leader().status().role, "leader");
+  assert.equal(cluster.leader().service.status().role, "leader");
   return cluster;
 }
 
@@ -30,9 +30,9 @@ test("reads of a follower see every put that was answered before", () => {
   put(leader, "k", "v");
   cluster.settle();
   let revision = 0;
-  follower.readIndex({
+  follower.service.readIndex({
     onReady: () => {
-      revision = follower.state.revision;
+      revision = follower.service.state.revision;
     },
     onRefused: (error) => assert.fail(error),
   });
@@ -54,7 +54,7 @@ test("a put sent to a leader that is cut off is answered by the next one, applie
   cluster.cut.clear();
   cluster.tick(5);
   assertEqualStates(cluster);
-  assert.equal(cluster.leader().state.revision, 2, "proposed twice, applied once");
+  assert.equal(cluster.leader().service.state.revision, 2, "proposed twice, applied once");
 });
 
 test("without a quorum a put waits for its time and is refused; it may still be applied later", () => {
@@ -81,7 +81,7 @@ test("a crashed member comes back with its data and catches up", () => {
   cluster.tick(2);
   cluster.start(victim);
   cluster.tick(5);
-  assert.equal(cluster.member(victim).state.revision, 41);
+  assert.equal(cluster.member(victim).service.state.revision, 41);
   assertEqualStates(cluster);
 });
 
@@ -93,7 +93,7 @@ test("all members crash and come back: nothing answered is lost", () => {
   for (const id of cluster.ids) cluster.crash(id);
   for (const id of cluster.ids) cluster.start(id);
   cluster.tick(30);
-  assert.equal(cluster.leader().state.revision, 51);
+  assert.equal(cluster.leader().service.state.revision, 51);
   assertEqualStates(cluster);
 });
 
@@ -113,6 +113,6 @@ test("bytes that are no frame are dropped and counted", () => {
   assert.ok(from);
   member.handle({ kind: "frame", from, bytes: Buffer.from("not a frame") });
   cluster.settle();
-  assert.equal(member.badFrames, 1);
-  assert.equal(member.status().role, "leader");
+  assert.deepEqual([...member.internals.numbers().tally.badFrames.values()], [1]);
+  assert.equal(member.service.status().role, "leader");
 });

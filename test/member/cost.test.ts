@@ -8,7 +8,7 @@ import { put } from "./support.ts";
 const operations = {
   tick: (member: Member) => member.handle({ kind: "tick" }),
   put: (member: Member) => put(member, "key", "value"),
-  get: (member: Member) => member.readIndex({ onReady: () => {}, onRefused: assert.fail }),
+  get: (member: Member) => member.service.readIndex({ onReady: () => {}, onRefused: assert.fail }),
 };
 
 for (const [operation, role, expected] of [
@@ -23,12 +23,14 @@ for (const [operation, role, expected] of [
     const cluster = new LocalCluster(3);
     cluster.tick(100);
     const saves = cluster.ids.map((id) => t.mock.method(cluster.logOf(id), "save").mock);
-    const member = [...cluster.members.values()].find((each) => each.status().role === role);
+    const member = [...cluster.members.values()].find(
+      (each) => each.service.status().role === role,
+    );
     assert.ok(member);
     operations[operation](member);
     const counts = cluster.settleCounting();
     const synced = saves.flatMap(({ calls }) => calls).filter((call) => call.arguments[1]);
-    assert.ok(member.isIdle, "the request has completed");
+    assert.ok(member.internals.isIdle, "the request has completed");
     assert.deepEqual({ ...counts, syncs: synced.length }, expected);
   });
 }

@@ -1,15 +1,13 @@
 // Initial and periodic corruption checks identify exactly the members whose data differ.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, noMember, Revision } from "../../src/base/brand.ts";
 import { errFutureRevision } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { defaultTiming } from "../../src/member/events.ts";
-import {
-  type DataCheckSettings,
-  DataChecks,
-  noDataChecks,
-} from "../../src/member/store/dataChecks.ts";
+import { type DataCheckSettings, memberSettings } from "../../src/member/settings.ts";
+import { DataChecks } from "../../src/member/store/dataChecks.ts";
 import { decodeHashFrame, encodeHashFrame } from "../../src/member/store/hashFrames.ts";
 import { AlarmKind } from "../../src/protocol/proto/maintenanceCodec.ts";
 import { Table } from "../../src/storage/engine.ts";
@@ -39,7 +37,7 @@ class Scene {
     const all = ids.map((self, i) => {
       const side = this.sides[i];
       assert.ok(side);
-      return new DataChecks(i === 0 ? { ...noDataChecks, ...settings } : noDataChecks, {
+      return new DataChecks(memberSettings({ dataChecks: i === 0 ? settings : {} }).dataChecks, {
         clock: { nowMs: () => this.nowMs },
         log: silentLog,
         self,
@@ -47,12 +45,12 @@ class Scene {
         isConnected: (peer) => this.sides[ids.indexOf(peer)]?.isFar === false,
         isLeader: () => this.isLeader,
         compactedRevision: () => side.compacted,
-        hash: (revision, { onHash, onRefused }) => {
+        hash: (revision, { onResult, onRefused }) => {
           if (side.isFar) onRefused(errFutureRevision);
           else {
             const hashRevision = Revision(revision || 9);
             const { hash, compacted: compactRevision } = side;
-            onHash({ revision: Revision(9), hashRevision, compactRevision, hash });
+            onResult({ revision: Revision(9), hashRevision, compactRevision, hash });
           }
         },
         send: (to, frame) => {
@@ -153,8 +151,8 @@ class RottenEngine extends MemoryEngine {
 test("a disk that changed a row: the alarm CORRUPT names its member, and nobody writes", () => {
   let made = 0;
   const cluster = new LocalCluster(3, 1, {
-    recentBytesMax: 0,
-    dataChecks: { ...noDataChecks, everyMs: 5_000 },
+    thresholds: { recentBytesMax: 0 },
+    dataChecks: { everyMs: 5_000 },
     engineOf: (options) => (++made === 2 ? new RottenEngine(options) : new MemoryEngine(options)),
   });
   cluster.tick(30);
@@ -162,7 +160,7 @@ test("a disk that changed a row: the alarm CORRUPT names its member, and nobody 
   cluster.tick(5);
   assert.equal(kindOf(before), "put");
   cluster.tick(60);
-  assert.deepEqual(cluster.leader().alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
+  assert.deepEqual(cluster.leader().service.alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
   const after = [put(cluster.leader(), "k", "w"), compact(cluster.leader(), 2)];
   cluster.tick(2);
   assert.deepEqual(after.map(kindOf), ["refused", "refused"]);
@@ -172,8 +170,8 @@ test("a member that is briefly behind the leader is still compared", () => {
   let made = 0;
   const cluster = new LocalCluster(3, 1, {
     hasTimers: true,
-    recentBytesMax: 0,
-    dataChecks: { ...noDataChecks, everyMs: 5_000 },
+    thresholds: { recentBytesMax: 0 },
+    dataChecks: { everyMs: 5_000 },
     engineOf: (options) => (++made === 2 ? new RottenEngine(options) : new MemoryEngine(options)),
   });
   cluster.tick(30);
@@ -191,5 +189,5 @@ test("a member that is briefly behind the leader is still compared", () => {
     cluster.pass(defaultTiming.tickMs);
     cluster.settle();
   }
-  assert.deepEqual(leader.alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
+  assert.deepEqual(leader.service.alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
 });

@@ -19,7 +19,8 @@ function start(members = 3) {
       assert.equal(kindOf(result), "put");
       return frames;
     });
-  const lagOf = (member: Member): number => leader.status().applied - member.status().applied;
+  const lagOf = (member: Member): number =>
+    leader.service.status().applied - member.service.status().applied;
   const expire = (): void => {
     cluster.pass(deferMsMax);
     cluster.settleCounting();
@@ -67,7 +68,7 @@ test("a follower that stalls delays one write, and is then left out of the quoru
 test("a request at a follower ends its deferral", () => {
   const requests = [
     (member: Member) => void put(member, "key", "value"),
-    (member: Member) => member.readIndex({ onReady: () => {}, onRefused: assert.fail }),
+    (member: Member) => member.service.readIndex({ onReady: () => {}, onRefused: assert.fail }),
   ];
   for (const request of requests) {
     const { cluster, far, burst, lagOf } = start();
@@ -75,7 +76,7 @@ test("a request at a follower ends its deferral", () => {
     assert.equal(lagOf(far), 2);
     request(far);
     cluster.settleCounting();
-    assert.ok(far.isIdle, "the request has completed");
+    assert.ok(far.internals.isIdle, "the request has completed");
     assert.deepEqual(burst(2), [3, 3], "the follower with clients forms the quorum");
     assert.equal(lagOf(far), 0);
   }
@@ -96,7 +97,7 @@ test("the watchers of a follower receive events at once from the next tick on", 
 test("a leadership transfer does not wait for deferred entries", () => {
   const { cluster, leader, far, burst } = start();
   burst(3);
-  leader.transferLeadership(far.id, { onMoved: () => {}, onRefused: assert.fail });
+  leader.service.transferLeadership(far.id, { onResult: () => {}, onRefused: assert.fail });
   cluster.settleCounting();
   assert.equal(cluster.leader(), far);
 });

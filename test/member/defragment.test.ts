@@ -41,8 +41,8 @@ interface Asked {
 
 function ask(member: Member): Asked {
   const asked: Asked = { done: 0, error: undefined };
-  member.defragment({
-    onDone: () => void asked.done++,
+  member.service.defragment({
+    onResult: () => void asked.done++,
     onRefused: (error) => {
       asked.error = error;
     },
@@ -52,7 +52,7 @@ function ask(member: Member): Asked {
 
 function started(seed: number, options = {}): LocalCluster {
   // Rows are read from the store, not from memory.
-  const cluster = new LocalCluster(3, seed, { recentBytesMax: 0, ...options });
+  const cluster = new LocalCluster(3, seed, { thresholds: { recentBytesMax: 0 }, ...options });
   cluster.tick(30);
   return cluster;
 }
@@ -67,7 +67,7 @@ function putMany(cluster: LocalCluster, count: number, value = "v"): void {
 
 function numbers(member: Member): readonly (number | undefined)[] {
   const text = new MetricsText();
-  writeDefrag(text, member.numbers());
+  writeDefrag(text, member.internals.numbers());
   const page = parseMetrics(text.take());
   return [
     numberOf(page, "etcd_disk_defrag_inflight"),
@@ -122,7 +122,7 @@ test("it ends although a long deletion is half written when the store should res
   cluster.tick(5);
   const asked = ask(leader);
   const { kind, body } = command.delete("k", "l");
-  leader.propose(kind, body, { onOutcome() {}, onRefused: assert.fail });
+  leader.service.propose(kind, body, { onOutcome() {}, onRefused: assert.fail });
   cluster.tick(20);
   assert.deepEqual(asked, { done: 1, error: undefined });
   cluster.crash(leader.id);
@@ -169,7 +169,7 @@ test("a snapshot that is offered meanwhile comes first, and the store is built a
   let wasUnderWay = false;
   let gaveWay = false;
   cluster.onStep = () => {
-    const { isDefragmenting, receivingFrom } = cluster.member(away).numbers();
+    const { isDefragmenting, receivingFrom } = cluster.member(away).internals.numbers();
     assert.ok(!isDefragmenting || receivingFrom === undefined, "one store beside the one in use");
     wasUnderWay ||= isDefragmenting;
     gaveWay ||= wasUnderWay && receivingFrom !== undefined && asked.done === 0;
@@ -187,7 +187,7 @@ test("a snapshot that is being taken is not cut off: the new store waits, and st
   const leader = cluster.leader();
   putMany(cluster, 2 * copyRowsMax, "v".repeat(1_000));
   const taken = { bytes: 0, wanted: 0, error: "", isOver: false };
-  const run = leader.backups.open({
+  const run = leader.service.backups.open({
     onBegin: (fileBytes) => {
       taken.wanted = fileBytes;
     },
@@ -226,14 +226,14 @@ test("a reader that is too slow is cut off after a while, and one that was is wa
   const leader = cluster.leader();
   putMany(cluster, 2 * copyRowsMax, "v".repeat(1_000));
   const refused: EtcdError[] = [];
-  const run = leader.backups.open({
+  const run = leader.service.backups.open({
     onBegin: () => {},
     onBytes: () => false,
     onEnd: () => assert.fail("ended"),
     onRefused: (error) => void refused.push(error),
   });
   cluster.tick(5);
-  assert.equal(leader.backups.count, 1);
+  assert.equal(leader.internals.numbers().openBackups, 1);
   const asked = ask(leader);
   // It takes a piece now and then: never long enough without to be given up for that alone.
   for (let passed = 0; passed < heldMsMax - 120_000; passed += 60_000) {
@@ -246,7 +246,7 @@ test("a reader that is too slow is cut off after a while, and one that was is wa
   cluster.tick(5);
   assert.equal(asked.done, 1);
   // Nobody has told it yet, as it takes nothing; but what it read is gone.
-  assert.equal(leader.backups.count, 0);
+  assert.equal(leader.internals.numbers().openBackups, 0);
   const again = ask(leader);
   cluster.tick(5);
   assert.equal(again.done, 1);
@@ -273,7 +273,7 @@ test("compacted rows are removed before the copy starts, and while it waits for 
   /** Rows in the store while it is built anew. */
   const seen: number[] = [];
   cluster.onStep = () => {
-    if (leader.numbers().isDefragmenting) seen.push(rows());
+    if (leader.internals.numbers().isDefragmenting) seen.push(rows());
   };
   assert.equal(kindOf(compact(leader, many)), "waiting");
   cluster.settle();
@@ -283,7 +283,7 @@ test("compacted rows are removed before the copy starts, and while it waits for 
   assert.ok(Math.max(...seen) < 100, `${Math.max(...seen)} rows`);
   putMany(cluster, many);
   // A reader lets it last.
-  const run = leader.backups.open({
+  const run = leader.service.backups.open({
     onBegin: () => {},
     onBytes: () => false,
     onEnd: () => {},
@@ -292,7 +292,7 @@ test("compacted rows are removed before the copy starts, and while it waits for 
   cluster.tick(5);
   const before = ask(leader);
   cluster.tick(1);
-  const dropping = compact(leader, leader.status().revision);
+  const dropping = compact(leader, leader.service.status().revision);
   cluster.tick(30);
   assert.deepEqual([kindOf(dropping), before.done], ["compact", 0]);
   assert.ok(rows() < 100, `${rows()} rows`);
@@ -313,7 +313,7 @@ test("a copy waits for one compaction; flooded with changes it begins anew, in t
   const rows = numbered(0, 3 * copyRowsMax, 10);
   home.engine.submit({ puts: rows, deletes: [] }, () => {});
   runDeferred();
-  let compaction = { compactedRevision: 5, sweptRevision: 4 };
+  const current = { store: { compactedRevision: 5, sweptRevision: 4 } };
   const scheduler = new Scheduler({ clock: { nowMs: () => 0 }, requestTurn() {} });
   const locks = new StoreLocks({
     isWriterIdle: () => true,
@@ -332,20 +332,20 @@ test("a copy waits for one compaction; flooded with changes it begins anew, in t
     locks,
     changedKeysMax: 10,
     fail: (error) => assert.fail(error),
-    store: () => compaction,
+    state: { current },
     tookSec: new Histogram([1]),
   });
   let done = 0;
-  defragment.add({ onDone: () => void done++, onRefused: (error) => assert.fail(error) });
+  defragment.add({ onResult: () => void done++, onRefused: (error) => assert.fail(error) });
   run();
   // Others come before its rows are gone, all the time.
-  compaction = { compactedRevision: 9, sweptRevision: 4 };
+  current.store = { compactedRevision: 9, sweptRevision: 4 };
   run();
   assert.equal(defragment.isRunning, false);
-  compaction = { compactedRevision: 12, sweptRevision: 5 };
+  current.store = { compactedRevision: 12, sweptRevision: 5 };
   run();
   assert.equal(defragment.isRunning, true);
-  compaction = { compactedRevision: 12, sweptRevision: 12 };
+  current.store = { compactedRevision: 12, sweptRevision: 12 };
   const batch = { puts: rows.slice(0, 10), deletes: [] };
   for (let times = 0; times < copyRestartsMax; times++) {
     run();
@@ -408,8 +408,8 @@ test("callers are bounded, and told when the member stops", () => {
   assert.equal(ask(member).error, errStopped);
   // Nor does any other long work keep its caller waiting.
   const told: unknown[] = [];
-  member.hashKv(0, { onHash: () => {}, onRefused: (error) => void told.push(error) });
-  member.compactionSettled(1, () => void told.push("settled"));
+  member.service.hashKv(0, { onResult: () => {}, onRefused: (error) => void told.push(error) });
+  member.service.compactionSettled(1, () => void told.push("settled"));
   assert.deepEqual(told, [errStopped, "settled"]);
 });
 
@@ -424,7 +424,7 @@ test("a backup that starts at any step of a defragmentation is complete", () => 
     cluster.onStep = () => {
       if (++steps !== step) return;
       isOver = asked.done > 0;
-      taker = new BackupTaker(leader);
+      taker = new BackupTaker(leader.service);
     };
     cluster.tick(5);
     assert.deepEqual([taker?.isEnded, asked.done], [true, 1], `step ${step}`);
@@ -435,13 +435,13 @@ test("a stalled backup does not block a defragmentation during a NOSPACE alarm",
   const cluster = started(10);
   const leader = cluster.leader();
   putMany(cluster, 10, "v".repeat(50_000));
-  leader.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRefused() {} });
+  leader.service.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRefused() {} });
   const asked = ask(leader);
   cluster.tick(40);
   assert.equal(asked.done, 0);
   const alarm = { action: AlarmAction.activate, memberId: leader.id, alarm: AlarmKind.noSpace };
   const body = encodeAlarmRequest(new Writer(), alarm);
-  leader.propose(CommandKind.alarm, body, { onOutcome() {}, onRefused: assert.fail });
+  leader.service.propose(CommandKind.alarm, body, { onOutcome() {}, onRefused: assert.fail });
   cluster.tick(5);
   assert.equal(asked.done, 1);
 });
@@ -459,7 +459,7 @@ test("a stalled backup is interrupted only once the store has grown beyond its q
   grow();
   quota.bytes = 1_000;
   cluster.tick(20);
-  leader.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRefused });
+  leader.service.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRefused });
   cluster.tick(40);
   assert.deepEqual(errors, [], "the store has not grown");
   quota.bytes = 2 ** 30;
@@ -468,18 +468,18 @@ test("a stalled backup is interrupted only once the store has grown beyond its q
   assert.deepEqual(errors, [], "the store is within its quota");
   quota.bytes = 1_000;
   cluster.tick(1);
-  assert.deepEqual([errors, leader.backups.count], [[errBackupCut], 0]);
+  assert.deepEqual([errors, leader.internals.numbers().openBackups], [[errBackupCut], 0]);
 });
 
 test("a physical compaction does not wait for a later compaction", () => {
   const cluster = started(11);
   const leader = cluster.leader();
   putMany(cluster, 200);
-  const release = leader.insides.applier.store.hold(100);
+  const release = leader.internals.applier.store.hold(100);
   const settled: number[] = [];
   for (const revision of [100, 200]) compact(leader, revision);
   cluster.settle();
-  for (const at of [100, 200]) leader.compactionSettled(at, () => void settled.push(at));
+  for (const at of [100, 200]) leader.service.compactionSettled(at, () => void settled.push(at));
   cluster.tick(5);
   assert.deepEqual(settled, [100]);
   release();

@@ -17,10 +17,17 @@ test("a member on a full disk refuses writes, and takes what still has a place",
       hasRoom: (bytes) => !full.log || bytes <= 10,
       lookForRoom: () => void looks++,
     },
-    isStoreFull: () => full.store,
-    isBacklogFull: () => full.backlog,
+    store: {
+      get isOutOfSpace() {
+        return full.store;
+      },
+    },
+    state: {
+      get isBacklogFull() {
+        return full.backlog;
+      },
+    },
     log: { ...silentLog, warn: (message) => void lines.push(message) },
-    onFull: () => void handedOver++,
   });
   const accepts = (...lengths: readonly number[]): boolean =>
     room.accepts(lengths.map((length) => new Uint8Array(length)));
@@ -33,7 +40,7 @@ test("a member on a full disk refuses writes, and takes what still has a place",
     [{ store: false, backlog: false }, [false, true, true, true], "there is room again"],
   ] as const) {
     Object.assign(full, state);
-    room.tick();
+    if (room.tick() === "full") handedOver++;
     assert.deepEqual([room.isFull, accepts(), accepts(5, 5), accepts(5, 6)], want, why);
   }
   assert.deepEqual([looks, handedOver, lines.length], [6, 1, 2]);

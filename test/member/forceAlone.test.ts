@@ -24,8 +24,8 @@ function force(cluster: LocalCluster, id: MemberId): void {
 
 function assertAlone(cluster: LocalCluster, id: MemberId): void {
   const member = cluster.member(id);
-  assert.equal(member.status().role, "leader");
-  assert.equal(listOf(member.members()), `m${id}`);
+  assert.equal(member.service.status().role, "leader");
+  assert.equal(listOf(member.service.members()), `m${id}`);
   const result = put(member, "after");
   cluster.settle();
   assert.equal(result.text, "done");
@@ -38,12 +38,12 @@ test("a follower goes on with all that was acknowledged, and the others are remo
   // It holds the entries and has not heard yet that they are committed.
   cluster.settle();
   assert.deepEqual(new Set(results.map(({ text }) => text)), new Set(["done"]));
-  const before = cluster.member(id).status().revision;
+  const before = cluster.member(id).service.status().revision;
   force(cluster, id);
   assertAlone(cluster, id);
-  assert.equal(cluster.member(id).status().revision, before + 1);
+  assert.equal(cluster.member(id).service.status().revision, before + 1);
   for (const other of cluster.ids.filter((one) => one !== id)) {
-    assert.equal(cluster.member(id).roster.standingOf(other, 0), "removed");
+    assert.equal(cluster.member(id).internals.roster.standingOf(other, 0), "removed");
   }
 });
 
@@ -69,18 +69,18 @@ test("it grows again, and a later life that is forced once more changes nothing 
   const cluster = started(2, 4);
   const id = memberId(1);
   force(cluster, id);
-  const { term } = cluster.member(id).status();
+  const { term } = cluster.member(id).service.status();
   cluster.crash(id);
   cluster.start(id, { forceAlone: true });
   cluster.tick(30);
   assertAlone(cluster, id);
-  assert.equal(cluster.member(id).status().term, term + 1, "one election, no forced term");
+  assert.equal(cluster.member(id).service.status().term, term + 1, "one election, no forced term");
   change(cluster.member(id), addVoter(7));
   cluster.settle();
   cluster.join(memberId(7));
   cluster.tick(30);
   for (const one of [id, memberId(7)]) {
-    assert.equal(listOf(cluster.member(one).members()), "m1 m7");
+    assert.equal(listOf(cluster.member(one).service.members()), "m1 m7");
   }
 });
 

@@ -29,7 +29,7 @@ const lease = LeaseId(7n);
 
 function propose(member: Member, kind: CommandKind, body: Uint8Array): { said: string } {
   const result = { said: "waiting" };
-  member.propose(kind, Buffer.from(body), {
+  member.service.propose(kind, Buffer.from(body), {
     onOutcome: (outcome: Outcome) => {
       result.said = outcome.kind === "refused" ? outcome.error.message : outcome.kind;
     },
@@ -65,7 +65,7 @@ interface Renewal {
 
 function renew(member: Member, id: LeaseId = lease): Renewal {
   const renewal: Renewal = { ttlSec: undefined, error: undefined };
-  member.leases.renew(id, {
+  member.service.leases.renew(id, {
     onRenewed: (_, { ttlSec }) => {
       assert.equal(renewal.ttlSec, undefined, "answered once");
       renewal.ttlSec = ttlSec;
@@ -79,7 +79,7 @@ function renew(member: Member, id: LeaseId = lease): Renewal {
 
 function timeToLive(member: Member, id: LeaseId = lease): { said: string } {
   const result = { said: "waiting" };
-  member.leases.timeToLive(
+  member.service.leases.timeToLive(
     id,
     { keys: true },
     {
@@ -94,7 +94,8 @@ function timeToLive(member: Member, id: LeaseId = lease): { said: string } {
   return result;
 }
 
-const isAlive = (member: Member, id: LeaseId = lease): boolean => member.leases.list().includes(id);
+const isAlive = (member: Member, id: LeaseId = lease): boolean =>
+  member.service.leases.list().includes(id);
 
 function started(changes: LocalOptions = {}, seed = 1): LocalCluster {
   const cluster = new LocalCluster(3, seed, changes);
@@ -151,7 +152,7 @@ test("granted, renewed, asked about and listed on every member", () => {
     const left = timeToLive(member);
     cluster.settle();
     assert.equal(left.said, "7 of 10 [a b]");
-    assert.deepEqual(member.leases.list(), [lease]);
+    assert.deepEqual(member.service.leases.list(), [lease]);
   }
   for (const id of cluster.ids) {
     const renewal = renew(cluster.member(id));
@@ -161,7 +162,10 @@ test("granted, renewed, asked about and listed on every member", () => {
   const left = timeToLive(followerOf(cluster));
   cluster.settle();
   assert.equal(left.said, "10 of 10 [a b]");
-  assert.equal(cluster.leader().leases.count + followerOf(cluster).leases.count, 0);
+  assert.equal(
+    cluster.leader().internals.leases.count + followerOf(cluster).internals.leases.count,
+    0,
+  );
 });
 
 test("an unknown lease is renewed for 0 seconds and has -1 left", () => {
@@ -184,7 +188,7 @@ test("a lease ends half an election timeout after its time, not before, with its
   assert.ok(isAlive(cluster.leader()));
   cluster.tick(1);
   for (const id of cluster.ids) assert.ok(!isAlive(cluster.member(id)), `on member ${id}`);
-  const range = cluster.leader().state.range({
+  const range = cluster.leader().service.state.range({
     key: Buffer.from("a"),
     rangeEnd: new Uint8Array(),
     limit: 0,
@@ -334,7 +338,7 @@ test("without a leader a renewal is refused in the end", () => {
   cluster.tick(100);
   assert.equal(renewal.error?.message, "etcdserver: no leader");
   assert.equal(left.said, "etcdserver: no leader");
-  assert.equal(follower.leases.count, 0);
+  assert.equal(follower.internals.leases.count, 0);
 });
 
 test("a renewal of a lease that is about to end waits for the end", () => {
@@ -407,19 +411,19 @@ test("leases end in bounded batches, many at once, with the bound on their keys"
     for (const n of [0, 1, 2]) put(cluster.leader(), `${i}/${n}`, LeaseId(BigInt(i)));
   }
   cluster.settle();
-  const { leases } = cluster.leader();
+  const { leases } = cluster.leader().service;
   assert.equal(leases.list().length, count);
   assert.deepEqual(allOf(leases.longList()).toSorted(), leases.list().toSorted());
-  const { revision } = cluster.leader().state;
+  const { revision } = cluster.leader().service.state;
   cluster.tick(2 * secTicks + graceTicks);
-  assert.equal(cluster.leader().leases.list().length, 0);
-  assert.equal(cluster.leader().state.revision, revision + count, "a revision each");
+  assert.equal(cluster.leader().service.leases.list().length, 0);
+  assert.equal(cluster.leader().service.state.revision, revision + count, "a revision each");
 });
 
 test("the keys of a lease with very many are told in steps, in order", () => {
   const cluster = started();
   const leader = cluster.leader();
-  assert.equal(leader.leases.longList(), undefined);
+  assert.equal(leader.service.leases.longList(), undefined);
   grant(leader, lease, 60);
   const keys = Array.from({ length: listedAtOnceMax + 1 }, (_, i) => `${i}`);
   for (const key of keys.slice(1)) put(leader, key, lease);
@@ -430,7 +434,7 @@ test("the keys of a lease with very many are told in steps, in order", () => {
       told = answer;
     };
     const onRefused = (): void => assert.fail("nothing is refused");
-    leader.leases.timeToLive(lease, { keys: true }, { onResponse, onRefused });
+    leader.service.leases.timeToLive(lease, { keys: true }, { onResponse, onRefused });
     cluster.settle();
     return told;
   };
@@ -490,7 +494,7 @@ test("leases survive the crash of all members", () => {
 });
 
 test("ids picked are positive and unlike one another", () => {
-  const { leases } = started().leader();
+  const { leases } = started().leader().service;
   const picked = new Set(Array.from({ length: 1_000 }, () => leases.pickId()));
   assert.equal(picked.size, 1_000);
   for (const id of picked) assert.ok(id > 0n && id < 2n ** 63n);
@@ -523,13 +527,13 @@ for (const { name, ttlSec, checkpointSec, heldSec, leastSec } of [
       cluster.tick(1);
     }
     const first = cluster.logOf(cluster.leader().id).firstIndex();
-    assert.ok(first > away.status().applied + 1, "the log does not lead there any more");
+    assert.ok(first > away.service.status().applied + 1, "the log does not lead there any more");
     cluster.cut.clear();
     cluster.tick(5);
     assert.ok(isAlive(away), "the snapshot brought it");
     let said = "waiting";
-    cluster.leader().transferLeadership(away.id, {
-      onMoved: () => {
+    cluster.leader().service.transferLeadership(away.id, {
+      onResult: () => {
         said = "done";
       },
       onRefused: (error) => {

@@ -52,14 +52,18 @@ const into =
     return false;
   };
 
-function setUp(): {
-  pending: Pending;
-  proposed: Uint8Array[];
-  propose: ProposeBatches;
-} {
+const options = {
+  self,
+  incarnation: 3,
+  waitTicksMax: 70,
+  resendTicksMin: 20,
+  propose: () => false,
+};
+
+function setUp(): { pending: Pending; proposed: Uint8Array[] } {
   const proposed: Uint8Array[] = [];
-  const pending = new Pending({ self, incarnation: 3, waitTicksMax: 70, resendTicksMin: 20 });
-  return { pending, proposed, propose: into(proposed) };
+  const pending = new Pending({ ...options, propose: into(proposed) });
+  return { pending, proposed };
 }
 
 function at<T>(items: readonly T[], index: number): T {
@@ -69,11 +73,11 @@ function at<T>(items: readonly T[], index: number): T {
 }
 
 test("commands of one turn become one batch and get their outcomes by position", () => {
-  const { pending, proposed, propose } = setUp();
+  const { pending, proposed } = setUp();
   const callers = [new Caller(), new Caller()];
   pending.add(CommandKind.put, body("a"), at(callers, 0));
   pending.add(CommandKind.txn, body("bc"), at(callers, 1));
-  pending.proposeTurn(propose);
+  pending.proposeTurn();
   assert.equal(proposed.length, 1);
   const data = at(proposed, 0);
   assert.deepEqual(batchOrigin(data), { member: self, incarnation: 3, sequence: 1 });
@@ -93,24 +97,24 @@ test("commands of one turn become one batch and get their outcomes by position",
 });
 
 test("a batch of another member or of an earlier life is not ours", () => {
-  const { pending, proposed, propose } = setUp();
+  const { pending, proposed } = setUp();
   pending.add(CommandKind.put, body("a"), new Caller());
-  pending.proposeTurn(propose);
+  pending.proposeTurn();
   for (const other of [
-    new Pending({ self: MemberId(8n), incarnation: 3, waitTicksMax: 70, resendTicksMin: 20 }),
-    new Pending({ self, incarnation: 4, waitTicksMax: 70, resendTicksMin: 20 }),
+    new Pending({ ...options, self: MemberId(8n) }),
+    new Pending({ ...options, incarnation: 4 }),
   ]) {
     other.add(CommandKind.put, body("x"), new Caller());
-    other.proposeTurn(() => false);
+    other.proposeTurn();
     assert.equal(other.awaits(at(proposed, 0)), false);
   }
 });
 
 test("a large turn is cut into several entries, in order", () => {
-  const { pending, proposed, propose } = setUp();
+  const { pending, proposed } = setUp();
   const big = new Uint8Array(batchBytesMax / 2 + 1);
   for (let i = 0; i < 3; i++) pending.add(CommandKind.put, big, new Caller());
-  pending.proposeTurn(propose);
+  pending.proposeTurn();
   assert.deepEqual(
     proposed.map((data) => batchOrigin(data).sequence),
     [1, 2, 3],
@@ -118,16 +122,14 @@ test("a large turn is cut into several entries, in order", () => {
 });
 
 test("what waits is handed over in pieces that fit a message, in order", () => {
-  const { pending } = setUp();
+  const pieces: (readonly Uint8Array[])[] = [];
+  const pending = new Pending({ ...options, propose: (datas) => pieces.push(datas) === 0 });
   const big = new Uint8Array(batchBytesMax - 64);
   const count = pendingBytesMax / batchBytesMax;
   for (let i = 0; i < count; i++) pending.add(CommandKind.put, big, new Caller());
   for (const send of ["proposeTurn", "onLeader"] as const) {
-    const pieces: (readonly Uint8Array[])[] = [];
-    pending[send]((datas) => {
-      pieces.push(datas);
-      return false;
-    });
+    pieces.length = 0;
+    pending[send]();
     for (const piece of pieces) {
       const bytes = piece.reduce((sum, data) => sum + data.length, 0);
       assert.ok(bytes <= proposalBytesMax, `${send}: ${bytes} bytes at once`);
@@ -141,14 +143,14 @@ test("what waits is handed over in pieces that fit a message, in order", () => {
 });
 
 test("a command waits no longer for finding others under way", () => {
-  const { pending, propose } = setUp();
+  const { pending } = setUp();
   const callers = Array.from({ length: batchesInFlightMax + 3 }, () => new Caller());
   const endedAt = new Map<Caller, number>();
   for (let tick = 0; tick < 200; tick++) {
     const caller = callers[tick];
     if (caller) pending.add(CommandKind.put, body("a"), caller);
-    pending.proposeTurn(propose);
-    pending.tick(propose);
+    pending.proposeTurn();
+    pending.tick();
     for (const each of callers) if (each.error && !endedAt.has(each)) endedAt.set(each, tick + 1);
   }
   // Those that share a batch end with the first of it.
@@ -160,14 +162,14 @@ test("a command waits no longer for finding others under way", () => {
 });
 
 test("above the byte bound a command is refused at once, and room comes back", () => {
-  const { pending, proposed, propose } = setUp();
+  const { pending, proposed } = setUp();
   const half = new Uint8Array(pendingBytesMax / 2);
   pending.add(CommandKind.put, half, new Caller());
   pending.add(CommandKind.put, half, new Caller());
   const refused = new Caller();
   pending.add(CommandKind.put, body("x"), refused);
   assert.equal(refused.error, errTooManyRequests);
-  pending.proposeTurn(propose);
+  pending.proposeTurn();
   for (const data of proposed) answerAll(pending.take(data) ?? [], [put(2)]);
   const later = new Caller();
   pending.add(CommandKind.put, body("x"), later);
@@ -175,25 +177,25 @@ test("above the byte bound a command is refused at once, and room comes back", (
 });
 
 test("a new leader gets everything that waits again, byte for byte and in order", () => {
-  const { pending, proposed, propose } = setUp();
+  const { pending, proposed } = setUp();
   for (const text of ["a", "b"]) {
     pending.add(CommandKind.put, body(text), new Caller());
-    pending.proposeTurn(propose);
+    pending.proposeTurn();
   }
-  const again: Uint8Array[] = [];
-  pending.onLeader(into(again));
-  assert.deepEqual(again, proposed);
+  const first = proposed.splice(0);
+  pending.onLeader();
+  assert.deepEqual(proposed, first);
 });
 
 test("silence makes a batch go out again, less and less often, until its time is over", () => {
-  const { pending, proposed, propose } = setUp();
+  const { pending, proposed } = setUp();
   const caller = new Caller();
   pending.add(CommandKind.put, body("a"), caller);
-  pending.proposeTurn(propose);
+  pending.proposeTurn();
   const sentAt: number[] = [];
   for (let tick = 1; tick <= 70; tick++) {
     const before = proposed.length;
-    pending.tick(propose);
+    pending.tick();
     if (proposed.length > before) sentAt.push(tick);
   }
   assert.deepEqual(sentAt, [20, 60]);
@@ -202,55 +204,54 @@ test("silence makes a batch go out again, less and less often, until its time is
 });
 
 test("a batch that is sent to a new leader does not wait longer for its next attempt", () => {
-  const { pending, proposed, propose } = setUp();
+  const { pending, proposed } = setUp();
   pending.add(CommandKind.put, body("a"), new Caller());
-  pending.proposeTurn(propose);
-  pending.onLeader(propose);
-  for (let tick = 1; tick <= 20; tick++) pending.tick(propose);
+  pending.proposeTurn();
+  pending.onLeader();
+  for (let tick = 1; tick <= 20; tick++) pending.tick();
   assert.equal(proposed.length, 3);
 });
 
 test("what a leader has in its own log takes its time, and goes out again with the next leader", () => {
-  const { pending } = setUp();
   const proposed: Uint8Array[] = [];
-  const keep: ProposeBatches = (datas) => proposed.push(...datas) > 0;
+  const pending = new Pending({ ...options, propose: (datas) => proposed.push(...datas) > 0 });
   pending.add(CommandKind.put, body("a"), new Caller());
-  pending.proposeTurn(keep);
-  for (let tick = 1; tick < 70; tick++) pending.tick(keep);
+  pending.proposeTurn();
+  for (let tick = 1; tick < 70; tick++) pending.tick();
   assert.equal(proposed.length, 1);
-  pending.onLeader(keep);
+  pending.onLeader();
   assert.equal(proposed.length, 2);
 });
 
 test("a long batch has the time that a slow link needs before it goes out again", () => {
-  const { pending, proposed, propose } = setUp();
+  const { pending, proposed } = setUp();
   const slowTicks = 30;
   pending.add(CommandKind.put, new Uint8Array(slowTicks * forwardBytesPerTick), new Caller());
-  pending.proposeTurn(propose);
-  for (let tick = 1; tick < 20 + slowTicks; tick++) pending.tick(propose);
+  pending.proposeTurn();
+  for (let tick = 1; tick < 20 + slowTicks; tick++) pending.tick();
   assert.equal(proposed.length, 1);
-  pending.tick(propose);
+  pending.tick();
   assert.equal(proposed.length, 2);
 });
 
 test("an election within the wait is named in the time-out", () => {
-  const { pending, propose } = setUp();
+  const { pending } = setUp();
   const caller = new Caller();
   pending.add(CommandKind.put, body("a"), caller);
-  pending.proposeTurn(propose);
-  pending.onLeader(propose);
-  for (let tick = 1; tick <= 70; tick++) pending.tick(propose);
+  pending.proposeTurn();
+  pending.onLeader();
+  for (let tick = 1; tick <= 70; tick++) pending.tick();
   assert.equal(caller.error, errTimeoutLeaderFail);
 });
 
 test("a batch that was overtaken is proposed under a new sequence, its callers still waiting", () => {
-  const { pending, proposed, propose } = setUp();
+  const { pending, proposed } = setUp();
   const caller = new Caller();
   pending.add(CommandKind.put, body("a"), caller);
-  pending.proposeTurn(propose);
+  pending.proposeTurn();
   const first = at(proposed, 0);
   pending.renew(first);
-  pending.proposeTurn(propose);
+  pending.proposeTurn();
   const second = at(proposed, 1);
   assert.equal(batchOrigin(second).sequence, 2);
   assert.equal(pending.take(first), undefined);
@@ -259,10 +260,10 @@ test("a batch that was overtaken is proposed under a new sequence, its callers s
 });
 
 test("stopping refuses what waits and what was not proposed yet", () => {
-  const { pending, propose } = setUp();
+  const { pending } = setUp();
   const callers = [new Caller(), new Caller()];
   pending.add(CommandKind.put, body("a"), at(callers, 0));
-  pending.proposeTurn(propose);
+  pending.proposeTurn();
   pending.add(CommandKind.put, body("b"), at(callers, 1));
   pending.refuseAll(errStopped);
   assert.deepEqual(

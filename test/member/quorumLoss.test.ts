@@ -11,7 +11,7 @@ const lossTicks = 45;
 
 function read(member: Member): { said: string } {
   const result = { said: "waiting" };
-  member.readIndex({
+  member.service.readIndex({
     onReady: () => {
       result.said = "ready";
     },

@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { MemberId, noMember } from "../../src/base/brand.ts";
 import { type EtcdError, errNoSpace, errTimeout } from "../../src/base/errors.ts";
 import { type Log, silentLog } from "../../src/base/ports.ts";
-import { Quota, type QuotaSettings, refusedMax } from "../../src/member/store/quota.ts";
+import type { QuotaSettings } from "../../src/member/settings.ts";
+import { Quota, refusedMax } from "../../src/member/store/quota.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { compact, kindOf, put, remove } from "./support.ts";
 
@@ -177,7 +178,7 @@ test("a cluster refuses writes while one member is full, and goes on when old hi
   while (write() === "put") written++;
   assert.ok(written > 40 && written < 60, `${written} puts of 1000 bytes`);
   assert.deepEqual(
-    member.alarms().map(({ memberId }) => memberId),
+    member.service.alarms().map(({ memberId }) => memberId),
     [first],
     "on when the caller hears of it",
   );
@@ -189,6 +190,6 @@ test("a cluster refuses writes while one member is full, and goes on when old hi
   const compacted = compact(member, written);
   cluster.tick(10);
   assert.equal(kindOf(compacted), "compact");
-  assert.deepEqual(member.alarms(), []);
+  assert.deepEqual(member.service.alarms(), []);
   assert.equal(write(), "put");
 });

@@ -19,21 +19,18 @@ class Reader implements ReadCompletion {
 
 const always = (): boolean => true;
 
-function setUp(): { reads: Reads; asked: number[]; ask: (id: number) => void } {
+function setUp(incarnation = 0): { reads: Reads; asked: number[] } {
   const asked: number[] = [];
-  return {
-    reads: new Reads({ incarnation: 0, waitTicksMax: 70, retryTicks: 5 }),
-    asked,
-    ask: (id) => void asked.push(id),
-  };
+  const ask = (id: number): void => void asked.push(id);
+  return { reads: new Reads({ incarnation, waitTicksMax: 70, retryTicks: 5, ask }), asked };
 }
 
 test("reads of one turn share a round; a turn without reads asks nothing", () => {
-  const { reads, asked, ask } = setUp();
+  const { reads, asked } = setUp();
   const readers = [new Reader(), new Reader(), new Reader()];
   for (const reader of readers) reads.add(reader);
-  reads.askTurn(ask);
-  reads.askTurn(ask);
+  reads.askTurn();
+  reads.askTurn();
   assert.deepEqual(asked, [1]);
   reads.onConfirmed({ requestId: 1, index: LogIndex(4) }, LogIndex(4));
   reads.serveDue(always);
@@ -45,10 +42,10 @@ test("reads of one turn share a round; a turn without reads asks nothing", () =>
 });
 
 test("a confirmed read waits until its index is applied", () => {
-  const { reads, ask } = setUp();
+  const { reads } = setUp();
   const reader = new Reader();
   reads.add(reader);
-  reads.askTurn(ask);
+  reads.askTurn();
   reads.onConfirmed({ requestId: 1, index: LogIndex(9) }, LogIndex(8));
   reads.serveDue(always);
   assert.equal(reader.served, 0);
@@ -61,13 +58,13 @@ test("a confirmed read waits until its index is applied", () => {
 });
 
 test("a lost round is asked again with a fresh id, at the next tick and not within the turn", () => {
-  const { reads, asked, ask } = setUp();
+  const { reads, asked } = setUp();
   const reader = new Reader();
   reads.add(reader);
-  reads.askTurn(ask);
+  reads.askTurn();
   reads.onLost(1);
   assert.deepEqual(asked, [1]);
-  reads.tick(ask);
+  reads.tick();
   assert.deepEqual(asked, [1, 2]);
   reads.onConfirmed({ requestId: 1, index: LogIndex(1) }, LogIndex(1));
   reads.serveDue(always);
@@ -78,26 +75,24 @@ test("a lost round is asked again with a fresh id, at the next tick and not with
 });
 
 test("a silent round is retried every five ticks and refused after its time", () => {
-  const { reads, asked, ask } = setUp();
+  const { reads, asked } = setUp();
   const reader = new Reader();
   reads.add(reader);
-  reads.askTurn(ask);
-  for (let tick = 1; tick <= 69; tick++) reads.tick(ask);
+  reads.askTurn();
+  for (let tick = 1; tick <= 69; tick++) reads.tick();
   assert.equal(asked.length, 1 + 13);
   assert.equal(new Set(asked).size, asked.length, "ids are never used twice");
   assert.equal(reader.error, undefined);
-  reads.tick(ask);
+  reads.tick();
   assert.equal(reader.error, errTimeout);
 });
 
 test("ids of one life are not those of another, and pass as safe integers", () => {
   const asked = [1, 2, 3, 2 ** 20 - 1, 2 ** 20, 2 ** 41, 2 ** 48 - 1].map((incarnation) => {
-    const reads = new Reads({ incarnation, waitTicksMax: 70, retryTicks: 5 });
-    let id = 0;
+    const { reads, asked: ids } = setUp(incarnation);
     reads.add(new Reader());
-    reads.askTurn((requestId) => {
-      id = requestId;
-    });
+    reads.askTurn();
+    const [id = 0] = ids;
     assert.ok(Number.isSafeInteger(id) && id > 0, `incarnation ${incarnation}`);
     return id;
   });
@@ -107,16 +102,16 @@ test("ids of one life are not those of another, and pass as safe integers", () =
 
 // Simulator, seed 5: the log's disk stood still for minutes, and so did reads that were confirmed.
 test("a confirmed read whose index is not applied is refused after its time", () => {
-  const { reads, ask } = setUp();
+  const { reads } = setUp();
   const reader = new Reader();
   reads.add(reader);
-  reads.askTurn(ask);
-  for (let tick = 1; tick <= 3; tick++) reads.tick(ask);
+  reads.askTurn();
+  for (let tick = 1; tick <= 3; tick++) reads.tick();
   reads.onConfirmed({ requestId: 1, index: LogIndex(9) }, LogIndex(8));
   reads.serveDue(always);
-  for (let tick = 4; tick <= 69; tick++) reads.tick(ask);
+  for (let tick = 4; tick <= 69; tick++) reads.tick();
   assert.equal(reader.error, undefined);
-  reads.tick(ask);
+  reads.tick();
   assert.equal(reader.error, errTimeout);
   reads.onApplied(LogIndex(9));
   reads.serveDue(always);
@@ -125,24 +120,24 @@ test("a confirmed read whose index is not applied is refused after its time", ()
 });
 
 test("a new leader is asked at once", () => {
-  const { reads, asked, ask } = setUp();
+  const { reads, asked } = setUp();
   reads.add(new Reader());
-  reads.askTurn(ask);
-  reads.resend(ask);
+  reads.askTurn();
+  reads.resend();
   assert.deepEqual(asked, [1, 2]);
 });
 
 test("stopping refuses collected, asked and confirmed reads", () => {
-  const { reads, ask } = setUp();
+  const { reads } = setUp();
   const readers = [new Reader(), new Reader(), new Reader()];
   const [confirmed, asked, collected] = readers;
   assert.ok(confirmed && asked && collected);
   reads.add(confirmed);
-  reads.askTurn(ask);
+  reads.askTurn();
   reads.onConfirmed({ requestId: 1, index: LogIndex(5) }, LogIndex(0));
   reads.serveDue(always);
   reads.add(asked);
-  reads.askTurn(ask);
+  reads.askTurn();
   reads.add(collected);
   reads.refuseAll(errStopped);
   assert.deepEqual(
@@ -153,12 +148,12 @@ test("stopping refuses collected, asked and confirmed reads", () => {
 });
 
 test("reads are served within the time of a turn, in order, the rest in the next", () => {
-  const { reads, ask, asked } = setUp();
+  const { reads, asked } = setUp();
   const order: number[] = [];
   for (let i = 0; i < 5; i++) {
     reads.add({ onReady: () => void order.push(i), onRefused: (error) => assert.fail(error) });
   }
-  reads.askTurn(ask);
+  reads.askTurn();
   reads.onConfirmed({ requestId: asked[0] ?? 0, index: LogIndex(1) }, LogIndex(1));
   let budget = 2;
   assert.equal(
@@ -178,7 +173,7 @@ test("reads are served within the time of a turn, in order, the rest in the next
 });
 
 test("reads that take several turns go on one after the other, beside short ones", () => {
-  const { reads, ask, asked } = setUp();
+  const { reads, asked } = setUp();
   const turn = (): boolean => reads.serveDue(always) || !reads.serveLong().next().done;
   const order: string[] = [];
   const read = (name: string, steps: number): ReadCompletion => ({
@@ -193,12 +188,12 @@ test("reads that take several turns go on one after the other, beside short ones
   });
   reads.add(read("a", 3));
   reads.add(read("b", 2));
-  reads.askTurn(ask);
+  reads.askTurn();
   reads.onConfirmed({ requestId: asked[0] ?? 0, index: LogIndex(1) }, LogIndex(1));
   assert.equal(turn(), true);
   assert.deepEqual(order, ["a", "b", "a"]);
   reads.add(read("short", 1));
-  reads.askTurn(ask);
+  reads.askTurn();
   reads.onConfirmed({ requestId: asked[1] ?? 0, index: LogIndex(1) }, LogIndex(1));
   assert.equal(reads.count, 3);
   assert.equal(turn(), true);

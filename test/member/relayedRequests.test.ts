@@ -11,7 +11,7 @@ test("lost writes and reads are repeated in the first tick with a relay", () => 
   assert.ok(follower);
   cluster.cut.add(follower.id);
   const result = put(follower, "key", "value");
-  follower.readIndex({ onReady: () => {}, onRefused: assert.fail });
+  follower.service.readIndex({ onReady: () => {}, onRefused: assert.fail });
   cluster.settle();
   cluster.cut.clear();
   cluster.tick(1);
@@ -19,5 +19,5 @@ test("lost writes and reads are repeated in the first tick with a relay", () => 
   cluster.relayed.add(follower.id);
   cluster.tick(1);
   assert.equal(kindOf(result), "put");
-  assert.ok(follower.isIdle, "the read has completed");
+  assert.ok(follower.internals.isIdle, "the read has completed");
 });

@@ -28,18 +28,23 @@ function setUp(isCongested = () => false) {
   let nowMs = 0;
   const proposed: number[] = [];
   const wakes: number[] = [];
-  const pending = new Pending({ self, incarnation: 1, waitTicksMax: 70, resendTicksMin: 20 });
+  const pending = new Pending({
+    self,
+    incarnation: 1,
+    waitTicksMax: 70,
+    resendTicksMin: 20,
+    propose: (datas) => {
+      proposed.push(datas.length);
+      raft.isCommitting = true;
+      return true;
+    },
+  });
   const rounds = new Rounds({
     raft,
     pending,
     isCongested,
     deferMs: 0,
     clock: { nowMs: () => nowMs },
-    propose: (datas) => {
-      proposed.push(datas.length);
-      raft.isCommitting = true;
-      return true;
-    },
     wakeIn: (ms) => void wakes.push(ms),
   });
   return {

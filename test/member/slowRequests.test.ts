@@ -1,4 +1,5 @@
 // Slow requests are logged once with etcd's fields, without values and at a limited rate.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
@@ -6,8 +7,9 @@ import { pacedLinesMax, pacedMs } from "../../src/base/pacedLog.ts";
 import type { Log, LogFields } from "../../src/base/ports.ts";
 import { RateLimitedLog } from "../../src/base/rateLimitedLog.ts";
 import { MemberCounters } from "../../src/member/counters.ts";
+import { defaultMemberSettings } from "../../src/member/settings.ts";
 import { Pending } from "../../src/member/turn/pending.ts";
-import { RequestTimes, slowApplyMs } from "../../src/member/turn/requestTimes.ts";
+import { RequestTimes } from "../../src/member/turn/requestTimes.ts";
 import { requestTextMax } from "../../src/protocol/proto/requestText.ts";
 import { bindMethods } from "../../src/server/api/methods.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
@@ -54,12 +56,12 @@ function slowMember(): {
   const disk = { getMs: 0 };
   const cluster: LocalCluster = new LocalCluster(1, 1, {
     log,
-    recentBytesMax: 0,
+    thresholds: { recentBytesMax: 0 },
     engineOf: (options) =>
       new SlowEngine(options, () => disk.getMs > 0 && cluster.pass(disk.getMs)),
   });
   cluster.tick(50);
-  const { unary } = bindMethods(cluster.leader());
+  const { unary } = bindMethods(cluster.leader().service);
   const ask = (method: string, type: string, request: object): void => {
     const call = new FakeCall();
     unary.get(`/etcdserverpb.${method}`)?.(call, encodeMessage(type, request));
@@ -73,6 +75,7 @@ function slowMember(): {
   return { cluster, lines, disk, ask, put };
 }
 
+const { apply: slowApplyMs, request: slowRequestMs } = defaultMemberSettings.slowMs;
 const took = "apply request took too long";
 
 test("a request that the store makes slow is told once, as etcd tells it", () => {
@@ -125,7 +128,7 @@ test("a request that the store makes slow is told once, as etcd tells it", () =>
     ],
     ["150.000ms", 'delete_range:<key:"g" prev_kv:true>', "size:25"],
   ]);
-  assert.equal(cluster.leader().numbers().tally.slowApplies, facts.length);
+  assert.equal(cluster.leader().internals.numbers().tally.slowApplies, facts.length);
   assert.doesNotMatch(JSON.stringify(lines), /secret|hidden|guess|quick/);
 });
 
@@ -133,12 +136,12 @@ test("slow requests by the hundred make few lines, and large ones short lines", 
   const { lines, disk, ask, cluster } = slowMember();
   disk.getMs = 0;
   // All of one moment: a clock that only the disk moves would let the second pass.
-  const { times } = cluster.leader();
+  const { times } = cluster.leader().service;
   for (let i = 0; i < 100; i++) {
     times.tell(150, () => ({ prefix: "", request: `${i}`, response: "" }));
   }
   assert.equal(lines.length, pacedLinesMax);
-  assert.equal(cluster.leader().numbers().tally.slowApplies, 100);
+  assert.equal(cluster.leader().internals.numbers().tally.slowApplies, 100);
   cluster.pass(pacedMs);
   disk.getMs = 150;
   const key = Buffer.alloc(2_000, "k");
@@ -152,8 +155,8 @@ test("slow requests by the hundred make few lines, and large ones short lines", 
 
 test("a slow round of small entries, a silent quorum round, commands that wait", () => {
   const { log, lines } = memoryLog();
-  const tally = new MemberCounters();
-  const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, tally);
+  const tally = new MemberCounters(slowRequestMs);
+  const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, tally, slowApplyMs);
   times.onRound(3, slowApplyMs);
   times.onRound(3, slowApplyMs + 1);
   // What is left when the one that was slow by itself is taken away.
@@ -176,21 +179,21 @@ test("a slow round of small entries, a silent quorum round, commands that wait",
 });
 test("whoever takes a batch's outcome says how long its first command waited", () => {
   const told: string[] = [];
+  const proposed: Uint8Array[] = [];
   const pending = new Pending({
+    propose: (datas) => proposed.push(...datas) > 0,
     self: MemberId(7n),
     incarnation: 3,
     waitTicksMax: 70,
     resendTicksMin: 20,
     onOutcome: (commands, ticks) => void told.push(`${commands} ${ticks}`),
   });
-  const proposed: Uint8Array[] = [];
-  const propose = (datas: readonly Uint8Array[]): boolean => proposed.push(...datas) > 0;
   for (const key of ["a", "b"]) {
     const completion = { onOutcome() {}, onRefused() {} };
     pending.add(CommandKind.put, Buffer.from(key), completion);
   }
-  pending.proposeTurn(propose);
-  for (let tick = 0; tick < 4; tick++) pending.tick(propose);
+  pending.proposeTurn();
+  for (let tick = 0; tick < 4; tick++) pending.tick();
   pending.take(proposed[0] ?? new Uint8Array(0));
   assert.deepEqual(told, ["2 4"]);
 });

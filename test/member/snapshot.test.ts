@@ -110,10 +110,10 @@ test("a snapshot of a former leader does not delay a defragmentation after the l
   cluster.tick(30);
   assert.equal(cluster.appliedOf(away), cluster.appliedOf(successor));
   let isDone = false;
-  const onDone = (): void => {
+  const onResult = (): void => {
     isDone = true;
   };
-  cluster.member(away).defragment({ onDone, onRefused: assert.fail });
+  cluster.member(away).service.defragment({ onResult, onRefused: assert.fail });
   cluster.tick(5);
   assert.ok(isDone);
 });
@@ -124,7 +124,7 @@ test("the pages of both tell of a transfer, while it lasts and after it", () => 
   const { id } = cluster.leader();
   const page = (member: MemberId): ReadonlyMap<string, Family> => {
     const text = new MetricsText();
-    writeSnapshots(text, cluster.member(member).numbers());
+    writeSnapshots(text, cluster.member(member).internals.numbers());
     return parseMetrics(text.take());
   };
   const numbers = (side: "send" | "receive"): readonly (number | undefined)[] => {
@@ -267,14 +267,14 @@ test("a member dies at any step of taking a snapshot over, and boots from what i
     const [away] = followersOf(cluster);
     cluster.cut.add(away);
     putEach(cluster, 12);
-    const { applied } = cluster.member(away).status();
+    const { applied } = cluster.member(away).service.status();
     cluster.cut.clear();
     let steps = 0;
     const kinds = watchSnapshots(cluster);
     cluster.onStep = () => {
       // Nobody but the member itself can do anything before it is told of the snapshot.
       if (kinds.length === 0 || ++steps !== step) return;
-      isOver = cluster.member(away).status().applied > applied;
+      isOver = cluster.member(away).service.status().applied > applied;
       died++;
       cluster.crash(away);
       cluster.start(away);
@@ -296,7 +296,7 @@ test("trap: a snapshot carries the index of its own rows, whatever was applied s
     put(cluster.leader(), `late${i}`, "v");
     cluster.settle();
   }
-  const { applied } = cluster.leader().status();
+  const { applied } = cluster.leader().service.status();
   const offered: number[] = [];
   watchSnapshots(cluster, (frame) => {
     if (frame.kind === "offer") offered.push(frame.meta.index);
@@ -334,14 +334,14 @@ test("watchers go on across a snapshot, without loss or repeat; who needs compac
   putEach(cluster, 5);
   const live = watchAll(cluster.member(away), 0);
   const future = watchAll(cluster.member(away), 100);
-  const from = cluster.member(away).state.revision + 1;
+  const from = cluster.member(away).service.state.revision + 1;
   putEach(cluster, 3);
   cluster.cut.add(away);
   putEach(cluster, rounds);
   cluster.cut.clear();
   cluster.tick(5);
   putEach(cluster, 4);
-  const to = cluster.leader().state.revision;
+  const to = cluster.leader().service.state.revision;
   assert.deepEqual(
     live.revisions,
     Array.from({ length: to - from + 1 }, (_, i) => from + i),
@@ -349,7 +349,7 @@ test("watchers go on across a snapshot, without loss or repeat; who needs compac
   assert.deepEqual(future.revisions, []);
   cluster.cut.add(away);
   putEach(cluster, rounds);
-  compact(cluster.leader(), cluster.leader().state.revision - 2);
+  compact(cluster.leader(), cluster.leader().service.state.revision - 2);
   cluster.tick(2);
   putEach(cluster, rounds);
   cluster.cut.clear();
@@ -369,7 +369,10 @@ test("a snapshot that ends below what a refilled member had acknowledged does no
     put(cluster.leader(), `late${i}`, "v");
     cluster.settle();
   }
-  const floor = { index: cluster.logOf(away).lastIndex(), term: cluster.leader().status().term };
+  const floor = {
+    index: cluster.logOf(away).lastIndex(),
+    term: cluster.leader().service.status().term,
+  };
   cluster.crash(away);
   cluster.wipe(away);
   const log = cluster.logOf(away);
@@ -383,7 +386,7 @@ test("a snapshot that ends below what a refilled member had acknowledged does no
   /** Of the member with the snapshot in place, still without a vote. */
   const between = new Set<number>();
   cluster.onStep = () => {
-    const { applied, isRepairing } = cluster.member(away).status();
+    const { applied, isRepairing } = cluster.member(away).service.status();
     if (isRepairing && applied > 0) between.add(applied);
     else if (!isRepairing) assert.ok(applied >= floor.index - 5, `whole at ${applied}`);
   };
@@ -393,5 +396,5 @@ test("a snapshot that ends below what a refilled member had acknowledged does no
   assertCaughtUp(cluster);
   assert.ok(offered.length > 0 && offered.every((index) => index < floor.index), `${offered}`);
   assert.deepEqual([...between], [offered[0]], "it waited for the rest");
-  assert.equal(cluster.member(away).status().isRepairing, false);
+  assert.equal(cluster.member(away).service.status().isRepairing, false);
 });

@@ -41,20 +41,25 @@ test("a follower with a hung disk fails requests, logs the cause and recovers", 
   const resume = hangLog(t, log);
   put(cluster.leader(), "first", "v");
   cluster.tick(19);
-  assert.notEqual(follower.writeObstacle, "disk stalled");
+  assert.notEqual(follower.internals.writeObstacle, "disk stalled");
   cluster.cut.add(follower.id);
   const open = put(follower, "open", "v");
   cluster.tick(4);
   cluster.cut.clear();
   assert.equal(open.error, errTimeout);
   assert.equal(put(follower, "new", "v").error, errNoLeader);
-  assert.equal(follower.writeObstacle, "disk stalled");
+  assert.equal(follower.internals.writeObstacle, "disk stalled");
 
   const errors: Error[] = [];
   const onRefused = (error: Error): void => void errors.push(error);
   const unexpected = (): never => assert.fail("the store was used");
-  follower.defragment({ onDone: unexpected, onRefused });
-  follower.backups.open({ onBegin: unexpected, onBytes: unexpected, onEnd: unexpected, onRefused });
+  follower.service.defragment({ onResult: unexpected, onRefused });
+  follower.service.backups.open({
+    onBegin: unexpected,
+    onBytes: unexpected,
+    onEnd: unexpected,
+    onRefused,
+  });
   cluster.tick(2);
   assert.match(`${errors[0]}`, /disk is stalled/);
   assert.equal(errors[1], errNoLeader);
@@ -70,7 +75,7 @@ test("a follower with a hung disk fails requests, logs the cause and recovers", 
   cluster.tick(30);
   const later = put(follower, "later", "v");
   cluster.tick(2);
-  assert.deepEqual([kindOf(later), follower.writeObstacle], ["put", undefined]);
+  assert.deepEqual([kindOf(later), follower.internals.writeObstacle], ["put", undefined]);
   assertEqualStates(cluster);
 });
 
@@ -81,32 +86,32 @@ test("members report a stalled commit although heartbeats arrive", () => {
     const member = cluster.member(
       cluster.ids.find((id) => (id === cluster.leader().id) === isLeader) ?? assert.fail(),
     );
-    assert.equal(member.writeObstacle, undefined);
+    assert.equal(member.internals.writeObstacle, undefined);
     cluster.isLost = ({ bytes }) => bytes.length > 1_400;
     put(member, "large", "x".repeat(4_000));
     cluster.tick(25);
-    assert.equal(member.writeObstacle, "commit stalled");
+    assert.equal(member.internals.writeObstacle, "commit stalled");
     cluster.isLost = () => false;
     cluster.tick(60);
-    assert.equal(member.writeObstacle, undefined);
+    assert.equal(member.internals.writeObstacle, undefined);
   }
 });
 
 test("when all disks pause, requests are rejected only after the request timeout", (t) => {
   const cluster = new LocalCluster(3);
   cluster.tick(30);
-  const { term } = cluster.leader();
+  const { term } = cluster.leader().service;
   const hangAll = (): (() => void)[] => cluster.ids.map((id) => hangLog(t, cluster.logOf(id)));
   const resumes = hangAll();
   const puts = cluster.ids.map((id) => put(cluster.member(id), "k", "v"));
   cluster.tick(40);
-  assert.equal(cluster.leader().writeObstacle, "disk stalled");
+  assert.equal(cluster.leader().internals.writeObstacle, "disk stalled");
   for (const resume of resumes) {
     resume();
     cluster.tick(3);
   }
   assert.deepEqual(puts.map(kindOf), ["put", "put", "put"]);
-  assert.equal(cluster.leader().term, term);
+  assert.equal(cluster.leader().service.term, term);
 
   hangAll();
   put(cluster.leader(), "k", "v");

@@ -42,7 +42,7 @@ export function remove(member: Member, key: string): Result {
 
 export function propose(member: Member, kind: CommandKind, body: Uint8Array): Result {
   const result: Result = { outcome: undefined, error: undefined };
-  member.propose(kind, Buffer.from(body), {
+  member.service.propose(kind, Buffer.from(body), {
     onOutcome: (outcome) => {
       result.outcome = outcome;
     },
@@ -58,8 +58,8 @@ export const kindOf = ({ outcome, error }: Result): string =>
 
 export function hashOf(cluster: LocalCluster, id: MemberId): { hash: number; revision: number } {
   let found: { hash: number; revision: number } | undefined;
-  cluster.member(id).hashKv(0, {
-    onHash: ({ hash, revision }) => {
+  cluster.member(id).service.hashKv(0, {
+    onResult: ({ hash, revision }) => {
       found = { hash, revision };
     },
     onRefused: (error) => assert.fail(error),
@@ -80,7 +80,7 @@ export function watchAll(
   start: number,
 ): { revisions: number[]; compacted: number } {
   const seen = { revisions: [] as number[], compacted: 0 };
-  const stream = member.watches.open({
+  const stream = member.service.watches.open({
     onEvents: (_id, message) => {
       for (let i = message.first; i <= message.last; i++) seen.revisions.push(i);
       return true;

@@ -50,9 +50,9 @@ for (const seed of [1, 2, 3, 4]) {
     cluster.tick(120);
     const lists = new Set<string>();
     const leader = cluster.leader();
-    for (const { id } of leader.members()) {
+    for (const { id } of leader.service.members()) {
       const member = cluster.members.get(id);
-      if (member !== undefined) lists.add(listOf(member.members()));
+      if (member !== undefined) lists.add(listOf(member.service.members()));
     }
     assert.equal(lists.size, 1, [...lists].join(" | "));
     const written = put(leader, "last");
@@ -80,7 +80,11 @@ test("trap: etcd #21610: a member that was away when it was removed disturbs nob
   cluster.tick(60);
   assert.deepEqual(cluster.faults, []);
   // Nobody talks to it as a peer any more; the handshake is what tells it (server/transport/handshake.ts).
-  assert.equal(leader.roster.standingOf(victim, 0), "removed");
-  assert.equal(cluster.member(victim).status().term, leader.status().term, "it asks in vain");
+  assert.equal(leader.internals.roster.standingOf(victim, 0), "removed");
+  assert.equal(
+    cluster.member(victim).service.status().term,
+    leader.service.status().term,
+    "it asks in vain",
+  );
   assert.equal(cluster.leader().id, leader.id, "and it disturbs nobody");
 });

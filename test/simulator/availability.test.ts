@@ -31,14 +31,14 @@ test("transfers become rare if the links of every new leader turn slow", () => {
   const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: undefined });
   cluster.heal();
   const terms = Array.from({ length: 300 }, () => {
-    const leader = cluster.members.find(({ member }) => member?.status().role === "leader");
+    const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
     cluster.network.heal();
     if (leader !== undefined) {
       cluster.faults.partial.delay(leader, 100_000);
       cluster.workload.probe(leader, () => {});
     }
     cluster.run(1_000_000);
-    return cluster.members[0]?.member?.term;
+    return cluster.members[0]?.member?.service.term;
   });
   const [early, late] = [new Set(terms.slice(0, 100)).size, new Set(terms.slice(200)).size];
   assert.ok(early > 4 && late <= 4, `seed ${seedFirst}: ${early} terms at first, ${late} later`);
@@ -62,14 +62,14 @@ test("a leader whose entries are queued on a slow link keeps its leadership", ()
   const cluster: SimCluster = new SimCluster({ random, odds, doubles, traceSink: undefined });
   cluster.heal();
   cluster.run(8_000_000);
-  const leader = cluster.members.find(({ member }) => member?.status().role === "leader");
+  const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
   assert.ok(leader?.member);
-  const { term } = leader.member;
+  const { term } = leader.member.service;
   const outcomes: string[] = [];
   slowId = leader.id;
   cluster.workload.probe(leader, (state) => outcomes.push(state));
   cluster.run(6_000_000);
-  assert.deepEqual([outcomes, leader.member.term], [["done"], term]);
+  assert.deepEqual([outcomes, leader.member.service.term], [["done"], term]);
 });
 
 test("a report from before all links lost large frames causes no transfer", () => {
@@ -80,10 +80,10 @@ test("a report from before all links lost large frames causes no transfer", () =
     const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: undefined });
     cluster.heal();
     cluster.run(8_000_000);
-    const leader = cluster.members.find(({ member }) => member?.status().role === "leader");
+    const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
     const follower = cluster.members.find((member) => member !== leader);
     assert.ok(leader?.member && follower);
-    const { term } = leader.member;
+    const { term } = leader.member.service;
     // This starts the large probes while the links still work.
     leader.receive(follower.id, encodeProbeFrame({ type: "stalled" }));
     cluster.run(600_000 + phase * 25_000);
@@ -92,6 +92,6 @@ test("a report from before all links lost large frames causes no transfer", () =
       cluster.faults.partial.dropLargeFrames(member, "outbound");
     cluster.workload.probe(leader, () => {}, { isLarge: true });
     cluster.run(4_000_000);
-    assert.equal(leader.member.term, term, `seed ${seedFirst}, phase ${phase}`);
+    assert.equal(leader.member.service.term, term, `seed ${seedFirst}, phase ${phase}`);
   }
 });

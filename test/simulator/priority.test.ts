@@ -32,7 +32,10 @@ for (const name of names) {
         cluster.run(510_000);
         cluster.workload.probe(follower, () => {}, { isLarge: name.endsWith("Frames") });
       }
-      return { leads: leader.member?.status().role === "leader", term: follower.member?.term ?? 0 };
+      return {
+        leads: leader.member?.service.status().role === "leader",
+        term: follower.member?.service.term ?? 0,
+      };
     };
     cluster.heal();
     const { leads, term } = writeFor(15);
@@ -58,11 +61,11 @@ test("the highest priority leads, equal ones do not compete, and each return tak
   cluster.tick(120);
   assert.equal(cluster.leader().id, 5n);
   for (const holdTicks of [100, 200, 400]) {
-    const { term } = cluster.leader();
+    const { term } = cluster.leader().service;
     transfer(cluster.leader(), memberId(3));
     cluster.tick(holdTicks);
     assert.equal(cluster.leader().id, 3n);
     cluster.tick(100);
-    assert.deepEqual([cluster.leader().id, cluster.leader().term], [5n, term + 2]);
+    assert.deepEqual([cluster.leader().id, cluster.leader().service.term], [5n, term + 2]);
   }
 });

@@ -25,12 +25,12 @@ function start(focus: Focus): { readonly cluster: SimCluster; readonly leader: S
   cluster.heal();
   cluster.run(20_000_000);
   const [leader] = cluster.members;
-  assert.equal(leader?.member?.status().role, "leader");
+  assert.equal(leader?.member?.service.status().role, "leader");
   return { cluster, leader };
 }
 
 function removeItself(member: SimMember): void {
-  const ignored = { onChanged: () => {}, onRefused: () => {} };
+  const ignored = { onResult: () => {}, onRefused: () => {} };
   member.visit((service) => service.changeMembership({ kind: "remove", id: member.id }, ignored));
 }
 

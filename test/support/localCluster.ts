@@ -4,28 +4,19 @@ import { LogIndex, MemberId } from "../../src/base/brand.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { type Log, silentLog } from "../../src/base/ports.ts";
 import { Prng } from "../../src/base/prng.ts";
+import type { Overrides } from "../../src/base/withDefaults.ts";
 import { bootMember } from "../../src/member/boot.ts";
 import { defaultTiming } from "../../src/member/events.ts";
 import type { Member } from "../../src/member/member.ts";
-import type { MemberConfig } from "../../src/member/memberParts.ts";
-import type { ChangePolicy } from "../../src/member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../src/member/membership/memberInfo.ts";
 import type { PeerLink } from "../../src/member/peer/link.ts";
-import type { DataCheckSettings } from "../../src/member/store/dataChecks.ts";
-import type { CompactionBounds } from "../../src/member/store/logCompaction.ts";
-import type { QuotaSettings } from "../../src/member/store/quota.ts";
+import { type MemberSettings, memberSettings } from "../../src/member/settings.ts";
 import type { Membership } from "../../src/raft/types.ts";
 import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine, type MemoryEngineOptions } from "../../src/storage/memory/memoryEngine.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 
-export interface LocalOptions {
-  readonly changePolicy?: Partial<ChangePolicy>;
-  readonly compaction?: Partial<CompactionBounds>;
-  readonly leaseCheckpointSec?: number;
-  readonly recentBytesMax?: number;
-  readonly quota?: QuotaSettings;
-  readonly dataChecks?: DataCheckSettings;
+export interface LocalOptions extends Overrides<MemberSettings> {
   readonly log?: Log;
   /** Members can request a turn after a delay, which `pass` then makes due. */
   readonly hasTimers?: boolean;
@@ -107,10 +98,10 @@ export class LocalCluster {
     };
   }
 
-  /** @param more settings of this life alone. */
+  /** Starts a member. The given settings apply to this incarnation only. */
   start(
     id: MemberId,
-    more: Pick<MemberConfig, "forceAlone" | "placement" | "compaction"> = {},
+    { forceAlone = false, ...more }: Overrides<MemberSettings> & { forceAlone?: boolean } = {},
   ): Member {
     const disk = this.#disks.get(id);
     if (disk === undefined) throw new Error(`no member ${id}`);
@@ -126,32 +117,34 @@ export class LocalCluster {
       connected: (peer) => this.members.has(peer) && !this.cut.has(peer) && !this.cut.has(id),
       close: () => {},
     };
-    const config = {
+    const identity = {
       clusterId: 9n,
       id,
       incarnation: disk.incarnation,
-      timing: defaultTiming,
       members: this.#first,
-      told: { birth: Number(id), name: `m${id}`, clientUrls: [`http://m${id}:2379`] },
-      ...this.#options,
-      ...more,
+      attributes: { birth: Number(id), name: `m${id}`, clientUrls: [`http://m${id}:2379`] },
+      forceAlone,
     };
-    const member = bootMember(config, {
-      clock: { nowMs: () => this.#nowMs },
-      random: this.#random,
-      log: this.#options.log ?? silentLog,
-      link,
-      raftLog: disk.log,
-      home: disk.home,
-      requestTurn: () => void this.#turnsDue.add(id),
-      ...(this.#options.hasTimers && {
-        requestTurnIn: (ms: number) => {
-          this.#timersMs.set(id, Math.min(this.#nowMs + ms, this.#timersMs.get(id) ?? Infinity));
-        },
-      }),
-      fail: (error) => void this.faults.push(error),
-      onRemoved: () => void this.removed.push(id),
-    });
+    const settings = memberSettings({ ...this.#options, ...more });
+    const member = bootMember(
+      { identity, settings },
+      {
+        clock: { nowMs: () => this.#nowMs },
+        random: this.#random,
+        log: this.#options.log ?? silentLog,
+        link,
+        raftLog: disk.log,
+        home: disk.home,
+        requestTurn: () => void this.#turnsDue.add(id),
+        ...(this.#options.hasTimers && {
+          requestTurnIn: (ms: number) => {
+            this.#timersMs.set(id, Math.min(this.#nowMs + ms, this.#timersMs.get(id) ?? Infinity));
+          },
+        }),
+        fail: (error) => void this.faults.push(error),
+        onRemoved: () => void this.removed.push(id),
+      },
+    );
     this.members.set(id, member);
     return member;
   }
@@ -191,7 +184,7 @@ export class LocalCluster {
   leader(): Member {
     for (const member of this.members.values()) {
       const isAway = this.cut.has(member.id) || this.paused.has(member.id);
-      if (member.status().role === "leader" && !isAway) return member;
+      if (member.service.status().role === "leader" && !isAway) return member;
     }
     throw new Error("no leader");
   }
@@ -265,6 +258,6 @@ export class LocalCluster {
   }
 
   appliedOf(id: MemberId): LogIndex {
-    return LogIndex(this.member(id).status().applied);
+    return LogIndex(this.member(id).service.status().applied);
   }
 }

@@ -2,8 +2,7 @@
 
 import type { SoloOptions } from "../../cluster/solo.ts";
 import type { MemberTiming } from "../../member/events.ts";
-import type { DataCheckSettings } from "../../member/store/dataChecks.ts";
-import type { QuotaSettings } from "../../member/store/quota.ts";
+import type { DataCheckSettings, QuotaSettings } from "../../member/settings.ts";
 import type { LogOutputs } from "../../server/logging/outputs.ts";
 import { authSettings } from "./auth.ts";
 import { type ClientSettings, clientListeners } from "./clientListeners.ts";

@@ -3,7 +3,7 @@ import { parseDuration } from "../../base/duration.ts";
 import { type RequestLimits, requestBytesCeiling } from "../../base/requestLimits.ts";
 import type { LogLevel } from "../../base/system.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
-import type { AutoCompaction } from "../../member/store/autoCompactor.ts";
+import type { AutoCompaction } from "../../member/settings.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 

@@ -1,8 +1,7 @@
 // Transfers leadership away from a leader that sends heartbeats but makes poor progress, or to a
 // member with a higher priority, and limits how often that happens (docs/internals/failover.md).
 import { type MemberId, noMember } from "../../base/brand.ts";
-import type { RaftNode } from "../../raft/node.ts";
-import type { MemberConfig, MemberPorts } from "../memberParts.ts";
+import type { MemberContext } from "../context.ts";
 import type { Pending } from "../turn/pending.ts";
 import { LinkProbes } from "./linkProbes.ts";
 import { PriorityRule, SyncTimer } from "./priority.ts";
@@ -31,7 +30,6 @@ interface Backoff {
 }
 
 export interface LeaderMonitorParts {
-  readonly raft: RaftNode;
   readonly pending: Pick<Pending, "isOverdue">;
   readonly isDiskFull: () => boolean;
   readonly hasWatchers: () => boolean;
@@ -39,12 +37,8 @@ export interface LeaderMonitorParts {
   readonly onReplica: (id: MemberId) => void;
 }
 
-type Config = Pick<MemberConfig, "id" | "timing" | "placement">;
-type Ports = Pick<MemberPorts, "clock" | "link" | "log">;
-
 export class LeaderMonitor {
-  readonly #config: Config;
-  readonly #ports: Ports;
+  readonly #context: MemberContext;
   readonly #parts: LeaderMonitorParts;
   readonly #probes: LinkProbes;
   /** Set while this member leads. */
@@ -71,20 +65,19 @@ export class LeaderMonitor {
   #applied = 0;
   #watchersDueTick = 0;
 
-  constructor(config: Config, ports: Ports, parts: LeaderMonitorParts) {
-    this.#config = config;
-    this.#ports = ports;
+  constructor(context: MemberContext, parts: LeaderMonitorParts) {
+    const { identity, settings, ports, raft } = context;
+    this.#context = context;
     this.#parts = parts;
-    const { raft, isDiskFull } = parts;
-    this.#priority = config.placement?.leaderPriority ?? 0;
+    this.#priority = settings.placement.leaderPriority;
     this.#syncTimer = this.#priority > 0 ? new SyncTimer(raft, ports.clock) : undefined;
     this.#probes = new LinkProbes({
-      self: config.id,
+      self: identity.id,
       raft,
       link: ports.link,
       clock: ports.clock,
-      electionTicks: config.timing.electionTicks,
-      canLead: () => raft.mayCampaign && !isDiskFull(),
+      electionTicks: settings.timing.electionTicks,
+      canLead: () => raft.mayCampaign && !parts.isDiskFull(),
     });
   }
 
@@ -95,7 +88,8 @@ export class LeaderMonitor {
   }
 
   tick(): void {
-    const { raft, pending } = this.#parts;
+    const { raft } = this.#context;
+    const { pending } = this.#parts;
     this.#tick++;
     const rules = this.#currentRules();
     if (rules !== undefined) {
@@ -107,7 +101,7 @@ export class LeaderMonitor {
     if (raft.leader === noMember) return;
     this.#reportPlacement();
     this.#reportWatchers();
-    if (pending.isOverdue(this.#config.timing.electionTicks, Infinity))
+    if (pending.isOverdue(this.#context.settings.timing.electionTicks, Infinity))
       this.#probes.send(raft.leader, { type: "stalled" });
   }
 
@@ -117,7 +111,7 @@ export class LeaderMonitor {
     if (frame === undefined) return false;
     if (frame.type === "stalled") this.#rules?.onStallReported();
     else if (frame.type === "replica") this.#parts.onReplica(from);
-    else if (frame.type === "watchers") this.#parts.raft.reportWatchers(from);
+    else if (frame.type === "watchers") this.#context.raft.reportWatchers(from);
     else if (frame.type === "offer")
       this.#priorityRule?.onOffer(from, frame.sequence, frame.delayMs ?? 0);
     else this.#probes.onFrame(from, frame);
@@ -125,8 +119,10 @@ export class LeaderMonitor {
   }
 
   #reportPlacement(): void {
-    const { raft, isDiskFull } = this.#parts;
-    if (this.#config.placement?.readReplica) this.#probes.send(raft.leader, { type: "replica" });
+    const { raft } = this.#context;
+    const { isDiskFull } = this.#parts;
+    if (this.#context.settings.placement.readReplica)
+      this.#probes.send(raft.leader, { type: "replica" });
     const delayMs = this.#syncTimer?.tick();
     if (
       delayMs !== undefined &&
@@ -139,17 +135,18 @@ export class LeaderMonitor {
 
   /** A leader defers messages only if entries follow each other quickly. */
   #reportWatchers(): void {
-    const { raft, hasWatchers } = this.#parts;
+    const { raft } = this.#context;
+    const { hasWatchers } = this.#parts;
     const entries = raft.appliedIndex - this.#applied;
     this.#applied = raft.appliedIndex;
     if (entries < 2 || this.#tick < this.#watchersDueTick || !hasWatchers()) return;
-    this.#watchersDueTick = this.#tick + this.#config.timing.electionTicks / 2;
+    this.#watchersDueTick = this.#tick + this.#context.settings.timing.electionTicks / 2;
     this.#probes.send(raft.leader, { type: "watchers" });
   }
 
   /** Each leadership starts without measurements. */
   #currentRules(): TransferRules | undefined {
-    const { raft } = this.#parts;
+    const { raft } = this.#context;
     const term = raft.role === "leader" ? raft.term : 0;
     if (term === this.#rulesTerm) return this.#rules;
     if (this.#attempt?.reason === "slowLinks")
@@ -158,7 +155,11 @@ export class LeaderMonitor {
     this.#attempt = undefined;
     this.#rulesTerm = term;
     this.#probes.reset();
-    const [{ timing }, { clock }, probes] = [this.#config, this.#ports, this.#probes];
+    const [{ timing }, { clock }, probes] = [
+      this.#context.settings,
+      this.#context.ports,
+      this.#probes,
+    ];
     this.#rules = term === 0 ? undefined : new TransferRules({ raft, clock, timing, probes });
     this.#priorityRule =
       this.#rules && new PriorityRule({ raft, clock, timing, probes }, this.#priority);
@@ -166,7 +167,7 @@ export class LeaderMonitor {
   }
 
   #considerTransfer(rules: TransferRules, preferred: MemberId | undefined): void {
-    const { raft } = this.#parts;
+    const { raft } = this.#context;
     const { voters, outgoing } = raft.latestMembership;
     if (raft.transferee !== noMember || outgoing.length > 0) return;
     const candidates = raft
@@ -184,7 +185,7 @@ export class LeaderMonitor {
       return;
     }
     if (preferred === undefined || !this.#isOver(this.#priorityBackoff)) return;
-    this.#ports.log.info("transferring leadership to a member with a higher priority", {
+    this.#context.ports.log.info("transferring leadership to a member with a higher priority", {
       to: preferred,
     });
     this.#priorityBackoff = this.#nextBackoff(this.#priorityBackoff, backoffTimeouts);
@@ -198,14 +199,17 @@ export class LeaderMonitor {
   #isAllowed(reason: TransferReason): boolean {
     if (reason === "slowDisk") return this.#isOver(this.#attempt);
     // A voter of protocol version 1 echoes no probes, which would distort the comparison.
-    const { voters } = this.#parts.raft.latestMembership;
-    if (voters.some((id) => this.#ports.link.versionWith?.(id) === 1)) return false;
+    const { voters } = this.#context.raft.latestMembership;
+    if (voters.some((id) => this.#context.ports.link.versionWith?.(id) === 1)) return false;
     return reason === "stalled" || (this.#isOver(this.#attempt) && this.#isOver(this.#linkBackoff));
   }
 
   #transfer(to: MemberId, reason: TransferReason): void {
-    const { raft } = this.#parts;
-    this.#ports.log.warn(`transferring leadership: ${descriptions[reason]}`, { to, reason });
+    const { raft } = this.#context;
+    this.#context.ports.log.warn(`transferring leadership: ${descriptions[reason]}`, {
+      to,
+      reason,
+    });
     this.#attempt = { ...this.#nextBackoff(this.#attempt, retryTimeouts), reason };
     // A stalled leader cannot bring its successor up to date.
     if (reason === "stalled") raft.resign(to);
@@ -213,7 +217,7 @@ export class LeaderMonitor {
   }
 
   #nextBackoff(last: Backoff | undefined, firstTimeouts: number): Backoff {
-    const { electionTicks } = this.#config.timing;
+    const { electionTicks } = this.#context.settings.timing;
     const isRepeated =
       last !== undefined && this.#tick < last.untilTick + backoffTimeoutsMax * electionTicks;
     const timeouts = isRepeated ? Math.min(2 * last.timeouts, backoffTimeoutsMax) : firstTimeouts;

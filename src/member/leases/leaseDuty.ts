@@ -2,12 +2,9 @@
 import type { CommandKind } from "../../state/apply/command.ts";
 import type { LeaseCommandHeader } from "../../state/apply/leaseDuties.ts";
 import type { MemberTiming } from "../events.ts";
-import type { ProposalCompletion } from "../service.ts";
 
 /** Ticks before a refused proposal is repeated. */
 export const retryTicks = 5;
-
-export type Propose = (kind: CommandKind, body: Uint8Array, done: ProposalCompletion) => void;
 
 /**
  * @param onDone `applied` is true if the command was applied in this term. If false, it may still

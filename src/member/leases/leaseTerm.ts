@@ -11,8 +11,9 @@ import type { Outcome } from "../../state/apply/outcome.ts";
 import { Deadlines } from "../../state/lease/deadlines.ts";
 import type { GrantedLease, LeaseSink, Lessor } from "../../state/lease/lessor.ts";
 import type { MemberTiming } from "../events.ts";
+import type { Propose } from "../service.ts";
 import { LeaseCheckpoints } from "./leaseCheckpoints.ts";
-import { graceMsOf, type Propose, retryTicks } from "./leaseDuty.ts";
+import { graceMsOf, retryTicks } from "./leaseDuty.ts";
 
 /** Most keys of a lease for `onExpired`; more than a line of the access log shows. */
 const toldKeysMax = 2_048;

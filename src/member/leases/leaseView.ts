@@ -2,31 +2,31 @@
 
 import type { LogIndex, MemberId, Revision, Term } from "../../base/brand.ts";
 import type { RaftNode } from "../../raft/node.ts";
-import type { Applier } from "../../state/apply/applier.ts";
 import type { Lessor } from "../../state/lease/lessor.ts";
+import type { AppliedState } from "../appliedState.ts";
+import type { MemberContext } from "../context.ts";
 
 export class LeaseView {
   readonly #raft: RaftNode;
-  readonly #state: () => Applier;
+  readonly #state: AppliedState;
 
-  /** @param state returns the state machine in use, which a snapshot replaces. */
-  constructor(raft: RaftNode, state: () => Applier) {
+  constructor({ raft, state }: MemberContext) {
     this.#raft = raft;
     this.#state = state;
   }
 
   get lessor(): Lessor {
-    return this.#state().lessor;
+    return this.#state.current.lessor;
   }
 
   /** What can be seen now stays until the returned function is called. */
   hold(): () => void {
-    const { store } = this.#state();
+    const { store } = this.#state.current;
     return store.hold(store.revision);
   }
 
   get revision(): Revision {
-    return this.#state().revision;
+    return this.#state.current.revision;
   }
 
   get leader(): MemberId {
@@ -43,11 +43,11 @@ export class LeaseView {
    */
   get ledTerm(): Term | undefined {
     const { role, term } = this.#raft;
-    return role === "leader" && this.#state().appliedTerm === term ? term : undefined;
+    return role === "leader" && this.#state.current.appliedTerm === term ? term : undefined;
   }
 
   get applied(): LogIndex {
-    return this.#state().applied;
+    return this.#state.current.applied;
   }
 
   get isRepairing(): boolean {

@@ -14,12 +14,11 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import { SortSteps } from "../../base/sortSteps.ts";
-import { checkpointPeriodSec } from "../../state/lease/checkpoint.ts";
+import type { Admission } from "../admission.ts";
+import type { MemberContext } from "../context.ts";
 import { requestTicksMax } from "../events.ts";
-import type { MemberConfig, MemberPorts } from "../memberParts.ts";
-import type { ReadCompletion } from "../service.ts";
 import { LeaderProof } from "./leaderProof.ts";
-import { graceMsOf, leaseTtlSecMinOf, type Propose } from "./leaseDuty.ts";
+import { graceMsOf, leaseTtlSecMinOf } from "./leaseDuty.ts";
 import { LeaseForwards } from "./leaseForwards.ts";
 import { decodeLeaseFrame, type LeaseReply, LeaseRequestFrame } from "./leaseFrames.ts";
 import {
@@ -39,7 +38,7 @@ import {
   type TimeToLiveCompletion,
 } from "./leaseRequests.ts";
 import { LeaseTerm } from "./leaseTerm.ts";
-import type { LeaseView } from "./leaseView.ts";
+import { LeaseView } from "./leaseView.ts";
 
 /** Most unanswered requests, from this member's clients and its peers together. */
 const leaseRequestsMax = 200_000;
@@ -47,24 +46,11 @@ const leaseRequestsMax = 200_000;
 const retryMs = 500;
 const notLed = { led: false, ttlSec: 0, grantedTtlSec: 0 };
 
-type LeasesConfig = Pick<MemberConfig, "id" | "incarnation" | "timing" | "leaseCheckpointSec">;
-type LeasesPorts = Pick<
-  MemberPorts,
-  "clock" | "random" | "link" | "requestTurn" | "onLeaseExpired"
->;
-
-export interface LeasesParts {
-  readonly view: LeaseView;
-  readonly propose: Propose;
-  /** Confirms leadership with the quorum round of this turn. */
-  readonly confirm: (completion: ReadCompletion) => void;
-}
-
 export class Leases implements LeaseRequests {
   readonly ttlSecMin: number;
-  readonly #config: LeasesConfig;
-  readonly #ports: LeasesPorts;
-  readonly #parts: LeasesParts;
+  readonly #context: MemberContext;
+  readonly #admission: Admission;
+  readonly #view: LeaseView;
   readonly #forwards: LeaseForwards;
   readonly #graceMs: number;
   readonly #waitTicksMax: number;
@@ -81,11 +67,15 @@ export class Leases implements LeaseRequests {
   #isStopped = false;
   #renewedCount = 0;
 
-  constructor(config: LeasesConfig, ports: LeasesPorts, parts: LeasesParts) {
-    const { timing, incarnation } = config;
-    this.#config = config;
-    this.#ports = ports;
-    this.#parts = parts;
+  constructor(context: MemberContext, admission: Admission) {
+    const {
+      identity: { incarnation },
+      settings: { timing },
+      ports,
+    } = context;
+    this.#context = context;
+    this.#admission = admission;
+    this.#view = new LeaseView(context);
     const send = (to: MemberId, frame: Uint8Array): void => ports.link.send(to, frame);
     this.#forwards = new LeaseForwards({ incarnation, send });
     this.ttlSecMin = leaseTtlSecMinOf(timing);
@@ -109,7 +99,7 @@ export class Leases implements LeaseRequests {
   }
 
   renew(id: LeaseId, sink: RenewSink): void {
-    const { revision } = this.#parts.view;
+    const { revision } = this.#view;
     const ttlSec = this.#renewAtOnce(id);
     if (ttlSec !== undefined) sink.onRenewed(id, { ttlSec, revision });
     else
@@ -130,17 +120,17 @@ export class Leases implements LeaseRequests {
   }
 
   hasManyKeys(id: LeaseId): boolean {
-    return this.#parts.view.lessor.keyCountOf(id) > listedAtOnceMax;
+    return this.#view.lessor.keyCountOf(id) > listedAtOnceMax;
   }
 
   list(): readonly LeaseId[] {
-    const ids = Array.from(this.#parts.view.lessor.all(), ({ id }) => id);
+    const ids = Array.from(this.#view.lessor.all(), ({ id }) => id);
     const counted = this.#leadership();
     return counted === undefined ? ids : ids.sort((a, b) => counted.endMs(a) - counted.endMs(b));
   }
 
   longList(): SortSteps<LeaseEnd> | undefined {
-    const { lessor } = this.#parts.view;
+    const { lessor } = this.#view;
     if (lessor.count <= listedAtOnceMax) return undefined;
     const ids = Array.from(lessor.all(), ({ id }) => id);
     const counted = this.#leadership();
@@ -152,8 +142,8 @@ export class Leases implements LeaseRequests {
   }
 
   pickId(): LeaseId {
-    const { random } = this.#ports;
-    const { view } = this.#parts;
+    const { random } = this.#context.ports;
+    const view = this.#view;
     for (;;) {
       const high = BigInt(random.integer(2 ** 31));
       const id = LeaseId((high << 32n) | BigInt(random.integer(2 ** 32)));
@@ -165,7 +155,7 @@ export class Leases implements LeaseRequests {
   turn(): void {
     this.#noticeLeader();
     this.#leadership()?.turn();
-    if (this.#leader === this.#config.id) {
+    if (this.#leader === this.#context.identity.id) {
       if (this.#collected.length > 0 || this.#proof.isDue) this.#confirm();
     } else if (this.#collected.length > 0 && this.#leader !== noMember) this.#forward();
   }
@@ -190,7 +180,7 @@ export class Leases implements LeaseRequests {
   tick(): void {
     this.#tick++;
     this.#leadership()?.tick();
-    const silent = this.#forwards.takeOlder(this.#ports.clock.nowMs() - retryMs);
+    const silent = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
     for (const question of silent) this.#collected.push(question);
     this.#collected = this.#withoutLate(this.#collected);
     this.#parked = this.#withoutLate(this.#parked);
@@ -224,7 +214,7 @@ export class Leases implements LeaseRequests {
    * role has changed.
    */
   #leadership(): LeaseTerm | undefined {
-    const { view } = this.#parts;
+    const view = this.#view;
     const term = view.ledTerm;
     const counted = this.#ledTerm;
     if (counted?.term === term && (counted === undefined || counted.lessor === view.lessor)) {
@@ -235,13 +225,13 @@ export class Leases implements LeaseRequests {
     this.#ledTerm = new LeaseTerm({
       term,
       lessor: view.lessor,
-      clock: this.#ports.clock,
-      timing: this.#config.timing,
-      checkpointPeriodSec: this.#config.leaseCheckpointSec ?? checkpointPeriodSec,
+      clock: this.#context.ports.clock,
+      timing: this.#context.settings.timing,
+      checkpointPeriodSec: this.#context.settings.leaseCheckpointSec,
       applied: () => view.applied,
-      propose: this.#parts.propose,
+      propose: this.#admission.propose,
       onSettled: () => this.#unpark(),
-      onExpired: this.#ports.onLeaseExpired,
+      onExpired: this.#context.ports.onLeaseExpired,
     });
     return this.#ledTerm;
   }
@@ -272,12 +262,12 @@ export class Leases implements LeaseRequests {
 
   #addOwn(question: OwnQuestion): void {
     if (this.#isStopped) refuseOwn(question, errStopped);
-    else if (this.#parts.view.isRepairing) refuseOwn(question, errNoLeader);
+    else if (this.#view.isRepairing) refuseOwn(question, errNoLeader);
     else if (this.#count >= leaseRequestsMax) refuseOwn(question, errTooManyRequests);
     else {
       this.#count++;
       this.#collected.push(question);
-      this.#ports.requestTurn();
+      this.#context.ports.requestTurn();
     }
   }
 
@@ -289,12 +279,12 @@ export class Leases implements LeaseRequests {
         if (answer.ttlSec < 0) return completion.onResponse(answer);
         // Read the keys from the local state once it is as new as the leader's answer.
         const onReady = (): void => {
-          const { lessor } = this.#parts.view;
+          const { lessor } = this.#view;
           if (this.hasManyKeys(id)) {
             completion.onResponse({ ...answer, manyKeys: () => this.#manyKeysOf(id) });
           } else completion.onResponse({ ...answer, keys: lessor.keysOf(id).map(fromLatin1) });
         };
-        this.#parts.confirm({ onReady, onRefused });
+        this.#admission.readIndex({ onReady, onRefused });
       },
     };
   }
@@ -303,13 +293,13 @@ export class Leases implements LeaseRequests {
    * Starts one round for all questions since the last turn. It also renews the proof of leadership.
    */
   #confirm(): void {
-    const { clock } = this.#ports;
+    const { clock } = this.#context.ports;
     const questions = this.#collected;
     const term = this.#leaderTerm;
     const beganMs = clock.nowMs();
     this.#collected = [];
     this.#proof.onRoundBegun();
-    this.#parts.confirm({
+    this.#admission.readIndex({
       onReady: () => {
         this.#proof.onRoundEnded();
         const counted = this.#leadership();
@@ -338,7 +328,7 @@ export class Leases implements LeaseRequests {
     else {
       this.#parked.push(question);
       // The next turn may have to propose something for this renewal.
-      this.#ports.requestTurn();
+      this.#context.ports.requestTurn();
     }
   }
 
@@ -353,7 +343,7 @@ export class Leases implements LeaseRequests {
 
   #collectAgain(question: LeaseQuestion): void {
     this.#collected.push(question);
-    this.#ports.requestTurn();
+    this.#context.ports.requestTurn();
   }
 
   #unpark(): void {
@@ -365,7 +355,7 @@ export class Leases implements LeaseRequests {
   #forward(): void {
     const questions = this.#collected.filter((question) => question.kind !== "peer");
     this.#collected = [];
-    this.#forwards.ask(this.#leader, questions, this.#ports.clock.nowMs());
+    this.#forwards.ask(this.#leader, questions, this.#context.ports.clock.nowMs());
   }
 
   /** Drops the question above the limit, since the peer will repeat it. */
@@ -391,7 +381,7 @@ export class Leases implements LeaseRequests {
     const forwarded = this.#forwards.take(request);
     if (forwarded === undefined) return;
     const { question, sentMs } = forwarded;
-    const isLate = this.#ports.clock.nowMs() - sentMs > this.#graceMs;
+    const isLate = this.#context.ports.clock.nowMs() - sentMs > this.#graceMs;
     if (isLate && isRenewal(question)) this.#collectAgain(question);
     else this.#answer(question, { ttlSec, grantedTtlSec });
   }
@@ -409,14 +399,14 @@ export class Leases implements LeaseRequests {
   }
 
   #noticeLeader(): void {
-    const { leader, term } = this.#parts.view;
+    const { leader, term } = this.#view;
     if (leader === this.#leader && term === this.#leaderTerm) return;
     this.#leader = leader;
     this.#leaderTerm = term;
     this.#leadership();
     for (const forward of this.#forwards.takeAll()) this.#collected.push(forward);
     this.#unpark();
-    if (leader === this.#config.id) return;
+    if (leader === this.#context.identity.id) return;
     // Peers send their questions to the new leader themselves.
     const asked = this.#collected.filter((question) => question.kind === "peer");
     this.#collected = this.#collected.filter((question) => question.kind !== "peer");
@@ -424,7 +414,7 @@ export class Leases implements LeaseRequests {
   }
 
   #manyKeysOf(id: LeaseId): SortSteps<string> {
-    const { view } = this.#parts;
+    const view = this.#view;
     const letGo = view.hold();
     const order = (a: string, b: string): number => (a < b ? -1 : 1);
     return new SortSteps({ ...view.lessor.listOf(id), order, letGo });

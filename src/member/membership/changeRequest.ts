@@ -15,6 +15,7 @@ import {
   errUnhealthy,
 } from "../../base/errors.ts";
 import { fitsRecord, type MemberAttributes } from "../../state/apply/memberRecord.ts";
+import type { ChangePolicy } from "../settings.ts";
 import type { MemberInfo } from "./memberInfo.ts";
 
 export type ChangeRequest =
@@ -28,26 +29,6 @@ export type ChangeRequest =
   | { readonly kind: "remove"; readonly id: MemberId }
   /** Makes a learner a voter. */
   | { readonly kind: "promote"; readonly id: MemberId };
-
-export interface ChangePolicy {
-  /**
-   * Refuse changes that could leave the cluster without a quorum (etcd's strict-reconfig-check).
-   */
-  readonly strict: boolean;
-  readonly learnersMax: number;
-  /** Promote learners automatically when they have caught up. etcd has no such option. */
-  readonly promoteLearners: boolean;
-  /** Add learners, which do not affect the quorum, even while voters are down. Not in etcd. */
-  readonly addsLearnersWhileDegraded?: boolean;
-  /** Reject peer URLs without TLS. Not in etcd. */
-  readonly requiresTls?: boolean;
-}
-
-export const defaultChangePolicy: ChangePolicy = {
-  strict: true,
-  learnersMax: 1,
-  promoteLearners: false,
-};
 
 /** The cluster as its leader sees it. */
 export interface ClusterView {

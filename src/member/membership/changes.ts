@@ -12,21 +12,21 @@ import {
   errUnhealthy,
 } from "../../base/errors.ts";
 import type { MembershipChange } from "../../raft/membership.ts";
-import type { RaftNode } from "../../raft/node.ts";
 import type { BatchOrigin } from "../../state/apply/command.ts";
 import { encodeContext } from "../../state/apply/memberRecord.ts";
-import type { MemberTiming } from "../events.ts";
-import type { ChangeCompletion } from "../service.ts";
+import type { MemberContext } from "../context.ts";
+import { requestTicksMax } from "../events.ts";
+import type { Completion } from "../service.ts";
 import { type ChangeNumber, decodeChangeFrame, encodeAsk, encodeRefusal } from "./changeFrames.ts";
 import {
   attributesOf,
-  type ChangePolicy,
   type ChangeRequest,
   type ClusterView,
   changeRefusalOf,
   shapeRefusal,
 } from "./changeRequest.ts";
 import type { MemberDirectory } from "./memberDirectory.ts";
+import type { MemberInfo } from "./memberInfo.ts";
 
 /** Most waiting requests of this member's callers; further ones are refused. */
 export const changesWaitingMax = 64;
@@ -37,7 +37,7 @@ const repeatMs = 500;
 
 interface Waiting {
   readonly request: ChangeRequest;
-  readonly completion: ChangeCompletion;
+  readonly completion: Completion<readonly MemberInfo[]>;
   readonly bornTick: number;
 }
 
@@ -46,21 +46,10 @@ interface Asked {
   readonly request: ChangeRequest;
 }
 
-export interface ChangesParts {
-  readonly self: MemberId;
-  readonly incarnation: number;
-  readonly timing: MemberTiming;
-  readonly waitTicksMax: number;
-  readonly policy: ChangePolicy;
-  readonly raft: RaftNode;
-  readonly roster: MemberDirectory;
-  readonly send: (to: MemberId, frame: Uint8Array) => void;
-  /** The leader counts its refusals to promote a learner, by reason. */
-  readonly tally: { readonly promoteFailures: Map<string, number> };
-}
-
 export class Changes {
-  readonly #parts: ChangesParts;
+  readonly #context: MemberContext;
+  readonly #roster: MemberDirectory;
+  readonly #waitTicksMax: number;
   readonly #repeatTicks: number;
   #waiting: Waiting[] = [];
   /** Number of the first request in `#waiting`, if `#isAsked`. */
@@ -78,14 +67,17 @@ export class Changes {
   #ledSinceTick = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: ChangesParts) {
-    this.#parts = parts;
-    this.#repeatTicks = Math.max(1, Math.ceil(repeatMs / parts.timing.tickMs));
+  constructor(context: MemberContext, roster: MemberDirectory) {
+    const { timing } = context.settings;
+    this.#context = context;
+    this.#roster = roster;
+    this.#waitTicksMax = requestTicksMax(timing);
+    this.#repeatTicks = Math.max(1, Math.ceil(repeatMs / timing.tickMs));
   }
 
   /** Refuses within the call if the request is invalid or too many are waiting. */
-  add(request: ChangeRequest, completion: ChangeCompletion): void {
-    const refusal = shapeRefusal(request, this.#parts.policy);
+  add(request: ChangeRequest, completion: Completion<readonly MemberInfo[]>): void {
+    const refusal = shapeRefusal(request, this.#context.settings.changePolicy);
     if (refusal !== undefined) completion.onRefused(refusal);
     else if (this.#waiting.length >= changesWaitingMax) completion.onRefused(errTooManyRequests);
     else this.#waiting.push({ request, completion, bornTick: this.#tick });
@@ -93,30 +85,32 @@ export class Changes {
 
   /** Sends requests that are due. A leader also proposes a change if possible. */
   turn(): void {
-    const { raft, roster, self } = this.#parts;
+    const { raft } = this.#context;
+    const { id: self } = this.#context.identity;
     const isLeader = raft.role === "leader";
     if (!isLeader && this.#inbox.size > 0) this.#inbox.clear();
     this.#ask(isLeader ? self : raft.leader);
-    if (!isLeader || !raft.mayChangeMembership || !roster.isKnown) return;
+    if (!isLeader || !raft.mayChangeMembership || !this.#roster.isKnown) return;
     if (this.#inbox.size > 0) this.#work();
     else if (this.#mayPromote) this.#promote();
   }
 
   tick(): void {
     this.#tick++;
-    const { waitTicksMax } = this.#parts;
-    const late = this.#waiting.filter(({ bornTick }) => this.#tick - bornTick >= waitTicksMax);
+    const late = this.#waiting.filter(
+      ({ bornTick }) => this.#tick - bornTick >= this.#waitTicksMax,
+    );
     if (late.length > 0) {
       // The oldest are first, and only the very first was sent.
       this.#waiting = this.#waiting.slice(late.length);
       this.#isAsked = false;
       for (const one of late) one.completion.onRefused(this.#timeoutError(one));
     }
-    this.#mayPromote = this.#parts.policy.promoteLearners;
+    this.#mayPromote = this.#context.settings.changePolicy.promoteLearners;
     if (this.#mayPromote) this.#observeLearners();
     // A member that installed a snapshot did not see the entry. Check whether the change is in the
     // new state.
-    const { self, incarnation } = this.#parts;
+    const { id: self, incarnation } = this.#context.identity;
     if (this.#isAsked && this.#isDone(self, { incarnation, sequence: this.#sequence })) {
       this.#onDone();
     }
@@ -134,9 +128,10 @@ export class Changes {
   onFrame(from: MemberId, bytes: Uint8Array): boolean {
     const frame = decodeChangeFrame(bytes);
     if (frame === undefined) return false;
-    const { roster, raft, incarnation } = this.#parts;
+    const { raft } = this.#context;
+    const { incarnation } = this.#context.identity;
     if (frame.kind === "ask") {
-      const isMember = roster.get(from) !== undefined;
+      const isMember = this.#roster.get(from) !== undefined;
       if (isMember && raft.role === "leader") this.#inbox.set(from, frame);
     } else if (frame.number.incarnation === incarnation) {
       this.#onRefused(frame.number.sequence, frame.error);
@@ -149,7 +144,7 @@ export class Changes {
    * that one.
    */
   onApplied(origin: BatchOrigin): void {
-    const { self, incarnation } = this.#parts;
+    const { id: self, incarnation } = this.#context.identity;
     const isOwn = origin.member === self && origin.incarnation === incarnation;
     if (this.#isAsked && isOwn && origin.sequence === this.#sequence) this.#onDone();
   }
@@ -164,7 +159,7 @@ export class Changes {
   #ask(leader: MemberId): void {
     const first = this.#waiting[0];
     if (first === undefined || leader === noMember) return;
-    const { self, incarnation, send } = this.#parts;
+    const { id: self, incarnation } = this.#context.identity;
     if (!this.#isAsked) {
       this.#isAsked = true;
       this.#sequence++;
@@ -172,7 +167,7 @@ export class Changes {
     this.#dueTick = this.#tick + this.#repeatTicks;
     const asked = { number: { incarnation, sequence: this.#sequence }, request: first.request };
     if (leader === self) this.#inbox.set(self, asked);
-    else send(leader, encodeAsk(asked.number, asked.request));
+    else this.#context.ports.link.send(leader, encodeAsk(asked.number, asked.request));
   }
 
   /** Proposes at most one change; the next has to wait until it is applied. */
@@ -185,7 +180,8 @@ export class Changes {
 
   /** @returns whether a change was proposed. */
   #carryOut(from: MemberId, { number, request }: Asked): boolean {
-    const { raft, timing } = this.#parts;
+    const { raft } = this.#context;
+    const { timing } = this.#context.settings;
     const refusal = changeRefusalOf(request, this.#view());
     // A new leader has not heard from every member yet. Wait before refusing.
     const isFresh = this.#tick - this.#ledSinceTick < timing.electionTicks;
@@ -208,14 +204,14 @@ export class Changes {
   }
 
   #count({ message }: EtcdError): void {
-    const { promoteFailures } = this.#parts.tally;
+    const { promoteFailures } = this.#context.counters;
     promoteFailures.set(message, (promoteFailures.get(message) ?? 0) + 1);
   }
 
   #refuse(to: MemberId, number: ChangeNumber, error: EtcdError): void {
-    const { self, send } = this.#parts;
+    const { id: self } = this.#context.identity;
     if (to === self) this.#onRefused(number.sequence, error);
-    else send(to, encodeRefusal(number, error));
+    else this.#context.ports.link.send(to, encodeRefusal(number, error));
   }
 
   #onRefused(sequence: number, error: EtcdError): void {
@@ -224,7 +220,7 @@ export class Changes {
   }
 
   #onDone(): void {
-    this.#takeFirst()?.completion.onChanged(this.#parts.roster.list());
+    this.#takeFirst()?.completion.onResult(this.#roster.list());
   }
 
   onReplica(id: MemberId): void {
@@ -232,7 +228,8 @@ export class Changes {
   }
 
   #observeLearners(): void {
-    const { raft, timing } = this.#parts;
+    const { raft } = this.#context;
+    const { timing } = this.#context.settings;
     const { learners } = raft.latestMembership;
     if (raft.role !== "leader" || learners.length === 0) this.#promotableTicks.clear();
     for (const { id, silentTicks } of raft.peers()) {
@@ -246,10 +243,11 @@ export class Changes {
     this.#mayPromote = false;
     const view = this.#view();
     for (const { id, name, isLearner } of view.members) {
-      if ((this.#promotableTicks.get(id) ?? 0) < this.#parts.timing.electionTicks) continue;
+      if ((this.#promotableTicks.get(id) ?? 0) < this.#context.settings.timing.electionTicks)
+        continue;
       const isReady = isLearner && name !== "" && view.isActive(id);
       if (!isReady || changeRefusalOf({ kind: "promote", id }, view) !== undefined) continue;
-      this.#parts.raft.proposeMembership({ kind: "promote", id }, contextOf(undefined));
+      this.#context.raft.proposeMembership({ kind: "promote", id }, contextOf(undefined));
       return;
     }
   }
@@ -260,21 +258,23 @@ export class Changes {
   }
 
   #isDone(member: MemberId, { incarnation, sequence }: ChangeNumber): boolean {
-    const last = this.#parts.roster.lastChange(member);
+    const last = this.#roster.lastChange(member);
     if (last === undefined) return false;
     if (last.incarnation !== incarnation) return last.incarnation > incarnation;
     return last.sequence >= sequence;
   }
 
   #view(): ClusterView {
-    const { self, policy, raft, roster, timing } = this.#parts;
+    const { raft } = this.#context;
+    const { id: self } = this.#context.identity;
+    const { changePolicy: policy, timing } = this.#context.settings;
     const peers = new Map(raft.peers().map((peer) => [peer.id, peer]));
     const { lastIndex } = raft.status();
     return {
       self,
       policy,
-      members: roster.list(),
-      isRemoved: (id) => roster.isRemoved(id),
+      members: this.#roster.list(),
+      isRemoved: (id) => this.#roster.isRemoved(id),
       isActive: (id) =>
         id === self ||
         (peers.get(id)?.silentTicks ?? Number.POSITIVE_INFINITY) < timing.electionTicks,

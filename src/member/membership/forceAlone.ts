@@ -8,7 +8,7 @@ import type { RaftNode } from "../../raft/node.ts";
 import { changesToStandAlone } from "../../raft/standAlone.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
 import { LogFault } from "../../storage/wal/log.ts";
-import type { MemberPorts } from "../memberParts.ts";
+import type { MemberPorts } from "../context.ts";
 
 /**
  * Changes the log durably, so that a new raft on it has no peers. All entries in the log stay and

@@ -1,42 +1,34 @@
 // Entries that members propose on their own: the leader records the initial members of the cluster,
 // and every member publishes its name, its client URLs and the identity of its log.
 
-import { type MemberId, noMember } from "../../base/brand.ts";
-import type { RaftNode } from "../../raft/node.ts";
+import { noMember } from "../../base/brand.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import {
   encodeAttributes,
   encodeContext,
   type MemberAttributes,
 } from "../../state/apply/memberRecord.ts";
-import type { ProposalCompletion } from "../service.ts";
+import type { MemberContext } from "../context.ts";
+import type { ProposalCompletion, Propose } from "../service.ts";
 import type { MemberDirectory } from "./memberDirectory.ts";
-import type { MemberInfo } from "./memberInfo.ts";
-
-export interface IntroductionParts {
-  readonly self: MemberId;
-  readonly raft: RaftNode;
-  readonly roster: MemberDirectory;
-  /** The initial members, from the configuration. */
-  readonly given: readonly MemberInfo[];
-  /** Undefined if this member has nothing to publish. */
-  readonly told: Omit<MemberAttributes, "id" | "peerUrls"> | undefined;
-  readonly propose: (kind: CommandKind, body: Uint8Array, completion: ProposalCompletion) => void;
-}
+import type { PublishedAttributes } from "./memberInfo.ts";
 
 export class Introduction implements ProposalCompletion {
-  readonly #parts: IntroductionParts;
+  readonly #context: MemberContext;
+  readonly #roster: MemberDirectory;
+  readonly #propose: Propose;
   #isPublishing = false;
   #mayPublish = true;
 
-  constructor(parts: IntroductionParts) {
-    this.#parts = parts;
+  constructor(context: MemberContext, roster: MemberDirectory, propose: Propose) {
+    this.#context = context;
+    this.#roster = roster;
+    this.#propose = propose;
   }
 
   turn(): void {
-    const { roster, raft } = this.#parts;
-    if (roster.isKnown) this.#publish();
-    else if (raft.mayChangeMembership) this.#begin();
+    if (this.#roster.isKnown) this.#publish();
+    else if (this.#context.raft.mayChangeMembership) this.#begin();
   }
 
   tick(): void {
@@ -46,7 +38,7 @@ export class Introduction implements ProposalCompletion {
   onOutcome(): void {
     this.#isPublishing = false;
     this.#mayPublish = false;
-    this.#parts.roster.onPublished();
+    this.#roster.onPublished();
   }
 
   onRefused(): void {
@@ -56,29 +48,32 @@ export class Introduction implements ProposalCompletion {
 
   /** Records the initial members, so that a member that joins with an empty log learns them. */
   #begin(): void {
-    const { raft, given } = this.#parts;
+    const { raft, identity } = this.#context;
     const { voters, learners } = raft.latestMembership;
-    const members = given.map((member) => ({ birth: 0, ...member }));
+    const members = identity.members.map((member) => ({ birth: 0, ...member }));
     const context = encodeContext({ origin: undefined, members });
     raft.proposeMembership({ kind: "initial", voters, learners }, context);
   }
 
   #publish(): void {
-    const { self, roster, raft, told, propose } = this.#parts;
-    if (told === undefined || this.#isPublishing || !this.#mayPublish) return;
-    const known = roster.get(self);
+    const {
+      identity: { id: self, attributes },
+      raft,
+    } = this.#context;
+    if (attributes === undefined || this.#isPublishing || !this.#mayPublish) return;
+    const known = this.#roster.get(self);
     if (known === undefined || raft.leader === noMember) return;
     // Compare once per tick, not in every turn.
     this.#mayPublish = false;
-    if (isSame(known, told)) return;
+    if (isSame(known, attributes)) return;
     this.#isPublishing = true;
-    const body = encodeAttributes({ ...told, id: self, peerUrls: [] });
-    propose(CommandKind.memberPublish, body, this);
+    const body = encodeAttributes({ ...attributes, id: self, peerUrls: [] });
+    this.#propose(CommandKind.memberPublish, body, this);
   }
 }
 
-function isSame(known: MemberAttributes, told: Omit<MemberAttributes, "id" | "peerUrls">): boolean {
-  const { birth, name, clientUrls } = told;
+function isSame(known: MemberAttributes, attributes: PublishedAttributes): boolean {
+  const { birth, name, clientUrls } = attributes;
   return (
     known.birth === birth &&
     known.name === name &&

@@ -8,36 +8,32 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import type { RaftNode } from "../../raft/node.ts";
-import type { TransferCompletion } from "../service.ts";
+import type { MemberContext } from "../context.ts";
+import { type MemberTiming, requestTicksMax } from "../events.ts";
+import type { Completion } from "../service.ts";
 
 /** Most waiting callers; further ones are refused. */
 export const leaderTransfersMax = 64;
 
 interface Waiting {
   readonly to: MemberId;
-  readonly completion: TransferCompletion;
+  readonly completion: Completion<void>;
   readonly bornTick: number;
 }
 
-export interface TransfersParts {
-  readonly self: MemberId;
-  readonly raft: RaftNode;
-  readonly waitTicksMax: number;
-  /** Ticks of silence after which a peer counts as down. */
-  readonly silentTicksMax: number;
-}
-
 export class Transfers {
-  readonly #parts: TransfersParts;
+  readonly #self: MemberId;
+  readonly #timing: MemberTiming;
   readonly #raft: RaftNode;
   #waiting: Waiting[] = [];
   #tick = 0;
   /** Called when another member leads; set while this one is about to stop. */
   #onLed: (() => void) | undefined;
 
-  constructor(parts: TransfersParts) {
-    this.#parts = parts;
-    this.#raft = parts.raft;
+  constructor({ identity, settings, raft }: MemberContext) {
+    this.#self = identity.id;
+    this.#timing = settings.timing;
+    this.#raft = raft;
   }
 
   /**
@@ -52,10 +48,10 @@ export class Transfers {
   }
 
   /** Refuses within the call if the transfer is impossible. */
-  add(to: MemberId, completion: TransferCompletion): void {
+  add(to: MemberId, completion: Completion<void>): void {
     const raft = this.#raft;
     if (raft.role !== "leader") completion.onRefused(errNotLeader);
-    else if (to === raft.leader) completion.onMoved();
+    else if (to === raft.leader) completion.onResult();
     else if (this.#waiting.length >= leaderTransfersMax) completion.onRefused(errTooManyRequests);
     else if (!raft.transferLeadership(to)) completion.onRefused(errBadLeaderTransferee);
     else this.#waiting.push({ to, completion, bornTick: this.#tick });
@@ -63,11 +59,11 @@ export class Transfers {
 
   onLeader(leader: MemberId): void {
     if (leader === noMember) return;
-    if (leader !== this.#parts.self) this.#ledByOther();
+    if (leader !== this.#self) this.#ledByOther();
     if (this.#waiting.length === 0) return;
     const moved = this.#waiting.filter(({ to }) => to === leader);
     this.#waiting = this.#waiting.filter(({ to }) => to !== leader);
-    for (const { completion } of moved) completion.onMoved();
+    for (const { completion } of moved) completion.onResult();
   }
 
   tick(): void {
@@ -92,7 +88,7 @@ export class Transfers {
 
   #successor(): MemberId | undefined {
     const { voters } = this.#raft.latestMembership;
-    const { silentTicksMax } = this.#parts;
+    const silentTicksMax = this.#timing.electionTicks;
     const fit = this.#raft
       .peers()
       .filter(({ id, silentTicks }) => voters.includes(id) && silentTicks <= silentTicksMax);
@@ -100,6 +96,6 @@ export class Transfers {
   }
 
   #isLate(bornTick: number): boolean {
-    return this.#tick - bornTick >= this.#parts.waitTicksMax;
+    return this.#tick - bornTick >= requestTicksMax(this.#timing);
   }
 }

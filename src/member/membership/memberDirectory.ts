@@ -6,14 +6,15 @@ import type { MemberId } from "../../base/brand.ts";
 import { everyMember } from "../../raft/membership.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import type { Entry, Membership } from "../../raft/types.ts";
-import type { Applier } from "../../state/apply/applier.ts";
 import type { BatchOrigin } from "../../state/apply/command.ts";
 import {
   type ChangeContext,
   decodeContext,
   type MemberAttributes,
 } from "../../state/apply/memberRecord.ts";
-import type { MemberInfo } from "./memberInfo.ts";
+import type { AppliedState } from "../appliedState.ts";
+import type { MemberContext } from "../context.ts";
+import type { LinkInfo, MemberInfo, PeerLogIds } from "./memberInfo.ts";
 
 /** How to treat a member that connects. */
 export type PeerAdmission =
@@ -23,22 +24,12 @@ export type PeerAdmission =
   | "reborn"
   | "stranger";
 
-/** The identity of the first log that each peer reported. */
-export interface PeerLogIds {
-  get(peer: MemberId): number | undefined;
-  /** Returns when the value is as durable as this member's own log. */
-  set(peer: MemberId, birth: number): void;
-}
-
-/** A member to which a connection may be needed. */
-export type LinkInfo = MemberAttributes & { readonly isLearner: boolean };
-
 const noContext: ChangeContext = { origin: undefined, members: [] };
 
 export class MemberDirectory {
   readonly #self: MemberId;
   readonly #raft: RaftNode;
-  #applier: Applier;
+  readonly #state: AppliedState;
   /**
    * The members from the configuration, used until the entry with the initial members is applied.
    */
@@ -49,30 +40,19 @@ export class MemberDirectory {
   #isNews = true;
   #seenIndex = 0;
 
-  constructor(parts: {
-    self: MemberId;
-    raft: RaftNode;
-    applier: Applier;
-    given: readonly MemberInfo[];
-    births: PeerLogIds;
-  }) {
-    this.#self = parts.self;
-    this.#raft = parts.raft;
-    this.#applier = parts.applier;
-    this.#given = parts.given;
-    this.#births = parts.births;
-    this.rebind(parts.applier);
-  }
-
-  /** Switches to the state machine of an installed snapshot. */
-  rebind(applier: Applier): void {
-    this.#applier = applier;
+  constructor({ identity, ports, raft, state }: MemberContext) {
+    this.#self = identity.id;
+    this.#raft = raft;
+    this.#state = state;
+    this.#given = identity.members;
+    this.#births = ports.births ?? new Map<MemberId, number>();
     this.#onChanged();
+    state.onReplaced(() => this.#onChanged());
   }
 
   /** False until the entry with the initial members is applied. No change is possible before. */
   get isKnown(): boolean {
-    return this.#applier.members.known;
+    return this.#state.current.members.known;
   }
 
   get isLearner(): boolean {
@@ -81,11 +61,11 @@ export class MemberDirectory {
 
   /** Whether this member was removed from the cluster. */
   get isOut(): boolean {
-    return this.#applier.members.isRemoved(this.#self);
+    return this.#state.current.members.isRemoved(this.#self);
   }
 
   list(): readonly MemberInfo[] {
-    const { members } = this.#applier;
+    const { members } = this.#state.current;
     if (!members.known) return this.#given;
     const learners = this.#membership()?.learners ?? [];
     // List the fields instead of spreading the object: a spread creates a different object shape,
@@ -97,21 +77,21 @@ export class MemberDirectory {
   }
 
   get(id: MemberId): MemberAttributes | undefined {
-    return this.#applier.members.get(id);
+    return this.#state.current.members.get(id);
   }
 
   isRemoved(id: MemberId): boolean {
-    return this.#applier.members.isRemoved(id);
+    return this.#state.current.members.isRemoved(id);
   }
 
   /** The most recently removed members, oldest first. */
   removedIds(): readonly MemberId[] {
-    return this.#applier.members.removedIds();
+    return this.#state.current.members.removedIds();
   }
 
   /** The last applied change that this member requested. */
   lastChange(id: MemberId): BatchOrigin | undefined {
-    return this.#applier.members.lastChange(id);
+    return this.#state.current.members.lastChange(id);
   }
 
   /** @param birth identity of the member's log; 0 if it did not report one. */
@@ -142,12 +122,12 @@ export class MemberDirectory {
   apply(entry: Entry): BatchOrigin | undefined {
     const made = this.#raft.configurationOf(entry.index);
     if (made === undefined) {
-      this.#applier.skip(entry);
+      this.#state.current.skip(entry);
       return undefined;
     }
     const context = made.context.length === 0 ? noContext : decodeContext(made.context);
     assert(context !== undefined, `entry ${entry.index} has invalid member attributes`);
-    this.#applier.applyMembership(entry, { ...context, membership: made.membership });
+    this.#state.current.applyMembership(entry, { ...context, membership: made.membership });
     this.#onChanged();
     return context.origin;
   }
@@ -173,7 +153,7 @@ export class MemberDirectory {
   links(): readonly LinkInfo[] {
     const found = new Map<MemberId, LinkInfo>();
     // A joining member uses the list that it was given until the log contains its own addition.
-    const isListed = this.#applier.members.get(this.#self) !== undefined;
+    const isListed = this.#state.current.members.get(this.#self) !== undefined;
     if (!isListed && !this.isRemoved(this.#self))
       for (const member of this.#given) found.set(member.id, { birth: 0, ...member });
     for (const member of this.list()) found.set(member.id, { birth: 0, ...member });
@@ -188,7 +168,7 @@ export class MemberDirectory {
   }
 
   #membership(): Membership | undefined {
-    return this.#applier.members.configurations.at(-1)?.membership;
+    return this.#state.current.members.configurations.at(-1)?.membership;
   }
 
   #onChanged(): void {
@@ -197,7 +177,7 @@ export class MemberDirectory {
     if (membership === undefined) return;
     this.#isLearner = membership.learners.includes(this.#self);
     const ids = everyMember(membership);
-    const { members } = this.#applier;
+    const { members } = this.#state.current;
     assert(
       ids.length === members.count && ids.every((id) => members.get(id) !== undefined),
       "the list of members is not that of the configuration",

@@ -1,5 +1,6 @@
 // Information about a member that all members share.
 import type { MemberId } from "../../base/brand.ts";
+import type { MemberAttributes } from "../../state/apply/memberRecord.ts";
 
 export interface MemberInfo {
   readonly id: MemberId;
@@ -9,3 +10,16 @@ export interface MemberInfo {
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
 }
+
+/** The identity of the first log that each peer reported. */
+export interface PeerLogIds {
+  get(peer: MemberId): number | undefined;
+  /** Returns when the value is as durable as this member's own log. */
+  set(peer: MemberId, birth: number): void;
+}
+
+/** A member to which a connection may be needed. */
+export type LinkInfo = MemberAttributes & { readonly isLearner: boolean };
+
+/** Attributes that a member publishes about itself. */
+export type PublishedAttributes = Omit<MemberAttributes, "id" | "peerUrls">;

@@ -10,10 +10,9 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
-import type { Applier } from "../../state/apply/applier.ts";
 import type { PinnedRows } from "../../storage/engine.ts";
-import type { MemberCore, MemberPorts } from "../memberParts.ts";
-import type { Job, Scheduler } from "../scheduler.ts";
+import type { MemberContext } from "../context.ts";
+import type { Job } from "../scheduler.ts";
 import type { StoreLocks } from "../store/storeLocks.ts";
 import { BackupFile } from "./backupFile.ts";
 import type { BackupRequests, BackupRun, BackupSink } from "./backupRequests.ts";
@@ -29,16 +28,6 @@ export const backupPiecesMax = 2;
 /** Ticks without progress after which a file is cancelled, since it keeps a state pinned. */
 export const backupStalledTicksMax = 6_000;
 
-type Ports = Pick<MemberPorts, "clock" | "home" | "requestTurn">;
-
-interface BackupsParts extends Pick<MemberCore, "raft" | "tally"> {
-  readonly scheduler: Scheduler;
-  readonly locks: StoreLocks;
-  readonly backupPages: number | undefined;
-  /** The current state, which a snapshot replaces. */
-  readonly applier: () => Applier;
-}
-
 interface Run {
   readonly sink: BackupSink;
   readonly job: Job;
@@ -50,14 +39,14 @@ interface Run {
 }
 
 export class Backups implements BackupRequests {
-  readonly #ports: Ports;
-  readonly #parts: BackupsParts;
+  readonly #context: MemberContext;
+  readonly #locks: StoreLocks;
   readonly #runs = new Set<Run>();
   #isStopped = false;
 
-  constructor(ports: Ports, parts: BackupsParts) {
-    this.#ports = ports;
-    this.#parts = parts;
+  constructor(context: MemberContext, locks: StoreLocks) {
+    this.#context = context;
+    this.#locks = locks;
   }
 
   /** Number of backups that have the store pinned. */
@@ -71,8 +60,8 @@ export class Backups implements BackupRequests {
   }
 
   open(sink: BackupSink): BackupRun {
-    const { applied } = this.#parts.applier();
-    const job = this.#parts.scheduler.job(() => this.#run(run, applied));
+    const { applied } = this.#context.state.current;
+    const job = this.#context.scheduler.job(() => this.#run(run, applied));
     const run: Run = {
       sink,
       job,
@@ -82,7 +71,7 @@ export class Backups implements BackupRequests {
       stalledTicks: 0,
     };
     if (this.#isStopped) sink.onRefused(errStopped);
-    else if (this.#parts.raft.isRepairing) sink.onRefused(errNoLeader);
+    else if (this.#context.raft.isRepairing) sink.onRefused(errNoLeader);
     else if (this.#runs.size >= backupsMax) sink.onRefused(errTooManyRequests);
     else {
       this.#runs.add(run);
@@ -91,7 +80,7 @@ export class Backups implements BackupRequests {
     return {
       resume: () => {
         run.isPaused = false;
-        this.#ports.requestTurn();
+        this.#context.ports.requestTurn();
       },
       cancel: () => void this.#close(run),
     };
@@ -110,7 +99,7 @@ export class Backups implements BackupRequests {
   limitGrowth(bytesMax: number, ticks: number): void {
     for (const run of this.#runs) {
       if (run.stalledTicks <= ticks || run.rows?.isOpen !== true) continue;
-      const { allocatedBytes } = this.#ports.home.engine.size();
+      const { allocatedBytes } = this.#context.ports.home.engine.size();
       if (allocatedBytes > Math.max(bytesMax, run.storeBytes)) this.#fail(run, errBackupCut);
     }
   }
@@ -129,10 +118,11 @@ export class Backups implements BackupRequests {
 
   /** Pins the store once it contains the entry `wanted`, and again if the pin is lost early. */
   *#run(run: Run, wanted: LogIndex): Task {
-    const { locks, applier, tally } = this.#parts;
-    const { clock, home } = this.#ports;
+    const { state, counters } = this.#context;
+    const locks = this.#locks;
+    const { clock, home } = this.#context.ports;
     const canPin = (): boolean =>
-      locks.canPin() && !locks.isReceiving() && applier().store.savedApplied.index >= wanted;
+      locks.canPin() && !locks.isReceiving() && state.current.store.savedApplied.index >= wanted;
     while (this.#runs.has(run)) {
       if (!canPin()) yield canPin;
       const sinceMs = clock.nowMs();
@@ -143,16 +133,16 @@ export class Backups implements BackupRequests {
         yield* this.#send(run, rows);
       } finally {
         rows.close();
-        tally.snapshots.pinSec.observe((clock.nowMs() - sinceMs) / 1000);
+        counters.snapshots.pinSec.observe((clock.nowMs() - sinceMs) / 1000);
       }
     }
   }
 
   *#send(run: Run, rows: PinnedRows): Task {
-    const file = new BackupFile(rows, this.#parts.backupPages);
+    const file = new BackupFile(rows, this.#context.settings.thresholds.backupPages);
     while (rows.isOpen) {
       let count = 0;
-      const hasTime = (): boolean => ++count < backupRowsMax && this.#parts.scheduler.hasTime();
+      const hasTime = (): boolean => ++count < backupRowsMax && this.#context.scheduler.hasTime();
       run.stalledTicks = 0;
       if (file.fileBytes !== undefined) this.#sendPieces(run, file, hasTime);
       else if (file.measure(hasTime)) run.sink.onBegin(file.fileBytes ?? 0);

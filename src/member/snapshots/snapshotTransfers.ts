@@ -3,16 +3,10 @@
 // log then starts. See src/docs/internals/consensus.md.
 
 import { type MemberId, noMember } from "../../base/brand.ts";
-import type { Clock, Log } from "../../base/ports.ts";
-import type { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { nextEvent, type Task } from "../../base/task.ts";
-import type { RaftNode } from "../../raft/node.ts";
-import { ArrivingState } from "../../state/apply/arrivingState.ts";
-import type { HashSeed } from "../../state/mvcc/keyHash.ts";
-import type { StoreBackend } from "../../storage/storeBackend.ts";
-import type { MemberConfig, MemberPorts } from "../memberParts.ts";
-import type { PeerLink } from "../peer/link.ts";
-import type { Job, Scheduler } from "../scheduler.ts";
+import type { ArrivingState } from "../../state/apply/arrivingState.ts";
+import type { MemberContext } from "../context.ts";
+import type { Job } from "../scheduler.ts";
 import { beginIncoming } from "../store/defragment.ts";
 import type { StoreLocks } from "../store/storeLocks.ts";
 import { SnapshotCounters } from "./snapshotCounters.ts";
@@ -38,33 +32,15 @@ const livesApart = 2 ** 20;
  */
 const framesBesideCalls = 4;
 
-export interface SnapshotTransfersParts {
-  readonly raft: RaftNode;
-  readonly scheduler: Scheduler;
+interface SnapshotTransfersParts {
   readonly locks: StoreLocks;
   /** Whether requests are waiting. Their turns then also serve the transfers. */
   readonly isBusy: () => boolean;
-  readonly hashSeed: HashSeed;
-  readonly tally: SnapshotCounters;
-  /** Called when an invalid frame was dropped. */
-  readonly onBadFrame: (from: MemberId) => void;
   /**
    * Frees the directory of the new store for a snapshot.
    * @returns false if that is not possible now.
    */
   readonly freeDirectory: () => boolean;
-  /** For warnings that a peer could cause repeatedly. */
-  readonly oddities: RateLimitedLog;
-}
-
-interface AllParts extends SnapshotTransfersParts {
-  readonly self: MemberId;
-  readonly home: StoreBackend;
-  readonly link: PeerLink;
-  readonly log: Log;
-  readonly clock: Clock;
-  /** Requests a turn. */
-  readonly wake: () => void;
 }
 
 interface Transfer {
@@ -73,7 +49,8 @@ interface Transfer {
 }
 
 export class SnapshotTransfers {
-  readonly #parts: AllParts;
+  readonly #context: MemberContext;
+  readonly #parts: SnapshotTransfersParts;
   readonly #job: Job;
   readonly #senders = new Map<MemberId, SnapshotSender>();
   /** Peers for which raft requested a snapshot in this turn. */
@@ -83,23 +60,11 @@ export class SnapshotTransfers {
   #lastDone: Transfer | undefined;
   #lastTransfer: number;
 
-  /** @param config its incarnation differs from those of this member's recent starts. */
-  constructor(
-    config: Pick<MemberConfig, "id" | "incarnation">,
-    ports: MemberPorts,
-    parts: SnapshotTransfersParts,
-  ) {
-    this.#parts = {
-      self: config.id,
-      ...parts,
-      home: ports.home,
-      link: ports.link,
-      log: ports.log,
-      clock: ports.clock,
-      wake: ports.requestTurn,
-    };
-    this.#job = parts.scheduler.job(() => this.#run());
-    this.#lastTransfer = (config.incarnation % livesApart) * idsPerLife;
+  constructor(context: MemberContext, parts: SnapshotTransfersParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#job = context.scheduler.job(() => this.#run());
+    this.#lastTransfer = (context.identity.incarnation % livesApart) * idsPerLife;
   }
 
   /** Peers to which snapshots are being sent. Each transfer reads a state of its own. */
@@ -139,9 +104,9 @@ export class SnapshotTransfers {
   onFrame(from: MemberId, bytes: Uint8Array): void {
     const frame = decodeSnapshotFrame(bytes);
     if (typeof frame === "string") {
-      this.#parts.onBadFrame(from);
+      this.#context.counters.onBadFrame(from);
       const message = "dropped a bulk frame that cannot be decoded";
-      this.#parts.oddities.warn(`${from} ${frame}`, message, { from, why: frame });
+      this.#context.rateLimitedLog.warn(`${from} ${frame}`, message, { from, why: frame });
     } else if (frame.kind === "offer") this.#onOffer(from, frame);
     else if (frame.kind === "ack" || frame.kind === "refuse") this.#onResponse(from, frame);
     else this.#onPiece(from, frame);
@@ -154,7 +119,8 @@ export class SnapshotTransfers {
 
   /** Advances every transfer. @returns whether there is more to do now. */
   #step(): boolean {
-    const { locks, scheduler, isBusy } = this.#parts;
+    const { scheduler } = this.#context;
+    const { locks, isBusy } = this.#parts;
     if (locks.canPin()) this.#startWanted();
     let more = false;
     for (const sender of this.#senders.values()) {
@@ -191,7 +157,11 @@ export class SnapshotTransfers {
   }
 
   #startWanted(): void {
-    const { raft, home, link, log, self, clock } = this.#parts;
+    const {
+      raft,
+      identity: { id: self },
+      ports: { home, link, log, clock },
+    } = this.#context;
     for (const peer of this.#wanted) {
       this.#wanted.delete(peer);
       if (raft.role !== "leader" || this.#senders.has(peer)) continue;
@@ -217,22 +187,22 @@ export class SnapshotTransfers {
   }
 
   #leadsFor({ peer, leaderTerm }: SnapshotSender): boolean {
-    const { raft } = this.#parts;
+    const { raft } = this.#context;
     return raft.role === "leader" && raft.term === leaderTerm && raft.hasPeer(peer);
   }
 
   #abort(sender: SnapshotSender): void {
     const { peer, transfer } = sender;
     this.#close(sender);
-    this.#parts.link.send(peer, encodeSnapshotFrame({ kind: "abort", transfer }));
+    this.#context.ports.link.send(peer, encodeSnapshotFrame({ kind: "abort", transfer }));
   }
 
   /** @returns the seconds since the start of the transfer. */
   #close(sender: SnapshotSender): number {
     sender.close();
     this.#senders.delete(sender.peer);
-    const seconds = (this.#parts.clock.nowMs() - sender.startMs) / 1000;
-    this.#parts.tally.pinSec.observe(seconds);
+    const seconds = (this.#context.ports.clock.nowMs() - sender.startMs) / 1000;
+    this.#context.counters.snapshots.pinSec.observe(seconds);
     return seconds;
   }
 
@@ -241,16 +211,24 @@ export class SnapshotTransfers {
     const { peer, transfer, end, meta } = sender;
     if (end === undefined || !this.#senders.has(peer)) return false;
     const seconds = this.#close(sender);
-    this.#parts.raft.reportSnapshot(peer, end.kind === "done");
-    const { tally } = this.#parts;
+    this.#context.raft.reportSnapshot(peer, end.kind === "done");
+    const tally = this.#context.counters.snapshots;
     SnapshotCounters.add(end.kind === "done" ? tally.sent : tally.sendFailures, peer);
     if (end.kind === "done") {
       SnapshotCounters.observe(tally.sendSec, peer, seconds);
-      this.#parts.log.info("sent a snapshot", { peer, index: meta.index, bytes: sender.sentBytes });
+      this.#context.ports.log.info("sent a snapshot", {
+        peer,
+        index: meta.index,
+        bytes: sender.sentBytes,
+      });
       return true;
     }
-    this.#parts.log.warn("failed to send a snapshot", { peer, index: meta.index, why: end.why });
-    this.#parts.link.send(peer, encodeSnapshotFrame({ kind: "abort", transfer }));
+    this.#context.ports.log.warn("failed to send a snapshot", {
+      peer,
+      index: meta.index,
+      why: end.why,
+    });
+    this.#context.ports.link.send(peer, encodeSnapshotFrame({ kind: "abort", transfer }));
     return true;
   }
 
@@ -263,7 +241,7 @@ export class SnapshotTransfers {
 
   #onOffer(from: MemberId, offer: OfferFrame): void {
     const { transfer } = offer;
-    const { raft } = this.#parts;
+    const { raft } = this.#context;
     if (this.#isReceiving(from, transfer)) this.#receiver?.onRepeat();
     else if (raft.status().commit >= offer.meta.index) this.#answerDone(from, transfer);
     else if (!this.#mayLead(from, offer)) this.#refuse(from, { transfer, why: Refusal.stale });
@@ -273,13 +251,13 @@ export class SnapshotTransfers {
   }
 
   #mayLead(from: MemberId, { leaderTerm }: OfferFrame): boolean {
-    const { raft } = this.#parts;
+    const { raft } = this.#context;
     if (leaderTerm !== raft.term) return leaderTerm > raft.term;
     return raft.role !== "leader" && (raft.leader === from || raft.leader === noMember);
   }
 
   #begin(from: MemberId, offer: OfferFrame): void {
-    const { home, link, log, wake, clock } = this.#parts;
+    const { home, link, log, requestTurn: wake, clock } = this.#context.ports;
     this.#receiver?.giveUp("another snapshot was offered");
     this.#receiver = undefined;
     const incoming = beginIncoming(home);
@@ -289,7 +267,7 @@ export class SnapshotTransfers {
       return;
     }
     const send = (frame: Uint8Array): void => link.send(from, frame);
-    const state = new ArrivingState(this.#parts.hashSeed);
+    const state = this.#context.state.newArrivingState();
     this.#receiver = new SnapshotReceiver({ from, offer, incoming, state, send, wake, clock });
     this.#job.start();
     log.info("receiving a snapshot", { from, index: offer.meta.index });
@@ -318,16 +296,19 @@ export class SnapshotTransfers {
     if (receiver === undefined) return false;
     // A new leader may have sent the entries instead. Backups and defragmentations would then wait
     // until this transfer times out.
-    if (receiver.step === "building" && this.#parts.raft.status().commit >= receiver.meta.index)
+    if (receiver.step === "building" && this.#context.raft.status().commit >= receiver.meta.index)
       receiver.giveUp("the log has caught up with the snapshot");
     receiver.turn();
     const isFinished = receiver.step === "finished";
     if (isFinished) this.#tellRaft(receiver);
     if (receiver.step === "over") {
       const { from, why } = receiver;
-      SnapshotCounters.add(this.#parts.tally.receiveFailures, from);
+      SnapshotCounters.add(this.#context.counters.snapshots.receiveFailures, from);
       if (why !== "") {
-        this.#parts.oddities.warn(`${from} ${why}`, "failed to receive a snapshot", { from, why });
+        this.#context.rateLimitedLog.warn(`${from} ${why}`, "failed to receive a snapshot", {
+          from,
+          why,
+        });
       }
       this.#receiver = undefined;
     }
@@ -335,7 +316,10 @@ export class SnapshotTransfers {
   }
 
   #tellRaft(receiver: SnapshotReceiver): void {
-    const { raft, self } = this.#parts;
+    const {
+      raft,
+      identity: { id: self },
+    } = this.#context;
     const { from, leaderTerm: term, meta } = receiver;
     raft.step({ kind: "snapshot", from, to: self, term, meta });
     if (raft.isRestoring) receiver.take();
@@ -345,7 +329,7 @@ export class SnapshotTransfers {
   #endReceiving(receiver: SnapshotReceiver): void {
     const { from, transfer } = receiver;
     receiver.close();
-    const { tally } = this.#parts;
+    const tally = this.#context.counters.snapshots;
     SnapshotCounters.add(tally.received, from);
     SnapshotCounters.observe(tally.receiveSec, from, receiver.savedSec);
     tally.saveSec.observe(receiver.savedSec);
@@ -356,10 +340,10 @@ export class SnapshotTransfers {
 
   #answerDone(from: MemberId, transfer: number): void {
     const ack = { kind: "ack", transfer, next: 0, got: 0, done: true } as const;
-    this.#parts.link.send(from, encodeSnapshotFrame(ack));
+    this.#context.ports.link.send(from, encodeSnapshotFrame(ack));
   }
 
   #refuse(from: MemberId, { transfer, why }: { transfer: number; why: Refusal }): void {
-    this.#parts.link.send(from, encodeSnapshotFrame({ kind: "refuse", transfer, why }));
+    this.#context.ports.link.send(from, encodeSnapshotFrame({ kind: "refuse", transfer, why }));
   }
 }

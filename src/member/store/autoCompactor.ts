@@ -2,11 +2,7 @@
 // the leader compacts.
 import { type EtcdError, errCompacted } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-
-/** The amount of history to keep. */
-export type AutoCompaction =
-  | { readonly mode: "periodic"; readonly periodMs: number }
-  | { readonly mode: "revision"; readonly revisions: number };
+import type { AutoCompaction } from "../settings.ts";
 
 const hourMs = 3_600_000;
 /** Checks per period, or per hour if the period is longer. */

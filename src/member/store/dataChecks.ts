@@ -4,22 +4,9 @@
 import { type MemberId, noMember } from "../../base/brand.ts";
 import { type EtcdError, errFutureRevision } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import type { HashCompletion, KeySpaceHash } from "../service.ts";
+import type { Completion, KeySpaceHash } from "../service.ts";
+import type { DataCheckSettings } from "../settings.ts";
 import { type ComparedHash, decodeHashFrame, encodeHashFrame } from "./hashFrames.ts";
-
-export interface DataCheckSettings {
-  /** Stop this member if its data differ from those of most others (--initial-corrupt-check). */
-  readonly atStart: boolean;
-  /** Interval at which the leader compares all data; 0 for never (--corrupt-check-time). */
-  readonly everyMs: number;
-  /**
-   * Interval at which the leader compares the data compacted since the last comparison
-   * (--compact-hash-check-time).
-   */
-  readonly compactedEveryMs: number;
-}
-
-export const noDataChecks: DataCheckSettings = { atStart: false, everyMs: 0, compactedEveryMs: 0 };
 
 /** Longest wait for the answers. */
 const answerMsMax = 30_000;
@@ -43,7 +30,7 @@ export interface DataCheckParts {
   readonly isLeader: () => boolean;
   /** 0 if there was no compaction. */
   readonly compactedRevision: () => number;
-  readonly hash: (revision: number, completion: HashCompletion) => void;
+  readonly hash: (revision: number, completion: Completion<KeySpaceHash>) => void;
   readonly send: (to: MemberId, frame: Uint8Array) => void;
   /** Proposes the alarm CORRUPT. */
   readonly raise: (member: MemberId, done: (error: EtcdError | undefined) => void) => void;
@@ -149,7 +136,7 @@ export class DataChecks {
     if (!peers().some(isConnected)) return;
     this.#isHashing = true;
     hash(cause === "compacted" ? compactedRevision() : 0, {
-      onHash: (own) => {
+      onResult: (own) => {
         this.#isHashing = false;
         this.#ask(cause, comparedOf(own));
       },
@@ -177,7 +164,7 @@ export class DataChecks {
     const reply = (found: ComparedHash | undefined): void =>
       send(to, encodeHashFrame({ kind: "answer", request, found }));
     hash(revision, {
-      onHash: (own) => reply(comparedOf(own)),
+      onResult: (own) => reply(comparedOf(own)),
       onRefused: (error) => {
         if (error === errFutureRevision && clock.nowMs() < untilMs) this.#early.set(to, question);
         else reply(undefined);

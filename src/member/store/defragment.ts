@@ -5,10 +5,11 @@ import { errDefragmentFailed, errStopped, errTooManyRequests } from "../../base/
 import type { Histogram } from "../../base/histogram.ts";
 import type { Log } from "../../base/ports.ts";
 import type { Task } from "../../base/task.ts";
+import type { Store } from "../../state/mvcc/store.ts";
 import type { EngineBatch } from "../../storage/engine.ts";
 import type { IncomingStore, StoreBackend } from "../../storage/storeBackend.ts";
 import type { Job } from "../scheduler.ts";
-import type { DefragmentCompletion } from "../service.ts";
+import type { Completion } from "../service.ts";
 import { StoreCopy, type StoreCopyParts } from "./storeCopy.ts";
 
 /** Most waiting callers; further ones are refused. */
@@ -22,7 +23,9 @@ export const copyRestartsMax = 3;
 interface DefragmentParts extends Omit<StoreCopyParts, "engine" | "incoming"> {
   readonly home: StoreBackend;
   readonly log: Log;
-  readonly store: () => { readonly compactedRevision: number; readonly sweptRevision: number };
+  readonly state: {
+    readonly current: { readonly store: Pick<Store, "compactedRevision" | "sweptRevision"> };
+  };
   /** Records the duration of each successful defragmentation. */
   readonly tookSec: Histogram;
 }
@@ -30,7 +33,7 @@ interface DefragmentParts extends Omit<StoreCopyParts, "engine" | "incoming"> {
 interface Request {
   /** The space of compactions up to this revision must be reclaimed. */
   readonly compacted: number;
-  readonly completion: DefragmentCompletion;
+  readonly completion: Completion<void>;
 }
 
 export class Defragment {
@@ -50,9 +53,13 @@ export class Defragment {
   }
 
   /** A request shares the copy in progress, unless there was a compaction since its start. */
-  add(completion: DefragmentCompletion): void {
+  add(completion: Completion<void>): void {
     if (this.#requests.length >= defragmentsMax) completion.onRefused(errTooManyRequests);
-    else this.#requests.push({ compacted: this.#parts.store().compactedRevision, completion });
+    else
+      this.#requests.push({
+        compacted: this.#parts.state.current.store.compactedRevision,
+        completion,
+      });
     this.#job.start();
   }
 
@@ -78,19 +85,19 @@ export class Defragment {
   }
 
   *#run(): Task {
-    const { store, locks, log } = this.#parts;
+    const { state, locks, log } = this.#parts;
     for (let last = this.#requests.at(-1); last !== undefined; last = this.#requests.at(-1)) {
       // Do not wait for later compactions: they may arrive faster than their rows are deleted.
       const { compacted } = last;
-      yield () => store().sweptRevision >= compacted && !locks.isReceiving();
-      const { sweptRevision } = store();
+      yield () => state.current.store.sweptRevision >= compacted && !locks.isReceiving();
+      const { sweptRevision } = state.current.store;
       const error = yield* this.#rebuild();
       if (error !== undefined) log.warn("failed to defragment", { why: error.message });
       const served = this.#requests.filter((request) => request.compacted <= sweptRevision);
       this.#requests = this.#requests.slice(served.length);
       this.#restarts = 0;
       for (const { completion } of served) {
-        if (error === undefined) completion.onDone();
+        if (error === undefined) completion.onResult();
         else completion.onRefused(errDefragmentFailed(error.message));
       }
     }

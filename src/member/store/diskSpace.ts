@@ -1,19 +1,14 @@
-// What a member does on a full disk. Reads need none, and what is left of the log's last segment is enough for
-// votes, so it goes on: it refuses writes, and takes them again when there is room.
+// Tracks whether the disk is full. A member keeps running on a full disk, because reads need no space and
+// the rest of the log's last segment is enough for votes. It rejects writes until there is space again.
 import type { Log } from "../../base/ports.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
-import type { Stalls } from "../stalls.ts";
+import type { AppliedState } from "../appliedState.ts";
 
-export interface DiskSpaceParts {
+interface DiskSpaceParts {
   readonly raftLog: Pick<RaftLog, "isOutOfSpace" | "hasRoom" | "lookForRoom">;
-  /** The last batch of the store found no room. */
-  readonly isStoreFull: () => boolean;
-  /** Too much waits for the store. */
-  readonly isBacklogFull: () => boolean;
-  readonly stalls?: () => Pick<Stalls, "isDiskStalled" | "rejectsRequests">;
+  readonly store: { readonly isOutOfSpace: boolean };
+  readonly state: Pick<AppliedState, "isBacklogFull">;
   readonly log: Log;
-  /** There is no room any more. Another member may have some, and should lead. */
-  readonly onFull: () => void;
 }
 
 export class DiskSpace {
@@ -24,37 +19,27 @@ export class DiskSpace {
     this.#parts = parts;
   }
 
-  get isStalled(): boolean {
-    return this.#parts.stalls?.().isDiskStalled === true;
-  }
-
-  /** No client's write is taken. */
   get isFull(): boolean {
-    return this.#parts.raftLog.isOutOfSpace || this.#parts.isStoreFull();
+    return this.#parts.raftLog.isOutOfSpace || this.#parts.store.isOutOfSpace;
   }
 
-  /**
-   * Whether entries from other members still have a place. What has none is dropped, as if it were lost on the way:
-   * its sender tries again until there is room.
-   */
+  /** Whether there is still space for these entries from another member. */
   accepts(datas: readonly Uint8Array[]): boolean {
-    // Further entries would only accumulate in memory.
-    if (this.#parts.stalls?.().rejectsRequests) return false;
     if (!this.isFull || datas.length === 0) return true;
-    const { raftLog, isStoreFull, isBacklogFull } = this.#parts;
+    const { raftLog, store, state } = this.#parts;
     const bytes = datas.reduce((sum, { length }) => sum + length, 0);
-    return raftLog.hasRoom(bytes) && !(isStoreFull() && isBacklogFull());
+    return raftLog.hasRoom(bytes) && !(store.isOutOfSpace && state.isBacklogFull);
   }
 
-  tick(): void {
-    const { raftLog, log, onFull } = this.#parts;
+  /** @returns the new condition of the disk, if it has changed. */
+  tick(): "full" | "available" | undefined {
+    const { raftLog, log } = this.#parts;
     raftLog.lookForRoom();
     const { isFull } = this;
-    if (isFull === this.#wasFull) return;
+    if (isFull === this.#wasFull) return undefined;
     this.#wasFull = isFull;
-    if (isFull) {
-      log.warn("no space left on the disk: serving reads and rejecting writes");
-      onFull();
-    } else log.warn("disk space is available again: accepting writes");
+    if (isFull) log.warn("no space left on the disk: serving reads and rejecting writes");
+    else log.warn("disk space is available again: accepting writes");
+    return isFull ? "full" : "available";
   }
 }

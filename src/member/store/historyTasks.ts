@@ -1,13 +1,12 @@
 // Background tasks on the history of keys: finishing large deletions, removing compacted rows, and
 // hashing.
 import { EtcdError, errStopped, errTooManyRequests } from "../../base/errors.ts";
-import type { Clock } from "../../base/ports.ts";
 import { nextEvent, type Task } from "../../base/task.ts";
 import type { HashKind, HashRun } from "../../state/mvcc/hash.ts";
 import type { Store } from "../../state/mvcc/store.ts";
-import type { MemberCounters } from "../counters.ts";
-import type { Job, Scheduler } from "../scheduler.ts";
-import type { HashCompletion } from "../service.ts";
+import type { MemberContext } from "../context.ts";
+import type { Job } from "../scheduler.ts";
+import type { Completion, KeySpaceHash } from "../service.ts";
 import type { StoreLocks } from "./storeLocks.ts";
 
 /** Rows or keys per step; this takes well below a millisecond. */
@@ -17,51 +16,51 @@ const hashesMax = 64;
 /** All members finish a large deletion at the same time, perhaps on the same processors. */
 const settlePauseMs = 1;
 
-interface HistoryTasksParts {
-  readonly scheduler: Scheduler;
-  readonly locks: StoreLocks;
-  readonly clock: Clock;
-  readonly counters: MemberCounters;
-  /** The current store, which a snapshot replaces. */
-  readonly store: () => Store;
-  readonly stepRows: number | undefined;
-}
-
 interface HashRequest {
   readonly startMs: number;
   readonly revision: number;
   readonly kind: HashKind;
   readonly run: HashRun;
-  readonly completion: HashCompletion;
+  readonly completion: Completion<KeySpaceHash>;
 }
 
 export class HistoryTasks {
-  readonly #parts: HistoryTasksParts;
+  readonly #context: MemberContext;
+  readonly #locks: StoreLocks;
+  readonly #stepRows: number;
   readonly #settling: Job;
   readonly #sweeping: Job;
   readonly #hashing: Job;
   readonly #hashes: HashRequest[] = [];
   readonly #waiters = new Set<{ readonly revision: number; readonly done: () => void }>();
 
-  constructor(parts: HistoryTasksParts) {
-    this.#parts = parts;
-    this.#settling = parts.scheduler.job(() => this.#settle());
-    this.#sweeping = parts.scheduler.job(() => this.#sweep());
-    this.#hashing = parts.scheduler.job(() => this.#hash());
+  constructor(context: MemberContext, locks: StoreLocks) {
+    const { settings, scheduler, state } = context;
+    this.#context = context;
+    this.#locks = locks;
+    this.#stepRows = settings.thresholds.stepRows ?? stepRowsDefault;
+    this.#settling = scheduler.job(() => this.#settle());
+    this.#sweeping = scheduler.job(() => this.#sweep());
+    this.#hashing = scheduler.job(() => this.#hash());
+    state.onReplaced(() => this.#restart());
+  }
+
+  get #store(): Store {
+    return this.#context.state.current.store;
   }
 
   /** Starts the work that applied commands have left. */
   startPending(): void {
-    const store = this.#parts.store();
+    const store = this.#store;
     if (!store.isSettled) this.#settling.start();
     if (!store.compactionSettled) this.#sweeping.start();
   }
 
-  addHash(revision: number, completion: HashCompletion, kind: HashKind): void {
-    const { clock, store } = this.#parts;
+  addHash(revision: number, completion: Completion<KeySpaceHash>, kind: HashKind): void {
+    const { clock } = this.#context.ports;
     try {
       if (this.#hashes.length >= hashesMax) throw errTooManyRequests;
-      const run = store().hash(revision, kind);
+      const run = this.#store.hash(revision, kind);
       this.#hashes.push({ startMs: clock.nowMs(), revision, kind, run, completion });
       this.#hashing.start();
     } catch (error) {
@@ -72,13 +71,13 @@ export class HistoryTasks {
 
   /** Calls back when the rows that a compaction at `revision` removes have left the store. */
   whenSwept(revision: number, done: () => void): void {
-    if (revision <= this.#parts.store().sweptRevision) done();
+    if (revision <= this.#store.sweptRevision) done();
     else this.#waiters.add({ revision, done });
   }
 
   /** Called when the store has written a batch. */
   onWritten(): void {
-    const store = this.#parts.store();
+    const store = this.#store;
     for (const waiter of this.#waiters) {
       if (store.sweptRevision < waiter.revision) continue;
       this.#waiters.delete(waiter);
@@ -87,7 +86,7 @@ export class HistoryTasks {
   }
 
   /** Continues on the store of a snapshot. Hashes start again. */
-  onStoreReplaced(): void {
+  #restart(): void {
     for (const { revision, kind, completion } of this.#hashes.splice(0))
       this.addHash(revision, completion, kind);
     this.onWritten();
@@ -105,16 +104,19 @@ export class HistoryTasks {
   }
 
   *#settle(): Task {
-    while (this.#parts.store().settle()) yield settlePauseMs;
+    while (this.#store.settle()) yield settlePauseMs;
   }
 
   *#sweep(): Task {
-    const { clock, counters, locks, store, stepRows = stepRowsDefault } = this.#parts;
+    const {
+      ports: { clock },
+      counters,
+    } = this.#context;
     const startMs = clock.nowMs();
-    for (let steps = 0; !store().compactionSettled; steps++) {
-      if (!locks.canSweep()) yield locks.canSweep;
+    for (let steps = 0; !this.#store.compactionSettled; steps++) {
+      if (!this.#locks.canSweep()) yield this.#locks.canSweep;
       const stepStartMs = clock.nowMs();
-      const hasMore = store().sweep(stepRows);
+      const hasMore = this.#store.sweep(this.#stepRows);
       if (hasMore || steps === 0) {
         const pauseMs = clock.nowMs() - stepStartMs;
         counters.compactionPauseMs.observe(pauseMs);
@@ -127,14 +129,17 @@ export class HistoryTasks {
   }
 
   *#hash(): Task {
-    const { clock, counters, store, stepRows = stepRowsDefault } = this.#parts;
+    const {
+      ports: { clock },
+      counters,
+    } = this.#context;
     for (let request = this.#hashes[0]; request !== undefined; request = this.#hashes[0]) {
-      const result = request.run.step(stepRows);
+      const result = request.run.step(this.#stepRows);
       if (result !== undefined) {
         request.run.end();
         this.#hashes.shift();
         counters.hashSec.observe((clock.nowMs() - request.startMs) / 1000);
-        request.completion.onHash({ ...result, revision: store().revision });
+        request.completion.onResult({ ...result, revision: this.#store.revision });
       }
       yield;
     }

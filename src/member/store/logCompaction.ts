@@ -8,26 +8,7 @@ import { LogIndex } from "../../base/brand.ts";
 import type { PeerStatus, RaftNode } from "../../raft/node.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
-
-export interface CompactionBounds {
-  /** Entries beyond the margin that accumulate before they are removed: etcd's --snapshot-count. */
-  readonly snapshotEntries: number;
-  /** Entries in the margin: etcd's --experimental-snapshot-catchup-entries. */
-  readonly catchUpEntries: number;
-  /**
-   * The same two limits in bytes, since an entry may contain a thousand commands. The limit that is
-   * reached first applies.
-   */
-  readonly snapshotBytes: number;
-  readonly catchUpBytes: number;
-}
-
-export const defaultCompactionBounds: CompactionBounds = {
-  snapshotEntries: 100_000,
-  catchUpEntries: 10_000,
-  snapshotBytes: 256 << 20,
-  catchUpBytes: 64 << 20,
-};
+import type { CompactionBounds } from "../settings.ts";
 
 /** Responding peers can make the log grow to this multiple of its normal size. */
 const laggingFactorMax = 2;

@@ -6,16 +6,8 @@ import type { MemberId } from "../../base/brand.ts";
 import { type EtcdError, errNoSpace } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import type { QuotaSettings } from "../settings.ts";
 import { Growth, lookMs } from "./growth.ts";
-
-export interface QuotaSettings {
-  /** Most bytes that the store may use; Infinity for no limit. */
-  readonly bytes: number;
-  /** Whether an operator must end the alarm, as in etcd. Default: false. */
-  readonly isManual?: boolean;
-}
-
-export const noQuota: QuotaSettings = { bytes: Number.POSITIVE_INFINITY };
 
 /**
  * The alarm ends when less than this share of the quota is used. The margin keeps the member from

@@ -1,70 +1,71 @@
 // Everything that works on the member's store in the background: the writer, snapshots, backups,
-// defragmentation, and the tasks on history.
-import type { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+// defragmentation, the tasks on history, and the removal of written entries from the log.
+import { errNoLeader } from "../../base/errors.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
-import type { Applier } from "../../state/apply/applier.ts";
-import type { Store } from "../../state/mvcc/store.ts";
+import type { Entry } from "../../raft/types.ts";
+import type { HashKind } from "../../state/mvcc/hash.ts";
 import type { EngineBatch } from "../../storage/engine.ts";
-import type { MemberConfig, MemberCore, MemberPorts } from "../memberParts.ts";
-import type { Scheduler } from "../scheduler.ts";
+import type { MemberContext } from "../context.ts";
+import type { Completion, KeySpaceHash } from "../service.ts";
 import { Backups } from "../snapshots/backups.ts";
 import { SnapshotTransfers } from "../snapshots/snapshotTransfers.ts";
+import type { Pending } from "../turn/pending.ts";
 import { Defragment } from "./defragment.ts";
 import { HistoryTasks } from "./historyTasks.ts";
+import { LogCompaction } from "./logCompaction.ts";
 import { StoreLocks } from "./storeLocks.ts";
 import { StoreWriter } from "./storeWriter.ts";
 
 /** A backup that is stalled this long may be interrupted when the store is out of space. */
 const noSpaceStallMs = 3_000;
 
-interface StoreMaintenanceParts extends Pick<MemberCore, "raft" | "tally" | "hashSeed"> {
-  readonly scheduler: Scheduler;
-  readonly oddities: RateLimitedLog;
-  /** The current state, which a snapshot replaces. */
-  readonly applier: () => Applier;
-  /** Whether requests are waiting. */
-  readonly isBusy: () => boolean;
-  /** Called when the store has written a batch. */
-  readonly onWritten: () => void;
-}
-
 export class StoreMaintenance {
   readonly snapshots: SnapshotTransfers;
   readonly backups: Backups;
   readonly defragment: Defragment;
   readonly history: HistoryTasks;
-  readonly #config: MemberConfig;
-  readonly #ports: MemberPorts;
-  readonly #parts: StoreMaintenanceParts;
+  readonly #context: MemberContext;
   readonly #locks: StoreLocks;
+  readonly #logCompaction: LogCompaction;
+  readonly #writeListeners: (() => void)[] = [];
   #writer: StoreWriter;
 
-  constructor(config: MemberConfig, ports: MemberPorts, parts: StoreMaintenanceParts) {
-    const { scheduler, tally: counters, applier } = parts;
-    const { clock, home, log, fail } = ports;
-    const { stepRows, changedKeysMax, backupPages } = config.taskLimits ?? {};
+  constructor(context: MemberContext, pending: Pending) {
+    const { settings, ports, raft, state, scheduler, counters } = context;
     const locks = new StoreLocks({
       isWriterIdle: () => this.#writer.isIdle,
       isPinned: () => this.#isPinned(),
       isReceiving: () => this.snapshots.receivingFrom !== undefined,
     });
-    const shared = { scheduler, locks, clock, store: (): Store => applier().store };
-    this.#config = config;
-    this.#ports = ports;
-    this.#parts = parts;
+    this.#context = context;
     this.#locks = locks;
     this.#writer = this.#newWriter();
-    this.snapshots = new SnapshotTransfers(config, ports, {
-      ...parts,
+    this.#logCompaction = new LogCompaction({
+      raft,
+      log: ports.raftLog,
+      applied: state.current.applied,
+      bounds: settings.compaction,
+      heardTicksMax: settings.timing.electionTicks,
+    });
+    state.onReplaced(({ applied }) => {
+      this.#logCompaction.onRestored(applied);
+      this.#writer = this.#newWriter();
+    });
+    this.snapshots = new SnapshotTransfers(context, {
       locks,
-      tally: counters.snapshots,
-      onBadFrame: (from) => counters.onBadFrame(from),
+      isBusy: () => pending.commands > 0,
       freeDirectory: () => this.defragment.restart(),
     });
-    this.backups = new Backups(ports, { ...parts, locks, backupPages });
-    const tookSec = counters.defragSec;
-    this.defragment = new Defragment({ ...shared, home, log, fail, changedKeysMax, tookSec });
-    this.history = new HistoryTasks({ ...shared, counters, stepRows });
+    this.backups = new Backups(context, locks);
+    this.history = new HistoryTasks(context, locks);
+    this.defragment = new Defragment({
+      ...ports,
+      state,
+      scheduler,
+      locks,
+      changedKeysMax: settings.thresholds.changedKeysMax,
+      tookSec: counters.defragSec,
+    });
   }
 
   get isOutOfSpace(): boolean {
@@ -80,19 +81,30 @@ export class StoreMaintenance {
     if (this.#locks.canWrite()) this.#writer.turn();
   }
 
+  /** Called after entries have been applied. */
+  onApplied(entries: readonly Entry[]): void {
+    this.#logCompaction.onApplied(entries);
+    this.history.startPending();
+  }
+
+  /** Calls `listener` whenever the store has written a batch. */
+  onWritten(listener: () => void): void {
+    this.#writeListeners.push(listener);
+  }
+
+  hash(revision: number, completion: Completion<KeySpaceHash>, kind: HashKind): void {
+    if (this.#context.raft.isRepairing) completion.onRefused(errNoLeader);
+    else this.history.addHash(revision, completion, kind);
+  }
+
   tick(): void {
     this.snapshots.tick();
     this.backups.tick();
     // The quota counts freed pages as free, but they cannot be reused while a backup pins them.
-    const { quota } = this.#config;
-    if (quota !== undefined) this.backups.limitGrowth(quota.bytes, this.#stallTicks);
+    this.backups.limitGrowth(this.#context.settings.quota.bytes, this.#stallTicks);
     // Resumes a compaction that a restart has interrupted.
     this.history.startPending();
-  }
-
-  onStoreReplaced(): void {
-    this.#writer = this.#newWriter();
-    this.history.onStoreReplaced();
+    this.#logCompaction.tick(this.snapshots.oldestIndex);
   }
 
   stop(): void {
@@ -100,34 +112,36 @@ export class StoreMaintenance {
   }
 
   get #stallTicks(): number {
-    return noSpaceStallMs / this.#config.timing.tickMs;
+    return noSpaceStallMs / this.#context.settings.timing.tickMs;
   }
 
   #isPinned(): boolean {
     const { backups, snapshots } = this;
-    const isFull = this.#parts.applier().alarms.list(AlarmKind.noSpace).length > 0;
+    const isFull = this.#context.state.current.alarms.list(AlarmKind.noSpace).length > 0;
     const readers = isFull ? backups.activeWithin(this.#stallTicks) : backups.count;
     return readers > 0 || snapshots.isReadingStore;
   }
 
   #newWriter(): StoreWriter {
-    const { clock, home, requestTurnIn, fail } = this.#ports;
+    const { ports, raft, state, scheduler, counters } = this.#context;
     return new StoreWriter({
-      clock,
-      engine: home.engine,
-      source: this.#parts.applier(),
-      log: this.#parts.raft,
-      onDone: (error, batch) => (error === undefined ? this.#onWritten(batch) : fail(error)),
-      flushSec: this.#parts.tally.storeFlushSec,
-      wakeIn: requestTurnIn,
-      isAwaited: () => this.#parts.scheduler.hasTasks,
+      clock: ports.clock,
+      engine: ports.home.engine,
+      source: state.current,
+      log: raft,
+      onDone: (error, batch) => (error === undefined ? this.#onBatch(batch) : ports.fail(error)),
+      flushSec: counters.storeFlushSec,
+      wakeIn: ports.requestTurnIn,
+      isAwaited: () => scheduler.hasTasks,
     });
   }
 
-  #onWritten(batch: EngineBatch): void {
+  #onBatch(batch: EngineBatch): void {
+    const { ports, state } = this.#context;
     this.defragment.onBatch(batch);
-    this.#parts.onWritten();
+    for (const listener of this.#writeListeners) listener();
+    this.#logCompaction.onFlushed(state.current.store.savedApplied.index);
     this.history.onWritten();
-    this.#ports.requestTurn();
+    ports.requestTurn();
   }
 }

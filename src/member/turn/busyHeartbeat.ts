@@ -2,41 +2,39 @@
 // compares a million keys before it writes. The member repeats its last heartbeats or heartbeat
 // response. Raft treats these as duplicates: they confirm no new read and commit nothing new. A
 // hung thread sends none.
-import type { MemberId, Term } from "../../base/brand.ts";
-import type { Clock } from "../../base/ports.ts";
+import type { MemberContext } from "../context.ts";
 import type { Outbox } from "./outbox.ts";
 
-interface BusyHeartbeatParts {
-  readonly raft: { readonly term: Term; readonly leader: MemberId };
-  readonly outbox: Outbox;
-  readonly clock: Clock;
-  readonly heartbeatMs: number;
-  readonly onBeat: () => void;
-}
-
 export class BusyHeartbeat {
-  readonly #parts: BusyHeartbeatParts;
+  readonly #context: MemberContext;
+  readonly #outbox: Outbox;
+  readonly #onBeat: () => void;
   #dueMs = 0;
 
-  constructor(parts: BusyHeartbeatParts) {
-    this.#parts = parts;
+  constructor(context: MemberContext, outbox: Outbox, onBeat: () => void) {
+    this.#context = context;
+    this.#outbox = outbox;
+    this.#onBeat = onBeat;
+    context.state.current.store.whileWorking(this.#beat);
+    context.state.onReplaced(({ store }) => store.whileWorking(this.#beat));
   }
 
   /** While ticks come, raft sends its own heartbeats. */
   tick(): void {
-    this.#dueMs = this.#parts.clock.nowMs() + this.#parts.heartbeatMs;
+    const { settings, ports } = this.#context;
+    this.#dueMs = ports.clock.nowMs() + settings.timing.heartbeatTicks * settings.timing.tickMs;
   }
 
-  /** Call it often within long work. */
-  readonly beat = (): void => {
-    const { raft, outbox, clock } = this.#parts;
-    if (clock.nowMs() <= this.#dueMs) return;
+  /** The store calls it often during long work. */
+  readonly #beat = (): void => {
+    const { raft, ports } = this.#context;
+    if (ports.clock.nowMs() <= this.#dueMs) return;
     this.tick();
-    for (const beat of outbox.lastBeats) {
+    for (const beat of this.#outbox.lastBeats) {
       const leader = beat.kind === "heartbeat" ? beat.from : beat.to;
-      if (beat.term === raft.term && leader === raft.leader) outbox.add([beat]);
+      if (beat.term === raft.term && leader === raft.leader) this.#outbox.add([beat]);
     }
-    outbox.flush();
-    this.#parts.onBeat();
+    this.#outbox.flush();
+    this.#onBeat();
   };
 }

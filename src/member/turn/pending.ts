@@ -16,7 +16,7 @@ import {
   restampBatch,
 } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
-import type { MemberObserver } from "../internals.ts";
+import type { MemberObserver } from "../events.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
 
@@ -72,6 +72,7 @@ export type ProposeBatches = (datas: readonly Uint8Array[]) => boolean;
 export class Pending {
   /** Set while a dashboard is open. */
   observer: MemberObserver | undefined = undefined;
+  readonly #propose: ProposeBatches;
   readonly #self: MemberId;
   readonly #incarnation: number;
   readonly #waitTicksMax: number;
@@ -102,11 +103,13 @@ export class Pending {
     /** Called when commands are about to be answered, with the wait of the first one. */
     onOutcome?: (commands: number, waitedTicks: number) => void;
     times?: ReadTimes;
+    propose: ProposeBatches;
     self: MemberId;
     incarnation: number;
     waitTicksMax: number;
     resendTicksMin: number;
   }) {
+    this.#propose = options.propose;
     this.#onBatch = options.onBatch;
     this.#onOutcome = options.onOutcome;
     this.#times = options.times;
@@ -182,13 +185,13 @@ export class Pending {
   }
 
   /** Closes the open batch, unless too many are in progress, and proposes all closed batches. */
-  proposeTurn(propose: ProposeBatches, sinceMs = 0): void {
+  proposeTurn(sinceMs = 0): void {
     if (this.#builder.count > 0 && this.#hasRoom(sinceMs)) this.#seal();
     if (this.#sealed.length === 0) return;
     const batches = this.#sealed;
     this.#sealed = [];
     for (const batch of batches) this.#waiting.set(batch.sequence, batch);
-    proposeInPieces(batches, propose);
+    proposeInPieces(batches, this.#propose);
   }
 
   /**
@@ -247,21 +250,21 @@ export class Pending {
   }
 
   /** Proposes all batches again to a new leader, since they may have been lost with the old one. */
-  onLeader(propose: ProposeBatches): void {
+  onLeader(): void {
     this.#electionTick = this.#tick;
-    this.resend(propose);
+    this.resend();
   }
 
   /** Proposes all batches again. Only a timeout makes the next attempt wait longer. */
-  resend(propose: ProposeBatches): void {
-    if (this.#waiting.size > 0) this.#proposeAgain([...this.#waiting.values()], propose);
+  resend(): void {
+    if (this.#waiting.size > 0) this.#proposeAgain([...this.#waiting.values()]);
   }
 
   /**
    * Called once per tick. Refuses batches after their timeout, and repeats unanswered ones, oldest
    * first.
    */
-  tick(propose: ProposeBatches): void {
+  tick(): void {
     this.#tick++;
     let resend = false;
     for (const batch of this.#waiting.values()) {
@@ -278,7 +281,7 @@ export class Pending {
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isKept }) => !isKept);
       for (const batch of lost) batch.resendTicks *= 2;
-      this.#proposeAgain(lost, propose);
+      this.#proposeAgain(lost);
     }
   }
 
@@ -350,9 +353,9 @@ export class Pending {
     this.#bodyBytes -= batch.bodyBytes;
   }
 
-  #proposeAgain(batches: readonly Batch[], propose: ProposeBatches): void {
+  #proposeAgain(batches: readonly Batch[]): void {
     for (const batch of batches) batch.sentTick = this.#tick;
-    proposeInPieces(batches, propose);
+    proposeInPieces(batches, this.#propose);
   }
 
   #timeoutError(batch: Batch): EtcdError {

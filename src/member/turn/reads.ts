@@ -32,9 +32,10 @@ interface Confirmed {
  * Starts one quorum round. Every attempt needs a new id, since raft never confirms a repeated one
  * (see src/docs/internals/traps.md).
  */
-export type AskReadIndex = (requestId: number) => void;
+type AskReadIndex = (requestId: number) => void;
 
 export class Reads {
+  readonly #askReadIndex: AskReadIndex;
   readonly #waitTicksMax: number;
   readonly #retryTicks: number;
   #collected: ReadCompletion[] = [];
@@ -56,7 +57,13 @@ export class Reads {
   #slowCount = 0;
 
   /** @param options.incarnation differs from those of this member's recent starts. */
-  constructor(options: { incarnation: number; waitTicksMax: number; retryTicks: number }) {
+  constructor(options: {
+    incarnation: number;
+    waitTicksMax: number;
+    retryTicks: number;
+    ask: AskReadIndex;
+  }) {
+    this.#askReadIndex = options.ask;
     this.#lastRequestId = (options.incarnation % livesApart) * idsPerLife;
     this.#waitTicksMax = options.waitTicksMax;
     this.#retryTicks = options.retryTicks;
@@ -107,11 +114,11 @@ export class Reads {
   }
 
   /** Starts one round for all reads requested since the last turn. */
-  askTurn(ask: AskReadIndex): void {
+  askTurn(): void {
     if (this.#collected.length === 0) return;
     const completions = this.#collected;
     this.#collected = [];
-    this.#ask({ completions, bornTick: this.#tick, askedTick: this.#tick }, ask);
+    this.#ask({ completions, bornTick: this.#tick, askedTick: this.#tick });
   }
 
   /** Called when a round has succeeded. Its reads can be served when its index is applied. */
@@ -166,17 +173,17 @@ export class Reads {
   }
 
   /** Repeats all unanswered rounds, after the leader or the route to it has changed. */
-  resend(ask: AskReadIndex): void {
+  resend(): void {
     const rounds = [...this.#rounds.values()];
     this.#rounds.clear();
-    for (const round of rounds) this.#ask(round, ask);
+    for (const round of rounds) this.#ask(round);
   }
 
   /**
    * Called once per tick. Refuses reads after their timeout and repeats unanswered rounds with a
    * new id.
    */
-  tick(ask: AskReadIndex): void {
+  tick(): void {
     this.#tick++;
     this.#refuseLate();
     for (const [requestId, round] of [...this.#rounds]) {
@@ -186,7 +193,7 @@ export class Reads {
       } else if (this.#tick - round.askedTick >= this.#retryTicks) {
         this.#rounds.delete(requestId);
         this.#slowCount++;
-        this.#ask(round, ask);
+        this.#ask(round);
       }
     }
   }
@@ -252,11 +259,11 @@ export class Reads {
     for (const read of late) this.#refuse(read.completions, errTimeout);
   }
 
-  #ask(round: Round, ask: AskReadIndex): void {
+  #ask(round: Round): void {
     this.#lastRequestId++;
     round.askedTick = this.#tick;
     this.#rounds.set(this.#lastRequestId, round);
-    ask(this.#lastRequestId);
+    this.#askReadIndex(this.#lastRequestId);
   }
 
   // Push one by one, since a round may contain more reads than a call can have arguments.

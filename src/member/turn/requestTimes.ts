@@ -7,8 +7,6 @@ import type { RequestCounters } from "../../state/apply/requestCounters.ts";
 import { requestTextOf, responseTextOf, type SlowCommand } from "../../state/apply/slowCommand.ts";
 import type { ReadTimes, RequestFacts } from "../service.ts";
 
-/** etcd's default of --warning-apply-duration. */
-export const slowApplyMs = 100;
 const message = "apply request took too long";
 
 export class RequestTimes implements ReadTimes {
@@ -23,7 +21,7 @@ export class RequestTimes implements ReadTimes {
   constructor(
     { clock, log }: { clock: Clock; log: Log },
     tally: { slowApplies: number; readonly requests: RequestCounters },
-    slowMsMin = slowApplyMs,
+    slowMsMin: number,
   ) {
     this.slowMsMin = slowMsMin;
     this.clock = clock;

@@ -6,7 +6,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import { overlapsAfterMs } from "./overlap.ts";
-import type { Pending, ProposeBatches } from "./pending.ts";
+import type { Pending } from "./pending.ts";
 
 /**
  * Ticks after which nothing is held back, since waiting for such a slow commit has no advantage.
@@ -30,7 +30,6 @@ export interface RoundsParts {
   >;
   readonly pending: Pending;
   readonly clock: Clock;
-  readonly propose: ProposeBatches;
   /** Whether writes must slow down, so that they need not be refused later. */
   readonly isCongested?: () => boolean;
   /** See `deferMsMax`. */
@@ -83,7 +82,7 @@ export class Rounds {
   }
 
   begin(): void {
-    const { raft, pending, propose, clock, isCongested } = this.#parts;
+    const { raft, pending, clock, isCongested } = this.#parts;
     const wasDeferring = this.isDeferring;
     if (this.#deferUntilMs !== undefined && clock.nowMs() >= this.#deferUntilMs) {
       this.#deferUntilMs = undefined;
@@ -102,7 +101,7 @@ export class Rounds {
     // If the deferral has just ended, this round carries the deferred entries.
     if (!wasDeferring) this.#considerDeferring(sinceMs);
     for (const message of forwards) raft.step(message);
-    pending.proposeTurn(propose, sinceMs);
+    pending.proposeTurn(sinceMs);
   }
 
   /**

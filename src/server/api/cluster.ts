@@ -4,7 +4,7 @@ import { MemberId } from "../../base/brand.ts";
 import { type EtcdError, errMalformed, errMemberBadUrls } from "../../base/errors.ts";
 import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
-import type { ChangeCompletion, MemberService, ReadCompletion } from "../../member/service.ts";
+import type { Completion, MemberService, ReadCompletion } from "../../member/service.ts";
 import {
   decodeMemberAddRequest,
   decodeMemberIdRequest,
@@ -51,7 +51,7 @@ export class ClusterService {
     this.#member.changeMembership(
       { kind, id, peerUrls },
       {
-        onChanged: (members) => this.#answerAdd(call, id, members),
+        onResult: (members) => this.#answerAdd(call, id, members),
         onRefused: (error: EtcdError) => call.fail(error),
       },
     );
@@ -77,8 +77,8 @@ export class ClusterService {
   };
 
   #change(call: UnaryCall, request: ChangeRequest): void {
-    const completion: ChangeCompletion = {
-      onChanged: (members) => this.#answer(call, members),
+    const completion: Completion<readonly MemberInfo[]> = {
+      onResult: (members) => this.#answer(call, members),
       onRefused: (error: EtcdError) => call.fail(error),
     };
     this.#member.changeMembership(request, completion);

@@ -100,7 +100,7 @@ export class MaintenanceService {
     const target = decodeMoveLeaderRequest(message);
     if (target instanceof Malformed) return call.fail(errMalformed(target.why));
     this.#member.transferLeadership(MemberId(target), {
-      onMoved: () => call.respond(emptyBytes),
+      onResult: () => call.respond(emptyBytes),
       onRefused: (error: EtcdError) => call.fail(error),
     });
   };
@@ -110,7 +110,7 @@ export class MaintenanceService {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.why));
     this.#member.defragment({
-      onDone: () => call.respond(emptyBytes),
+      onResult: () => call.respond(emptyBytes),
       onRefused: (error: EtcdError) => call.fail(error),
     });
   };
@@ -154,7 +154,7 @@ export class MaintenanceService {
 
   #hash(call: UnaryCall, revision: number, answerOf: (result: KeySpaceHash) => HashKvReply): void {
     this.#member.hashKv(revision, {
-      onHash: (result: KeySpaceHash) => {
+      onResult: (result: KeySpaceHash) => {
         const header = this.#headers.at(result.revision);
         call.respond(encodeHashKvResponse(this.#writer, header, answerOf(result)));
       },

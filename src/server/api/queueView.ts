@@ -25,17 +25,17 @@ export class QueueView<Waiter> {
   readonly #spots = new Map<string, QueueNode>();
   /** Waiting calls, by key. */
   readonly #waiters = new Map<string, Set<Waiter>>();
-  readonly #onMoved: (waiter: Waiter) => void;
+  readonly #onResult: (waiter: Waiter) => void;
   #last: QueueNode | undefined;
   #heard: number;
 
   /**
    * @param heard the revision of the state whose keys are added first.
-   * @param onMoved called when the waiter's key was added, became the first or was deleted.
+   * @param onResult called when the waiter's key was added, became the first or was deleted.
    */
-  constructor(heard: number, onMoved: (waiter: Waiter) => void) {
+  constructor(heard: number, onResult: (waiter: Waiter) => void) {
     this.#heard = heard;
-    this.#onMoved = onMoved;
+    this.#onResult = onResult;
   }
 
   /** Whether no call waits in this queue. */
@@ -108,6 +108,6 @@ export class QueueView<Waiter> {
   }
 
   #tell(key: string): void {
-    for (const waiter of this.#waiters.get(key) ?? []) this.#onMoved(waiter);
+    for (const waiter of this.#waiters.get(key) ?? []) this.#onResult(waiter);
   }
 }

@@ -32,12 +32,14 @@ export class Admission {
 
   /** Resolves when this member has applied everything that was committed before the call. */
   catchUp(): Promise<void> {
-    return new Promise((onReady, onRefused) => this.#member.readIndex({ onReady, onRefused }));
+    return new Promise((onReady, onRefused) =>
+      this.#member.service.readIndex({ onReady, onRefused }),
+    );
   }
 
   /** @param name a member's name or hexadecimal ID. */
   resolve(name: string): MemberId {
-    const members = this.#member.members();
+    const members = this.#member.service.members();
     const [found, other] = members.filter((one) => [one.name, one.id.toString(16)].includes(name));
     if (other !== undefined) throw conflict(`several members are named "${name}": use a member ID`);
     if (found !== undefined) return found.id;
@@ -49,15 +51,18 @@ export class Admission {
   /** Adds a learner. Nothing is removed until all checks have passed. */
   async admit(applicant: Applicant): Promise<void> {
     const { id, peerUrls } = applicant;
-    const members = this.#member.members();
+    const members = this.#member.service.members();
     const earlier = members.find((one) => one.id === id);
-    if (this.#member.roster.isRemoved(id) || (earlier !== undefined && !isUnstarted(earlier))) {
+    if (
+      this.#member.internals.roster.isRemoved(id) ||
+      (earlier !== undefined && !isUnstarted(earlier))
+    ) {
       throw new EnrollmentError(Status.idUsed, "the member ID has been used before");
     }
     const obsolete = members.filter((one) => one.id !== id && isSuperseded(one, applicant));
     for (const one of obsolete) {
       const responds = await this.#exchange.until((ids) => ids.has(one.id));
-      if (responds || this.#member.status().leader === one.id) {
+      if (responds || this.#member.service.status().leader === one.id) {
         throw conflict(
           `member ${label(one)} is still running: stop it, or run quorlet leave there`,
         );
@@ -77,7 +82,7 @@ export class Admission {
         `cannot leave without a quorum (${reasonOf(error)}): restart any members that are down, and repeat the command`,
       );
     });
-    const others = votersOf(this.#member).filter((voter) => voter !== id);
+    const others = votersOf(this.#member.service).filter((voter) => voter !== id);
     if (others.length === 0) throw conflict("the last voting member cannot leave the cluster");
     if (!(await this.#exchange.until((ids) => isMajority(others, ids)))) {
       throw conflict(
@@ -89,7 +94,11 @@ export class Admission {
   }
 
   get isVoter(): boolean {
-    const { roster, id, isLearner } = this.#member;
+    const {
+      id,
+      internals: { roster },
+    } = this.#member;
+    const { isLearner } = roster;
     return roster.get(id) !== undefined && !isLearner;
   }
 
@@ -109,8 +118,8 @@ export class Admission {
   }
 
   #change(request: ChangeRequest): Promise<unknown> {
-    return new Promise((onChanged, onRefused) =>
-      this.#member.changeMembership(request, { onChanged, onRefused }),
+    return new Promise((onResult, onRefused) =>
+      this.#member.service.changeMembership(request, { onResult, onRefused }),
     );
   }
 }

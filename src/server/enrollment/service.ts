@@ -60,7 +60,7 @@ export class EnrollmentService {
     this.#pki = new PkiDirectory(settings.directory);
     this.#caCertificate = this.#pki.read("peer-ca").cert;
     this.#tokens = new TokenStore(this.#pki.file("tokens.json"));
-    this.#exchange = new TokenExchange(member, link, this.#tokens);
+    this.#exchange = new TokenExchange(member.service, link, this.#tokens);
     this.#admission = new Admission(member, this.#exchange);
     const { onFrame } = link;
     link.onFrame = (from, bytes) => {
@@ -146,7 +146,7 @@ export class EnrollmentService {
         return { ...this.#members(), isVoter: this.#admission.isVoter };
       case "health":
         await this.#admission.catchUp();
-        if (this.#member.alarms().length === 0) return {};
+        if (this.#member.service.alarms().length === 0) return {};
         throw new EnrollmentError(Status.unavailable, "an alarm is active: run quorlet alarm list");
       case "leave":
         await this.#admission.leave();
@@ -194,10 +194,12 @@ export class EnrollmentService {
   }
 
   #members(): Json {
-    const members = this.#member.members().map(({ id, name, peerUrls, clientUrls, isLearner }) => {
-      return { id: id.toString(16), name, peerUrls, clientUrls, isLearner };
-    });
-    return { clusterId: this.#member.clusterId.toString(16), members };
+    const members = this.#member.service
+      .members()
+      .map(({ id, name, peerUrls, clientUrls, isLearner }) => {
+        return { id: id.toString(16), name, peerUrls, clientUrls, isLearner };
+      });
+    return { clusterId: this.#member.service.clusterId.toString(16), members };
   }
 
   async #becomeVoter(electionMs: number): Promise<void> {

@@ -6,13 +6,15 @@ import type { RequestLimits } from "../../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../../base/system.ts";
 import type { UiMode } from "../../base/uiMode.ts";
 import type { MemberTiming, SlowMs } from "../../member/events.ts";
-import type { Placement } from "../../member/memberParts.ts";
-import type { ChangePolicy } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
-import type { AutoCompaction } from "../../member/store/autoCompactor.ts";
-import type { DataCheckSettings } from "../../member/store/dataChecks.ts";
-import type { CompactionBounds } from "../../member/store/logCompaction.ts";
-import type { QuotaSettings } from "../../member/store/quota.ts";
+import type {
+  AutoCompaction,
+  ChangePolicy,
+  CompactionBounds,
+  DataCheckSettings,
+  Placement,
+  QuotaSettings,
+} from "../../member/settings.ts";
 import type { RaftRole } from "../../raft/types.ts";
 import type { EngineName } from "../../storage/engineNames.ts";
 import type { SharedFiles } from "../../storage/wal/sharedDisk.ts";
@@ -119,7 +121,7 @@ export interface MemberThreadData {
   readonly warmUp?: boolean;
   /** When to refuse membership changes. Defaults are etcd's. */
   readonly changePolicy?: Partial<ChangePolicy>;
-  readonly placement?: Placement;
+  readonly placement?: Partial<Placement>;
   /** Interval of progress messages to an idle watcher. Default 10 minutes, as in etcd. */
   readonly watchProgressMs?: number;
   /** When to compact the log. Defaults are the member's own. */

@@ -42,7 +42,7 @@ export class MemberHost {
   }
 
   get revision(): number {
-    return this.#host.member?.openState.revision ?? 0;
+    return this.#host.member?.internals.applier.revision ?? 0;
   }
 
   /** Whether this member has had a request or has a typed client, or is ending. */
@@ -95,7 +95,10 @@ export class MemberHost {
       case "advance":
         this.#host.clock.advance(message.ms);
         this.#host.member?.handle({ kind: "timePassed" });
-        this.#host.post({ kind: "advanced", isBehind: this.#host.member?.isBehindClock === true });
+        this.#host.post({
+          kind: "advanced",
+          isBehind: this.#host.member?.internals.isBehindClock === true,
+        });
         break;
       case "slowLinks":
         this.#host.peers.slow(message.peers);

@@ -72,17 +72,19 @@ export class MemberPages {
   /** All pages, by path. */
   open(member: Member, id: MemberId, dataChecks?: GatedChecks): ReadonlyMap<string, Page> {
     const link = this.#link;
-    const writeObstacle = (): string | undefined => member.writeObstacle;
-    const pages = new Map(healthPages({ member, tally: this.#health, writeObstacle }));
+    const writeObstacle = (): string | undefined => member.internals.writeObstacle;
+    const pages = new Map(
+      healthPages({ member: member.service, tally: this.#health, writeObstacle }),
+    );
     if (link === undefined) return pages;
     const metrics = new MetricsPage({
-      numbers: () => member.numbers(),
+      numbers: () => member.internals.numbers(),
       grpc: this.stats,
       disk: this.#disk,
       link,
-      peers: () => member.members().flatMap((other) => (other.id === id ? [] : [other.id])),
+      peers: () => member.service.members().flatMap((other) => (other.id === id ? [] : [other.id])),
       health: this.#health,
-      alarms: () => member.alarms(),
+      alarms: () => member.service.alarms(),
       id,
       etcdVersion,
       dataChecks,

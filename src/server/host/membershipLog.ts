@@ -1,7 +1,7 @@
 // Logs each change of membership once, with etcd's texts.
 import type { MemberId } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
-import type { LinkInfo } from "../../member/membership/memberDirectory.ts";
+import type { LinkInfo } from "../../member/membership/memberInfo.ts";
 
 export class MembershipLog {
   readonly #log: Log;

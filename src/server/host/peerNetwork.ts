@@ -7,7 +7,7 @@ import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock, systemRandom } from "../../base/system.ts";
 import type { MemberEvent } from "../../member/events.ts";
 import { isTlsUrl } from "../../member/membership/changeRequest.ts";
-import type { LinkInfo } from "../../member/membership/memberDirectory.ts";
+import type { LinkInfo } from "../../member/membership/memberInfo.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { RelayLink } from "../../member/peer/relay.ts";
 import type { EnrollmentService } from "../enrollment/service.ts";

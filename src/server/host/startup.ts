@@ -1,12 +1,13 @@
 // Starts a member: binds its ports, opens its log and store, connects it to its peers and serves it.
+
 import { randomBytes } from "node:crypto";
 import path from "node:path";
 import { MemberId, Term } from "../../base/brand.ts";
-import { messageBytesMax } from "../../base/requestLimits.ts";
 import { systemClock, systemRandom } from "../../base/system.ts";
 import { bootMember } from "../../member/boot.ts";
 import type { Member } from "../../member/member.ts";
-import type { LinkInfo } from "../../member/membership/memberDirectory.ts";
+import type { LinkInfo } from "../../member/membership/memberInfo.ts";
+import { memberSettings } from "../../member/settings.ts";
 import type { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
 import { IncarnationGuard } from "../../storage/directory/incarnationGuard.ts";
 import { LogIdsFile } from "../../storage/directory/logIdsFile.ts";
@@ -93,10 +94,8 @@ export class Startup {
   }
 
   #openMember(message: StartMessage, raftLog: RaftLog, builder: IndexBuilder | undefined): Member {
-    const { id, clusterId, timing, watchProgressMs, compaction, autoCompaction, changePolicy } =
-      this.#host.data;
+    const { id, clusterId, timing } = this.#host.data;
     const accessLog = this.#host.accessLog;
-    const readMode = this.#host.data.leaseReads ? "lease" : "readIndex";
     const isAlone = message.folders === undefined && message.members.length === 1;
     const owner = { clusterId, memberId: id };
     this.#host.backend = openStore({
@@ -113,26 +112,23 @@ export class Startup {
     const link = this.#host.pages.watchLink(this.#host.peers.link);
     const member = bootMember(
       {
-        clusterId,
-        id: MemberId(id),
-        incarnation: message.incarnation,
-        timing,
-        readMode,
-        ...(this.#host.data.placement && { placement: this.#host.data.placement }),
-        ...(changePolicy && { changePolicy }),
-        members: message.members,
-        forceAlone: message.forceAlone === true,
-        told: { birth: message.birth, name: this.#host.data.name, clientUrls: message.clientUrls },
-        ...(watchProgressMs && { watchProgressMs }),
-        ...(autoCompaction && { autoCompaction }),
-        ...(this.#host.data.quota && { quota: this.#host.data.quota }),
-        ...(this.#host.data.slowMs && { slowMs: this.#host.data.slowMs }),
-        ...(this.#host.data.dataChecks && { dataChecks: this.#host.data.dataChecks }),
-        eventBytesMax: messageBytesMax(this.#host.requests),
-        // Without a disk, a lone member rebuilds its state from the log alone, so keep all of it.
-        compaction: isAlone
-          ? { snapshotEntries: Number.POSITIVE_INFINITY, snapshotBytes: Number.POSITIVE_INFINITY }
-          : (compaction ?? {}),
+        identity: {
+          clusterId,
+          id: MemberId(id),
+          incarnation: message.incarnation,
+          members: message.members,
+          forceAlone: message.forceAlone === true,
+          attributes: {
+            birth: message.birth,
+            name: this.#host.data.name,
+            clientUrls: message.clientUrls,
+          },
+        },
+        settings: memberSettings({
+          ...this.#host.data,
+          // Without a disk, a lone member rebuilds its state from the log alone, so keep all of it.
+          ...(isAlone && { compaction: { snapshotEntries: Infinity, snapshotBytes: Infinity } }),
+        }),
       },
       {
         clock: this.#host.clock,
@@ -178,7 +174,7 @@ export class Startup {
     const { accessLog } = this.#host;
     const auth = authOptionsOf(this.#host.data.auth, (error) => this.#shutdown.crash(error));
     const options = { ...auth, accessLog };
-    const bound = bindMethods(member, this.#host.requests, options);
+    const bound = bindMethods(member.service, this.#host.requests, options);
     const methods = withReflection(bound);
     this.#host.dashboard = this.#openDashboard(member, bound);
     const onMistake = (error: unknown): void => this.#shutdown.crash(error);
@@ -246,11 +242,12 @@ export class Startup {
     this.#host.peers.open({
       self: { clusterId, id: MemberId(id), birth, peerUrls: mesh.urls },
       electionTicks: this.#host.data.timing.electionTicks,
-      standingOf: (peer, told) => this.#host.member?.roster.standingOf(peer, told) ?? "stranger",
+      standingOf: (peer, told) =>
+        this.#host.member?.internals.roster.standingOf(peer, told) ?? "stranger",
       onExcluded: (why, peer) => this.#onExcluded(why, peer),
       // Include members whose addition is not applied yet: one of them may be the voter that the
       // cluster needs to elect a leader.
-      members: () => membersJson(clusterId, this.#host.member?.roster.links() ?? []),
+      members: () => membersJson(clusterId, this.#host.member?.internals.roster.links() ?? []),
     });
   }
 
@@ -261,7 +258,7 @@ export class Startup {
     // must stay responsive when its own disk hangs.
     const { data, logDisk, log } = this.#host;
     if (data.mesh !== undefined && members.length > 1) logDisk?.runInBackground(log);
-    const ids = this.#host.member?.roster.removedIds() ?? [];
+    const ids = this.#host.member?.internals.roster.removedIds() ?? [];
     if (ids.length > 0) this.#host.post({ kind: "removed", ids });
   }
 

@@ -54,7 +54,7 @@ export class Activity {
   #start(): void {
     const { member, clock } = this.#parts;
     const probe = new Probe(member.id, clock);
-    member.observe(probe);
+    member.internals.observe(probe);
     this.#toldRevision = 0;
     this.#takeSyncs();
     this.#pulseLater(probe);
@@ -71,7 +71,7 @@ export class Activity {
     this.#readers.delete(call);
     if (this.#readers.size > 0) return;
     clearTimeout(this.#timer);
-    this.#parts.member.observe(undefined);
+    this.#parts.member.internals.observe(undefined);
   }
 
   #pulse(probe: Probe): void {
@@ -92,15 +92,17 @@ export class Activity {
 
   #take(probe: Probe): Omit<ActivitySample, "isRoot"> {
     const { member, link } = this.#parts;
-    const peers = member.members().filter(({ id }) => id !== member.id);
+    const peers = member.service.members().filter(({ id }) => id !== member.id);
     return {
       routes: Object.fromEntries(peers.map(({ id }) => [id.toString(16), link.route?.(id)])),
       raft: raftViewOf(member),
-      revision: member.openState.revision,
-      roster: member
+      revision: member.internals.applier.revision,
+      roster: member.service
         .members()
         .map(({ id, name, clientUrls }) => ({ id: id.toString(16), name, clientUrls })),
-      alarms: [...new Set(member.alarms().map(({ kind }) => alarmNames[kind] ?? `${kind}`))],
+      alarms: [
+        ...new Set(member.service.alarms().map(({ kind }) => alarmNames[kind] ?? `${kind}`)),
+      ],
       flights: probe.takeFlights(),
       work: { ...probe.takeBatches(), syncMs: this.#takeSyncs() },
       changes: this.#takeChanges(),
@@ -117,7 +119,7 @@ export class Activity {
 
   /** Reads the end of the history instead of watching, which would cost something for each write. */
   #takeChanges(): KeyChange[] {
-    const { store } = this.#parts.member.insides.applier;
+    const { store } = this.#parts.member.internals.applier;
     const told = Math.max(this.#toldRevision, store.compactedRevision);
     const main = Math.max(told, store.revision - changesPerPulseMax) + 1;
     this.#toldRevision = store.revision;

@@ -92,8 +92,11 @@ function callsOf(
       await queue.turn(request.bytes);
       // The member may have closed its listeners and its store meanwhile.
       if (call.cancelled) throw errCanceled;
-      refuse(access.existingUser() ?? (member.status().isRepairing ? errNoLeader : undefined));
-      return answer({ ...member.insides, access, budget: new Budget(clock) }, request);
+      refuse(
+        access.existingUser() ?? (member.service.status().isRepairing ? errNoLeader : undefined),
+      );
+      const { applier, hub } = member.internals;
+      return answer({ applier, hub, access, budget: new Budget(clock) }, request);
     });
   }
 
@@ -120,7 +123,7 @@ function callsOf(
 
   return new Map([
     method("Hello", () => ({
-      clusterId: member.clusterId.toString(16),
+      clusterId: member.service.clusterId.toString(16),
       id: member.id.toString(16),
       mayWrite,
       hasFaults: askOwner !== undefined,

@@ -1,7 +1,7 @@
 // Observes one member: counts its messages by peer and kind, and times its batches.
 import { LogIndex, type MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { MemberObserver } from "../../member/internals.ts";
+import type { MemberObserver } from "../../member/events.ts";
 import type { Member } from "../../member/member.ts";
 import type { Message } from "../../raft/message.ts";
 import type { Work } from "./protocol.ts";
@@ -64,8 +64,8 @@ export class Probe implements MemberObserver {
 }
 
 export function raftViewOf(member: Member): RaftView {
-  const { role, isLearner, term, commit, applied } = member.status();
-  const { raftLog } = member.insides;
+  const { role, isLearner, term, commit, applied } = member.service.status();
+  const { raftLog } = member.internals;
   const last = raftLog.lastIndex();
   const first = Math.max(raftLog.firstIndex(), last - tailEntriesMax + 1);
   const tail: number[] = [];

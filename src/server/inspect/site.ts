@@ -20,7 +20,7 @@ export class Site {
   constructor(parts: SiteParts) {
     this.methods = pageMethods(parts);
     this.#rules = new SiteRules({
-      clientUrls: () => parts.member.members().flatMap(({ clientUrls }) => clientUrls),
+      clientUrls: () => parts.member.service.members().flatMap(({ clientUrls }) => clientUrls),
       hostWhitelist: parts.hostWhitelist,
       addsMembers: parts.askOwner !== undefined,
     });

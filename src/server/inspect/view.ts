@@ -4,7 +4,7 @@ import type { MemberInternals } from "../../member/internals.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type { Budget } from "./budget.ts";
 
-export interface QueryContext extends MemberInternals {
+export interface QueryContext extends Pick<MemberInternals, "applier" | "hub"> {
   readonly access: Access;
   readonly budget: Budget;
 }

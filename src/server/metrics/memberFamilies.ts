@@ -1,6 +1,6 @@
 // Families about leases, snapshots and the leader's work.
 import type { MemberId } from "../../base/brand.ts";
-import type { MemberNumbers } from "../../member/counters.ts";
+import type { MemberNumbers } from "../../member/numbers.ts";
 import type { MetricsText } from "./text.ts";
 
 export function writeLeases(text: MetricsText, { tally, renewedLeases }: MemberNumbers): void {

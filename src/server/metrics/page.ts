@@ -1,7 +1,7 @@
 // The page that Prometheus scrapes: etcd's names where etcd has the same metric, quorlet_ for our
 // own. The member's thread renders it from numbers that are already there.
 import { type MemberId, noMember } from "../../base/brand.ts";
-import type { MemberNumbers } from "../../member/counters.ts";
+import type { MemberNumbers } from "../../member/numbers.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";

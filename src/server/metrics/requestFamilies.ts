@@ -1,7 +1,7 @@
 // Families about the time that requests take.
 
 import type { Histogram } from "../../base/histogram.ts";
-import type { MemberNumbers } from "../../member/counters.ts";
+import type { MemberNumbers } from "../../member/numbers.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { Labels, MetricsText } from "./text.ts";
 

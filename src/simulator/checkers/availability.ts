@@ -29,8 +29,10 @@ export function checkAvailability(cluster: SimCluster, random: Prng): void {
   }
   checkPreferredLeads(cluster);
   cluster.run(settleUs + random.integer(writeGapUs));
-  const leader = members.find(({ member }) => member?.status().role === "leader");
-  const followers = members.filter((each) => each !== leader && !each.member?.isLearner);
+  const leader = members.find(({ member }) => member?.service.status().role === "leader");
+  const followers = members.filter(
+    (each) => each !== leader && !each.member?.service.status().isLearner,
+  );
   const follower = followers[random.integer(followers.length)];
   check(leader !== undefined && follower !== undefined, "liveness", () => "there is no leader");
   const roles = { leader, follower };
@@ -61,7 +63,7 @@ function checkPreferredLeads(cluster: SimCluster): void {
   const preferred = members.find(({ id }) => Number(id) === odds.features.preferredLeader);
   if (preferred === undefined || !checkers.membership.voters.includes(preferred.id)) return;
   const endUs = queue.nowUs + preferredLeadsUs;
-  while (preferred.member?.status().role !== "leader") {
+  while (preferred.member?.service.status().role !== "leader") {
     check(queue.nowUs < endUs, "liveness", () => `m${preferred.id} has priority but does not lead`);
     cluster.run(writeGapUs);
   }

@@ -42,7 +42,7 @@ export function checkProgress(cluster: SimCluster): void {
   waitFor(
     cluster,
     serveUs,
-    () => members.every(({ member }) => member?.status().isRepairing === false),
+    () => members.every(({ member }) => member?.service.status().isRepairing === false),
     () => "log repair does not finish",
   );
   // A membership change that is still in a log could remove a member during the checks below.
@@ -100,7 +100,7 @@ function checkMaintenanceEnds(cluster: SimCluster): void {
   waitFor(
     cluster,
     serveUs,
-    () => members.every(({ member }) => member?.alarms().length === 0),
+    () => members.every(({ member }) => member?.service.alarms().length === 0),
     () => "an alarm remains active",
   );
 }
@@ -120,7 +120,7 @@ function checkLeasesEnd(cluster: SimCluster): void {
   waitFor(
     cluster,
     leasesEndUs,
-    () => members.every(({ member }) => member?.leases.list().length === 0),
+    () => members.every(({ member }) => member?.service.leases.list().length === 0),
     () => "abandoned leases do not expire",
   );
 }
@@ -160,15 +160,15 @@ function checkServes(cluster: SimCluster, member: SimMember): void {
 }
 
 export const highestTerm = (members: readonly SimMember[]): number =>
-  Math.max(...members.map(({ member }) => member?.term ?? 0));
+  Math.max(...members.map(({ member }) => member?.service.term ?? 0));
 
 /** Once this is true, no uncommitted entry of an earlier term can still be committed. */
 function hasLeaderCommittedAll(members: readonly SimMember[]): boolean {
   const term = highestTerm(members);
   return members.some(({ member }) => {
-    if (member?.term !== term) return false;
-    const { role, commit } = member.status();
-    return role === "leader" && commit === member.insides.raftLog.lastIndex();
+    if (member?.service.term !== term) return false;
+    const { role, commit } = member.service.status();
+    return role === "leader" && commit === member.internals.raftLog.lastIndex();
   });
 }
 
@@ -183,7 +183,7 @@ function checkHashes(cluster: SimCluster): void {
   for (const member of cluster.members) {
     member.visit((service) =>
       service.hashKv(0, {
-        onHash: ({ hash, revision, compactRevision }) => {
+        onResult: ({ hash, revision, compactRevision }) => {
           hashes.set(member.id, `${hash} at ${revision}, compacted ${compactRevision}`);
         },
         onRefused: (error) => void hashes.set(member.id, error.message),

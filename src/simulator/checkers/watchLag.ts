@@ -77,7 +77,7 @@ export class WatchLag {
   #checkProgress(): void {
     this.#noticeSnapshot();
     if (!this.isProgressOwed) return;
-    const isWorking = this.#member.member?.insides.hub.isCatchingUp === true;
+    const isWorking = this.#member.member?.internals.hub.isCatchingUp === true;
     check(isWorking, name, () => `m${this.#member.id} ignores a progress request`);
     this.#member.later(pollUs, () => this.#checkProgress());
   }

@@ -77,7 +77,7 @@ export interface ApplierOptions extends StoreOptions {
   readonly tally?: ApplyCounters;
   /** Measures commands, except plain puts, which cannot be slow by themselves. */
   readonly times?: ApplyTimes;
-  readonly readBounds?: ReadBounds;
+  readonly readBounds?: ReadBounds | undefined;
 }
 
 export class Applier {

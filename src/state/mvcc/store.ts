@@ -36,14 +36,14 @@ const recentBytesMax = 12 << 20;
 
 export interface StoreOptions {
   readonly leases?: LeaseIndex;
-  readonly recentBytesMax?: number;
-  readonly longDeletes?: LongDeleteBounds;
+  readonly recentBytesMax?: number | undefined;
+  readonly longDeletes?: LongDeleteBounds | undefined;
   /** Most keys in a chunk of the sorted index. */
-  readonly chunkKeys?: number;
+  readonly chunkKeys?: number | undefined;
   /** Secret bits for the hash function of keys, since clients choose the keys. */
   readonly hashSeed?: HashSeed;
   /** Called with the number of rows read from the engine. */
-  readonly onProgress?: OnProgress;
+  readonly onProgress?: OnProgress | undefined;
   /** It has been given all rows of the engine, so none is read. */
   readonly builder?: IndexBuilder | undefined;
 }

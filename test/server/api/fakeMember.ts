@@ -6,9 +6,8 @@ import type { LeaseRequests } from "../../../src/member/leases/leaseRequests.ts"
 import type { ChangeRequest } from "../../../src/member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../../src/member/membership/memberInfo.ts";
 import type {
-  ChangeCompletion,
-  DefragmentCompletion,
-  HashCompletion,
+  Completion,
+  KeySpaceHash,
   MemberService,
   MemberStatus,
   ProposalCompletion,
@@ -16,7 +15,6 @@ import type {
   ReadTimes,
   RequestFacts,
   StateReader,
-  TransferCompletion,
 } from "../../../src/member/service.ts";
 import type { BackupRequests } from "../../../src/member/snapshots/backupRequests.ts";
 import type { Watches } from "../../../src/member/watches.ts";
@@ -52,14 +50,17 @@ export class FakeMember implements MemberService {
   readonly proposed: Proposed[] = [];
   readonly reads: ReadCompletion[] = [];
   readonly longReads: ReadCompletion[] = [];
-  readonly hashes: { readonly revision: number; readonly completion: HashCompletion }[] = [];
+  readonly hashes: { readonly revision: number; readonly completion: Completion<KeySpaceHash> }[] =
+    [];
   readonly compactions: (() => void)[] = [];
-  readonly defragments: DefragmentCompletion[] = [];
+  readonly defragments: Completion<void>[] = [];
   readonly ranges: RangeRequest[] = [];
   readonly txns: TxnRequest[] = [];
-  readonly changes: { readonly request: ChangeRequest; readonly completion: ChangeCompletion }[] =
-    [];
-  readonly transfers: { readonly to: MemberId; readonly completion: TransferCompletion }[] = [];
+  readonly changes: {
+    readonly request: ChangeRequest;
+    readonly completion: Completion<readonly MemberInfo[]>;
+  }[] = [];
+  readonly transfers: { readonly to: MemberId; readonly completion: Completion<void> }[] = [];
   list: readonly MemberInfo[] = [];
   raised: readonly AlarmRecord[] = [];
   isLearner = false;
@@ -140,11 +141,11 @@ export class FakeMember implements MemberService {
     this.longReads.push(completion);
   }
 
-  hashKv(revision: number, completion: HashCompletion): void {
+  hashKv(revision: number, completion: Completion<KeySpaceHash>): void {
     this.hashes.push({ revision, completion });
   }
 
-  defragment(completion: DefragmentCompletion): void {
+  defragment(completion: Completion<void>): void {
     this.defragments.push(completion);
   }
 
@@ -177,11 +178,11 @@ export class FakeMember implements MemberService {
     return this.list;
   }
 
-  changeMembership(request: ChangeRequest, completion: ChangeCompletion): void {
+  changeMembership(request: ChangeRequest, completion: Completion<readonly MemberInfo[]>): void {
     this.changes.push({ request, completion });
   }
 
-  transferLeadership(to: MemberId, completion: TransferCompletion): void {
+  transferLeadership(to: MemberId, completion: Completion<void>): void {
     this.transfers.push({ to, completion });
   }
 }

@@ -159,7 +159,7 @@ test("HashKV: asks the member and hands its word on", () => {
     member.hashes.map((each) => each.revision),
     [3, 0, 0],
   );
-  member.hashes[0]?.completion.onHash({
+  member.hashes[0]?.completion.onResult({
     hash: 0xffff_fff1,
     revision: Revision(11),
     hashRevision: Revision(3),
@@ -181,7 +181,7 @@ test("Defragment: answers without a header when the store is built anew; a learn
   const path = "/etcdserverpb.Maintenance/Defragment";
   const member = new FakeMember();
   const [done, refused] = [1, 2].map(() => run(member, path, new Uint8Array(0)));
-  member.defragments[0]?.onDone();
+  member.defragments[0]?.onResult();
   member.defragments[1]?.onRefused(errStopped);
   assert.deepEqual(done?.answers, [Buffer.alloc(0)]);
   assert.deepEqual(refused?.answers, [errStopped]);
@@ -195,7 +195,7 @@ test("Hash: of what HashKV hashes, without its revisions", () => {
   const [asked] = member.hashes;
   assert.equal(asked?.revision, 0);
   const [revision, hashRevision] = [Revision(11), Revision(11)];
-  asked?.completion.onHash({ hash: 17, revision, hashRevision, compactRevision: -1 });
+  asked?.completion.onResult({ hash: 17, revision, hashRevision, compactRevision: -1 });
   const header = { ...headerNow, revision: "11" };
   assert.deepEqual(answerOf(call, "HashResponse"), { header, hash: 17 });
 });

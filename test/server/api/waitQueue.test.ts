@@ -78,7 +78,7 @@ function enter(queue: WaitQueue, lease: number): Call {
 
 function propose(member: Member, kind: CommandKind, body: Uint8Array): { error?: EtcdError } {
   const result: { error?: EtcdError } = {};
-  member.propose(kind, Buffer.from(body), {
+  member.service.propose(kind, Buffer.from(body), {
     onOutcome: () => {},
     onRefused: (error) => {
       result.error = error;
@@ -127,13 +127,13 @@ async function settle(cluster: LocalCluster, ticks = 1): Promise<void> {
   }
 }
 
-const watchersOf = (member: Member): number => member.numbers().watch.watchers;
+const watchersOf = (member: Member): number => member.internals.numbers().watch.watchers;
 
 /** The member, and how many rows were read of it. */
 function counting(member: Member): { member: MemberService; rows: () => number } {
   let rows = 0;
   const state = (): StateReader => {
-    const inner = member.state;
+    const inner = member.service.state;
     return new Proxy(inner, {
       get: (target, key) => {
         if (key !== "range") return Reflect.get(target, key, target);
@@ -145,7 +145,7 @@ function counting(member: Member): { member: MemberService; rows: () => number }
       },
     });
   };
-  const wrapped = new Proxy(member, {
+  const wrapped = new Proxy(member.service, {
     get: (target, key) => {
       if (key === "state") return state();
       const value = Reflect.get(target, key, target);
@@ -179,7 +179,7 @@ test("a thousand who wait look at the queue once, and then each at who is before
 
 test("callers at two members and clients that stand in the queue by themselves go in one order", async () => {
   const cluster = started(3);
-  const [one, two] = [queueOf(cluster.leader()), queueOf(followerOf(cluster))];
+  const [one, two] = [queueOf(cluster.leader().service), queueOf(followerOf(cluster).service)];
   grant(cluster, 1, 2, 3, 4, 5);
   putByHand(cluster, 1);
   const second = enter(two, 2);
@@ -208,7 +208,7 @@ test("callers at two members and clients that stand in the queue by themselves g
 test("a holder keeps its lock through the death of the leader; who waits gets it after its end", async () => {
   const cluster = started(3);
   const leader = cluster.leader();
-  const queue = queueOf(followerOf(cluster));
+  const queue = queueOf(followerOf(cluster).service);
   grant(cluster, 1, 2);
   const [holder, waiter] = [enter(queue, 1), enter(queue, 2)];
   await settle(cluster, 3);
@@ -219,14 +219,16 @@ test("a holder keeps its lock through the death of the leader; who waits gets it
   await settle(cluster, (ttlSec - 100) * 10);
   assert.equal(waiter.said, "waits", "the lease of the holder lives");
   // Both were promised the same time; the waiter's is renewed.
-  cluster.member(queue.member.id).leases.renew(LeaseId(2n), { onRenewed() {}, onRefused() {} });
+  cluster
+    .member(queue.member.id)
+    .service.leases.renew(LeaseId(2n), { onRenewed() {}, onRefused() {} });
   await settle(cluster, 150 * 10);
   assert.equal(waiter.said, "ours");
 });
 
 test("more calls than may wait are refused; whoever leaves makes room", async () => {
   const cluster = started(1);
-  const queue = queueOf(cluster.leader(), { waitingMax: 3 });
+  const queue = queueOf(cluster.leader().service, { waitingMax: 3 });
   grant(cluster, 1, 2, 3, 4, 5);
   const calls = [1, 2, 3].map((lease) => enter(queue, lease));
   assert.equal(enter(queue, 4).said, errTooManyRequests.message);
@@ -245,7 +247,7 @@ test("more calls than may wait are refused; whoever leaves makes room", async ()
 test("who is cancelled while nobody leads leaves the queue when somebody does, however late", async () => {
   const cluster = started(3);
   const follower = followerOf(cluster);
-  const queue = queueOf(follower);
+  const queue = queueOf(follower.service);
   grant(cluster, 1, 2, 3);
   const [holder, cancelled, last] = [enter(queue, 1), enter(queue, 2), enter(queue, 3)];
   await settle(cluster, 3);
@@ -266,7 +268,7 @@ test("who is cancelled while nobody leads leaves the queue when somebody does, h
 test("who waits at a member that takes over a snapshot gets its turn", async () => {
   const cluster = started(3, { compaction: { snapshotEntries: 4, catchUpEntries: 2 } });
   const away = followerOf(cluster);
-  const queue = queueOf(away);
+  const queue = queueOf(away.service);
   grant(cluster, 1, 2, 3);
   putByHand(cluster, 1);
   const [second, third] = [enter(queue, 2), enter(queue, 3)];
@@ -277,7 +279,7 @@ test("who waits at a member that takes over a snapshot gets its turn", async () 
   // What the watcher of the queue needs is gone from history.
   put(cluster.leader(), "later", "1");
   cluster.tick(1);
-  compact(cluster.leader(), cluster.leader().state.revision);
+  compact(cluster.leader(), cluster.leader().service.state.revision);
   await settle(cluster, 5);
   assert.deepEqual([second.said, third.said], ["waits", "waits"]);
   cluster.cut.clear();

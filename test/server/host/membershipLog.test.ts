@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";
 import type { LogFields } from "../../../src/base/ports.ts";
 import { textLine } from "../../../src/base/system.ts";
-import type { LinkInfo } from "../../../src/member/membership/memberDirectory.ts";
+import type { LinkInfo } from "../../../src/member/membership/memberInfo.ts";
 import { MembershipLog } from "../../../src/server/host/membershipLog.ts";
 
 test("added, promoted, moved and removed members are news, the first list is not", () => {

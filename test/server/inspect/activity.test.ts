@@ -31,19 +31,19 @@ test("a reader that lags gets no pulse, and the last one to leave ends all obser
   const { member, clock } = cluster.members[0] ?? {};
   assert.ok(member && clock);
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const observe = t.mock.method(member, "observe");
+  const observe = t.mock.method(member.internals, "observe");
   const activity = new Activity({ member, clock, link: {}, syncSec: new Histogram([]) });
   assert.equal(observe.mock.callCount(), 0);
 
   const [quick, slow] = [new Reader(), new Reader()];
   slow.backlogBytes = 1;
-  const streams = [quick, slow].map((reader) => activity.open(reader, member.access));
+  const streams = [quick, slow].map((reader) => activity.open(reader, member.service.access));
   t.mock.timers.tick(2 * pulseMs);
   assert.ok(quick.pulses > 0);
   assert.equal(slow.pulses, 0);
 
   for (const stream of streams) stream.onCancel();
-  const status = t.mock.method(member, "status");
+  const status = t.mock.method(member.service, "status");
   t.mock.timers.tick(10 * pulseMs);
   assert.equal(status.mock.callCount(), 0);
   assert.deepEqual(observe.mock.calls.at(-1)?.arguments, [undefined]);

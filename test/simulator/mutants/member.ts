@@ -35,8 +35,8 @@ export const memberMutants: readonly Mutant[] = [
     name: "a batch is sent again under another sequence",
     trap: "own",
     file: "src/member/turn/pending.ts",
-    find: `  #proposeAgain(batches: readonly Batch[], propose: ProposeBatches): void {\n`,
-    replace: `  #proposeAgain(batches: readonly Batch[], propose: ProposeBatches): void {
+    find: `  #proposeAgain(batches: readonly Batch[]): void {\n`,
+    replace: `  #proposeAgain(batches: readonly Batch[]): void {
     for (const batch of batches) {
       this.#waiting.delete(batch.sequence);
       batch.sequence = ++this.#sequence;

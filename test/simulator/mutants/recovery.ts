@@ -18,8 +18,8 @@ const snapshots: readonly Mutant[] = [
   {
     name: "watchers are not bound to the state of a snapshot",
     trap: twoSnapshots,
-    file: "src/member/member.ts",
-    find: `    this.#hub.rebind(store);\n`,
+    file: "src/member/watchDelivery.ts",
+    find: `    state.onReplaced(({ store }) => this.hub.rebind(store));\n`,
     replace: ``,
     focus: lagging,
   },
@@ -27,7 +27,7 @@ const snapshots: readonly Mutant[] = [
     name: "callers are not told what a snapshot has done for them",
     trap: twoSnapshots,
     file: "src/member/member.ts",
-    find: `    this.#pending.onStateReplaced(this.#applier.lastBatchOf(this.#config.id));\n`,
+    find: `      pending.onStateReplaced(state.current.lastBatchOf(identity.id));\n`,
     replace: ``,
     focus: lagging,
   },
@@ -50,10 +50,10 @@ const snapshots: readonly Mutant[] = [
   {
     name: "the log lets go of what the store has not written",
     trap: "own",
-    file: "src/member/member.ts",
-    find: `    this.#compaction.onFlushed(this.#applier.store.savedApplied.index);`,
-    replace: `    this.#compaction.onFlushed(this.#applier.applied);
-      this.#compaction.onFlushed(this.#applier.applied);`,
+    file: "src/member/store/storeMaintenance.ts",
+    find: `    this.#logCompaction.onFlushed(state.current.store.savedApplied.index);`,
+    replace: `    this.#logCompaction.onFlushed(state.current.applied);
+      this.#logCompaction.onFlushed(state.current.applied);`,
     focus: { ...lagging, disk: { storeUsMax: 500_000 } },
   },
 ];
@@ -78,9 +78,9 @@ const refills: readonly Mutant[] = [
   {
     name: "a member serves while its state may be older than its promises",
     trap: "own",
-    file: "src/member/member.ts",
-    find: `    return this.#raft.isRepairing ? refusing(this.#applier) : this.#applier;`,
-    replace: `    return this.#applier;`,
+    file: "src/member/requestService.ts",
+    find: `    return raft.isRepairing ? refusing(state.current) : state.current;`,
+    replace: `    return state.current;`,
     focus: refilling,
   },
 ];

@@ -24,8 +24,8 @@ export const rightsMutants: readonly Mutant[] = [
   {
     name: "a watch goes on without the right to it",
     trap: "own",
-    file: "src/member/member.ts",
-    find: `    this.#hub.reauthorize();\n`,
+    file: "src/member/watchDelivery.ts",
+    find: `    this.hub.reauthorize();\n`,
     replace: ``,
     focus,
   },

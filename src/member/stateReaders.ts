@@ -1,10 +1,13 @@
-// A view of the applied state that checks the caller's permissions.
+// Views of the applied state that reject some or all reads.
 
-import type { EtcdError } from "../base/errors.ts";
+import { type EtcdError, errNoLeader } from "../base/errors.ts";
 import type { Access } from "../state/auth/access.ts";
 import type { StateReader } from "./service.ts";
 
-/** @param now returns the state in use, which a snapshot replaces. */
+/**
+ * Checks the caller's permissions.
+ * @param now returns the state in use, which a snapshot replaces.
+ */
 export function guarded(now: () => StateReader, access: Access): StateReader {
   return {
     get revision() {
@@ -31,6 +34,15 @@ export function guarded(now: () => StateReader, access: Access): StateReader {
     hasLongCompares: (request) =>
       (access.refusal ?? access.txn(request)) === undefined && now().hasLongCompares(request),
   };
+}
+
+/** Rejects all reads, for a member whose disk has lost acknowledged entries. */
+export function refusing({ revision }: StateReader): StateReader {
+  const reject = (): never => {
+    throw errNoLeader;
+  };
+  const reads = { range: reject, beginRange: reject, beginTxn: reject, step: reject };
+  return { revision, ...reads, hasLongCompares: () => false };
 }
 
 function refuse(error: EtcdError | undefined): void {

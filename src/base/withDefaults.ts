@@ -1,0 +1,37 @@
+// Resolves settings from their defaults and the values that a caller has given.
+
+/** Any subset of the settings. A group of settings, such as `timing`, may also be incomplete. */
+export type Overrides<Settings> = {
+  readonly [Name in keyof Settings]?:
+    | (undefined extends Settings[Name] ? Settings[Name] : Partial<Settings[Name]>)
+    | undefined;
+};
+
+/**
+ * @returns a value for each name in `defaults`. Other names in `overrides` are left out, so it may be a
+ * larger options object.
+ */
+export function withDefaults<Settings extends object>(
+  defaults: Settings,
+  overrides: NoInfer<Overrides<Settings>>,
+): Settings {
+  const entries = Object.entries(defaults).map(([name, fallback]) => {
+    const given: unknown = Reflect.get(overrides, name);
+    return [
+      name,
+      isGroup(fallback) && isGroup(given) ? merge(fallback, given) : (given ?? fallback),
+    ];
+  });
+  return Object.fromEntries(entries);
+}
+
+const isGroup = (value: unknown): value is object =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+/** A complete group is returned unchanged. */
+function merge(defaults: object, given: object): object {
+  const missing = Object.entries(defaults).filter(
+    ([name]) => Reflect.get(given, name) === undefined,
+  );
+  return missing.length === 0 ? given : { ...given, ...Object.fromEntries(missing) };
+}

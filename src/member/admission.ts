@@ -1,0 +1,152 @@
+// Decides whether the member accepts a proposal or a linearizable read. It rejects them at once when it
+// has stopped, has lost its quorum, or has a full or stalled disk.
+
+import { noMember } from "../base/brand.ts";
+import {
+  type EtcdError,
+  errNoLeader,
+  errNoSpace,
+  errStopped,
+  errTimeout,
+  errTooManyRequests,
+} from "../base/errors.ts";
+import type { CommandKind } from "../state/apply/command.ts";
+import type { MemberContext } from "./context.ts";
+import type { ProposalCompletion, ReadCompletion } from "./service.ts";
+import { Stalls } from "./stalls.ts";
+import { DiskSpace } from "./store/diskSpace.ts";
+import type { StoreMaintenance } from "./store/storeMaintenance.ts";
+import { LeaderLoss } from "./turn/leaderLoss.ts";
+import type { Pending } from "./turn/pending.ts";
+import type { Pump } from "./turn/pump.ts";
+import { QuorumLoss } from "./turn/quorumLoss.ts";
+import type { Reads } from "./turn/reads.ts";
+
+interface AdmissionParts {
+  readonly pending: Pending;
+  readonly reads: Reads;
+  readonly pump: Pump;
+  readonly store: StoreMaintenance;
+}
+
+export class Admission {
+  readonly diskSpace: DiskSpace;
+  readonly stalls: Stalls;
+  readonly leaderLoss: LeaderLoss;
+  readonly #quorumLoss: QuorumLoss;
+  readonly #context: MemberContext;
+  readonly #parts: AdmissionParts;
+  #isStopped = false;
+
+  constructor(context: MemberContext, parts: AdmissionParts) {
+    const { settings, ports, raft, state } = context;
+    this.#context = context;
+    this.#parts = parts;
+    this.stalls = this.#newStalls();
+    this.diskSpace = new DiskSpace({
+      raftLog: ports.raftLog,
+      store: parts.store,
+      state,
+      log: ports.log,
+    });
+    this.leaderLoss = new LeaderLoss(settings.timing);
+    this.#quorumLoss = new QuorumLoss({
+      raft,
+      link: ports.link,
+      log: ports.log,
+      onBegin: () => parts.reads.refuseAsking(errNoLeader),
+    });
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** The error with which a proposal would be rejected now. */
+  get proposalError(): EtcdError | undefined {
+    if (this.#isStopped) return errStopped;
+    if (this.#hasNoLeader) return errNoLeader;
+    if (this.diskSpace.isFull) return errNoSpace;
+    return this.#context.state.isBacklogFull ? errTooManyRequests : undefined;
+  }
+
+  /** Why a write through this member would not commit; undefined if there is no sign of that. */
+  get writeObstacle(): string | undefined {
+    return this.diskSpace.isFull ? "disk full" : this.stalls.reason;
+  }
+
+  /** Adds a command to the batch of this turn, or rejects it within the call. */
+  readonly propose = (
+    kind: CommandKind,
+    body: Uint8Array,
+    completion: ProposalCompletion,
+  ): void => {
+    const error = this.proposalError;
+    if (error !== undefined) completion.onRefused(error);
+    else {
+      this.#parts.pending.add(kind, body, completion);
+      this.#context.ports.requestTurn();
+    }
+  };
+
+  /** Adds a read to the quorum round of this turn, or rejects it within the call. */
+  readIndex(completion: ReadCompletion): void {
+    const mayWait = completion.isPatient === true && !this.#context.raft.isRepairing;
+    if (this.#isStopped) completion.onRefused(errStopped);
+    else if (this.#hasNoLeader && !mayWait) completion.onRefused(errNoLeader);
+    else {
+      this.#parts.reads.add(completion);
+      this.#context.ports.requestTurn();
+    }
+  }
+
+  /** Whether entries from a peer are accepted. Its sender repeats those that are dropped. */
+  acceptsEntries(datas: readonly Uint8Array[]): boolean {
+    // With a stalled disk, they would only accumulate in memory.
+    return !this.stalls.rejectsRequests && this.diskSpace.accepts(datas);
+  }
+
+  tick(): void {
+    this.stalls.tick();
+    const { rejectsRequests } = this.stalls;
+    if (rejectsRequests) this.#parts.store.backups.failWaiting(errNoLeader);
+    this.leaderLoss.tick(this.#context.raft.leader !== noMember && !rejectsRequests);
+    this.#quorumLoss.judge(this.leaderLoss.isOver);
+  }
+
+  /** Rejects the waiting requests and all later ones. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#parts.pending.refuseAll(errStopped);
+    this.#parts.reads.refuseAll(errStopped);
+  }
+
+  /** Whether no leader can be elected, or this member cannot follow one. */
+  get #hasNoLeader(): boolean {
+    const { raft } = this.#context;
+    if (this.stalls.rejectsRequests || raft.isRepairing) return true;
+    return this.#quorumLoss.isOn && raft.leader === noMember;
+  }
+
+  #newStalls(): Stalls {
+    const { identity, settings, ports, raft, state } = this.#context;
+    const { pending, reads, pump, store } = this.#parts;
+    return new Stalls(settings.timing, ports.log, {
+      logWrite: () => (pump.unsavedCount > 0 ? raft.durableIndex : undefined),
+      storeWrite: () => store.batchInProgress,
+      isLogLagging: () => raft.diskLags,
+      isBacklogFull: () => state.isBacklogFull,
+      unapplied: () =>
+        ports.raftLog.lastIndex() > state.current.applied ? state.current.applied : undefined,
+      isProposalOverdue: (ticks) => pending.isOverdue(ticks),
+      hasPeers: () => raft.membership.voters.some((id) => id !== identity.id),
+      onRejecting: (file) => {
+        // Raft itself observes only the log.
+        if (file === "store" && raft.role === "leader") raft.resign();
+        // Other members may still commit these writes.
+        pending.refuseAll(errTimeout);
+        reads.refuseAll(errNoLeader);
+      },
+    });
+  }
+}

@@ -1,0 +1,49 @@
+// A stable handle to the state machine. Installing a snapshot replaces the state machine, so components
+// keep this handle and read `current` when they need it.
+
+import { Applier, type ApplierOptions } from "../state/apply/applier.ts";
+import { ArrivingState } from "../state/apply/arrivingState.ts";
+import type { HashSeed } from "../state/mvcc/keyHash.ts";
+import type { StoreBackend } from "../storage/storeBackend.ts";
+
+/** Writes are rejected while more applied bytes than this are not written to the store. */
+export const backlogBytesMax = 128 << 20;
+
+type Options = ApplierOptions & { readonly hashSeed: HashSeed };
+
+export class AppliedState {
+  /** Do not keep it beyond the current turn. Only `replace` assigns it. */
+  current: Applier;
+  readonly #backend: StoreBackend;
+  readonly #options: Options;
+  readonly #listeners: ((current: Applier) => void)[] = [];
+
+  /** Opens the state in the backend's store. */
+  constructor(backend: StoreBackend, { builder, ...options }: Options) {
+    this.#backend = backend;
+    this.#options = options;
+    this.current = Applier.open(backend.engine, { ...options, builder });
+  }
+
+  /** Whether the changes that wait for the store have reached their limit. */
+  get isBacklogFull(): boolean {
+    return this.current.unflushedBytes > backlogBytesMax;
+  }
+
+  /** Listeners are called in the order in which they were added. */
+  onReplaced(listener: (current: Applier) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Creates the state that indexes the rows of a snapshot as they arrive. */
+  newArrivingState(): ArrivingState {
+    return new ArrivingState(this.#options.hashSeed);
+  }
+
+  /** Switches to a snapshot, once its store has replaced the backend's. */
+  replace(arrived: ArrivingState): void {
+    this.current.store.replaced();
+    this.current = Applier.open(this.#backend.engine, { ...this.#options, ...arrived.parts });
+    for (const listener of this.#listeners) listener(this.current);
+  }
+}

@@ -1,0 +1,123 @@
+// Creates the components of a member. Each one depends only on those that are created before it.
+
+import { Admission } from "./admission.ts";
+import { backlogBytesMax } from "./appliedState.ts";
+import { AutoMaintenance } from "./autoMaintenance.ts";
+import type { MemberContext } from "./context.ts";
+import { readRetryMs } from "./counters.ts";
+import { requestTicksMax } from "./events.ts";
+import { LeaderMonitor } from "./leadership/leaderMonitor.ts";
+import { Leases } from "./leases/leases.ts";
+import { MembershipManager } from "./membership/membershipManager.ts";
+import { StoreMaintenance } from "./store/storeMaintenance.ts";
+import { BusyHeartbeat } from "./turn/busyHeartbeat.ts";
+import { Outbox } from "./turn/outbox.ts";
+import { Pending } from "./turn/pending.ts";
+import { Pump, type PumpHooks } from "./turn/pump.ts";
+import { Reads } from "./turn/reads.ts";
+import { deferMsMax, Rounds } from "./turn/rounds.ts";
+import { WatchDelivery } from "./watchDelivery.ts";
+
+/** Writes slow down when this much waits behind the rows of a long deletion. */
+const congestedBytesMin = backlogBytesMax / 4;
+
+export interface Components extends MemberContext {
+  /** Commands of this member's clients that wait for their outcome. */
+  readonly pending: Pending;
+  /** Linearizable reads that wait for a quorum round or for its index to be applied. */
+  readonly reads: Reads;
+  /** Decides when the waiting commands are proposed. */
+  readonly rounds: Rounds;
+  /** Background work on the store: writing, snapshots, backups, compaction and defragmentation. */
+  readonly store: StoreMaintenance;
+  /** Collects Raft's messages into one frame per peer. */
+  readonly outbox: Outbox;
+  /** Performs the work that Raft requests: sending, persisting and applying. */
+  readonly pump: Pump;
+  /** Accepts or rejects new requests. */
+  readonly admission: Admission;
+  readonly watches: WatchDelivery;
+  readonly membership: MembershipManager;
+  /** Automatic compaction, the quota and corruption checks. */
+  readonly maintenance: AutoMaintenance;
+  readonly leases: Leases;
+  /** Transfers leadership when another member would lead better. */
+  readonly monitor: LeaderMonitor;
+  /** Repeats heartbeats while a long command blocks the thread. */
+  readonly heartbeat: BusyHeartbeat;
+}
+
+export function createComponents(context: MemberContext, hooks: PumpHooks): Components {
+  const { ports, raft } = context;
+  const pending = createPending(context);
+  const reads = createReads(context);
+  const rounds = createRounds(context, pending);
+  const store = new StoreMaintenance(context, pending);
+  const outbox = new Outbox(ports.link, (peer) => store.snapshots.want(peer));
+  const pump = new Pump({ raft, log: ports.raftLog, outbox, hooks });
+  const admission = new Admission(context, { pending, reads, pump, store });
+  const watches = new WatchDelivery(context);
+  const membership = new MembershipManager(context, admission.propose);
+  const maintenance = new AutoMaintenance(context, { admission, store, membership });
+  const leases = new Leases(context, admission);
+  const monitor = new LeaderMonitor(context, {
+    pending,
+    isDiskFull: () => admission.diskSpace.isFull,
+    hasWatchers: () => watches.hub.watcherCount > 0,
+    onReplica: (id) => membership.changes.onReplica(id),
+  });
+  const heartbeat = new BusyHeartbeat(context, outbox, () => leases.onBusy());
+  return {
+    ...context,
+    pending,
+    reads,
+    rounds,
+    store,
+    outbox,
+    pump,
+    admission,
+    watches,
+    membership,
+    maintenance,
+    leases,
+    monitor,
+    heartbeat,
+  };
+}
+
+function createPending(context: MemberContext): Pending {
+  const { identity, settings, raft, counters, times, rateLimitedLog } = context;
+  const { timing } = settings;
+  return new Pending({
+    self: identity.id,
+    incarnation: identity.incarnation,
+    waitTicksMax: requestTicksMax(timing),
+    resendTicksMin: 2 * timing.electionTicks,
+    times,
+    propose: (batches) => raft.propose(batches) === "accepted",
+    onBatch: (commands) => counters.batchCommands.observe(commands),
+    onOutcome: (commands, ticks) =>
+      counters.onOutcome(commands, ticks * timing.tickMs, rateLimitedLog),
+  });
+}
+
+function createReads({ identity, settings: { timing }, raft }: MemberContext): Reads {
+  return new Reads({
+    incarnation: identity.incarnation,
+    waitTicksMax: requestTicksMax(timing),
+    retryTicks: Math.ceil(readRetryMs / timing.tickMs),
+    ask: (requestId) => raft.readIndex(requestId),
+  });
+}
+
+function createRounds({ settings, ports, raft, state }: MemberContext, pending: Pending): Rounds {
+  const { congestedBytes = congestedBytesMin, deferMs = deferMsMax } = settings.thresholds;
+  return new Rounds({
+    raft,
+    pending,
+    clock: ports.clock,
+    wakeIn: ports.requestTurnIn,
+    deferMs,
+    isCongested: () => state.current.isAhead && state.current.unflushedBytes > congestedBytes,
+  });
+}

@@ -1,0 +1,84 @@
+// The values of a member from which its metrics are written.
+
+import type { MemberId } from "../base/brand.ts";
+import type { Components } from "./components.ts";
+import type { MemberCounters } from "./counters.ts";
+import type { MemberStatus } from "./service.ts";
+import type { QuotaNumbers } from "./store/quota.ts";
+
+/** Values of a member at one moment. Counts start at zero with the member or with its store. */
+export interface MemberNumbers {
+  readonly status: MemberStatus;
+  readonly tally: MemberCounters;
+  readonly pendingCommands: number;
+  readonly failedCommands: number;
+  readonly pendingReads: number;
+  readonly failedReads: number;
+  /** Quorum rounds for reads that had to be repeated. */
+  readonly slowReads: number;
+  readonly sendingTo: readonly MemberId[];
+  readonly receivingFrom: MemberId | undefined;
+  readonly isDefragmenting: boolean;
+  /** States that are pinned for backups. */
+  readonly openBackups: number;
+  /** Renewals by this member as leader. */
+  readonly renewedLeases: number;
+  /** Time of the member's clock. */
+  readonly nowMs: number;
+  readonly quota: QuotaNumbers;
+  readonly authRevision: number;
+  readonly keys: number;
+  readonly compactedRevision: number;
+  /** Applied bytes that are not written to the store yet. */
+  readonly unflushedBytes: number;
+  readonly store: {
+    readonly ranges: number;
+    readonly puts: number;
+    readonly deletes: number;
+    readonly txns: number;
+    readonly putBytes: number;
+    readonly compactedRows: number;
+  };
+  readonly watch: {
+    readonly streams: number;
+    readonly watchers: number;
+    readonly behind: number;
+    readonly events: number;
+    readonly pendingEvents: number;
+  };
+}
+
+export function numbersOf(components: Components, status: MemberStatus): MemberNumbers {
+  const { ports, counters, state, watches, pending, reads, store, leases, maintenance } =
+    components;
+  const { hub } = watches;
+  const applier = state.current;
+  return {
+    status,
+    tally: counters,
+    pendingCommands: pending.commands,
+    failedCommands: pending.failedCount,
+    pendingReads: reads.count,
+    failedReads: reads.failedCount,
+    slowReads: reads.slowCount,
+    sendingTo: store.snapshots.sendingTo,
+    receivingFrom: store.snapshots.receivingFrom,
+    isDefragmenting: store.defragment.isRunning,
+    openBackups: store.backups.count,
+    renewedLeases: leases.renewedCount,
+    nowMs: ports.clock.nowMs(),
+    quota: maintenance.quota.numbers,
+    authRevision: applier.auth.revision,
+    keys: applier.store.liveKeyCount,
+    compactedRevision: applier.store.compactedRevision,
+    unflushedBytes: applier.unflushedBytes,
+    store: applier.store.counters,
+    watch: {
+      streams: hub.streamCount,
+      watchers: hub.watcherCount,
+      behind: hub.behindCount,
+      events: hub.eventCount,
+      pendingEvents: hub.pendingEventCount,
+    },
+  };
+}

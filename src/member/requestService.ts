@@ -1,0 +1,186 @@
+// Serves the requests of one caller. Each method is documented in `MemberService`.
+
+import type { MemberId, Term } from "../base/brand.ts";
+import { errDefragmentFailed, errStopped } from "../base/errors.ts";
+import { type AlarmRecord, wouldTakeSpace } from "../state/apply/alarms.ts";
+import { CalledWriter } from "../state/apply/calledCommand.ts";
+import { CommandKind } from "../state/apply/command.ts";
+import { Access, anonymous, type Caller } from "../state/auth/access.ts";
+import type { AuthState } from "../state/auth/authState.ts";
+import type { Components } from "./components.ts";
+import type { LeaseRequests } from "./leases/leaseRequests.ts";
+import type { ChangeRequest } from "./membership/changeRequest.ts";
+import type { MemberInfo } from "./membership/memberInfo.ts";
+import type {
+  Completion,
+  KeySpaceHash,
+  MemberService,
+  MemberStatus,
+  ProposalCompletion,
+  ReadCompletion,
+  ReadTimes,
+  StateReader,
+} from "./service.ts";
+import type { BackupRequests } from "./snapshots/backupRequests.ts";
+import { guarded, refusing } from "./stateReaders.ts";
+import type { Watches } from "./watches.ts";
+
+export class RequestService implements MemberService {
+  readonly clusterId: bigint;
+  readonly id: MemberId;
+  readonly times: ReadTimes;
+  readonly leases: LeaseRequests;
+  readonly backups: BackupRequests;
+  readonly access: Access;
+  readonly watches: Watches;
+  readonly #components: Components;
+  readonly #guardedState: StateReader;
+  /** Adds the caller to its commands; undefined for an unidentified caller. */
+  readonly #commandWriter: CalledWriter | undefined;
+
+  constructor(components: Components, caller?: Caller) {
+    const { identity, state, times, leases, store, watches } = components;
+    this.#components = components;
+    this.clusterId = identity.clusterId;
+    this.id = identity.id;
+    this.times = times;
+    this.leases = leases;
+    this.backups = store.backups;
+    this.access = new Access(
+      () => state.current.auth,
+      caller ?? anonymous,
+      (id, keys) => state.current.lessor.isWithin(id, keys),
+    );
+    const guard = this.access.guard();
+    this.watches = { open: (sink) => watches.hub.open(sink, guard) };
+    this.#guardedState = guarded(() => this.#uncheckedState, this.access);
+    this.#commandWriter = caller && new CalledWriter(caller);
+  }
+
+  get term(): Term {
+    return this.#components.raft.term;
+  }
+
+  get rejectsClients(): boolean {
+    const { membership, settings } = this.#components;
+    return membership.roster.isLearner && !settings.placement.readReplica;
+  }
+
+  get auth(): AuthState {
+    return this.#components.state.current.auth;
+  }
+
+  get state(): StateReader {
+    const isOpen = this.#commandWriter === undefined && !this.auth.isEnabled;
+    return isOpen ? this.#uncheckedState : this.#guardedState;
+  }
+
+  as(caller: Caller): MemberService {
+    return new RequestService(this.#components, caller);
+  }
+
+  propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
+    const { auth } = this;
+    // Older releases cannot decode the caller of a command, so it is left out while authentication is
+    // disabled.
+    if (this.#commandWriter === undefined || !auth.isEnabled) {
+      this.#proposeWithinQuota(kind, body, completion);
+      return;
+    }
+    const { refusal } = this.access;
+    if (refusal !== undefined) completion.onRefused(refusal);
+    else {
+      const command = this.#commandWriter.write(kind, body, auth.revision);
+      this.#proposeWithinQuota(CommandKind.called, command, completion);
+    }
+  }
+
+  readIndex(completion: ReadCompletion): void {
+    this.#components.admission.readIndex(completion);
+  }
+
+  readOn(completion: ReadCompletion): void {
+    if (this.#accepts(completion)) this.#components.reads.addLong(completion);
+  }
+
+  hashKv(revision: number, completion: Completion<KeySpaceHash>): void {
+    if (this.#accepts(completion)) this.#components.store.hash(revision, completion, "etcd");
+  }
+
+  defragment(completion: Completion<void>): void {
+    const { admission, store } = this.#components;
+    if (!this.#accepts(completion)) return;
+    // Creating the new store would block the thread.
+    if (admission.stalls.isDiskStalled)
+      completion.onRefused(errDefragmentFailed("the disk is stalled"));
+    else store.defragment.add(completion);
+  }
+
+  changeMembership(request: ChangeRequest, completion: Completion<readonly MemberInfo[]>): void {
+    if (this.#accepts(completion)) this.#components.membership.changes.add(request, completion);
+  }
+
+  transferLeadership(to: MemberId, completion: Completion<void>): void {
+    if (this.#accepts(completion)) this.#components.membership.transfers.add(to, completion);
+  }
+
+  onLeaderLost(onLost: () => void): () => void {
+    return this.#components.admission.leaderLoss.add(onLost);
+  }
+
+  compactionSettled(revision: number, done: () => void): void {
+    const { admission, store } = this.#components;
+    if (admission.isStopped) done();
+    else store.history.whenSwept(revision, done);
+  }
+
+  status(): MemberStatus {
+    const { settings, ports, raft, state, membership } = this.#components;
+    const { id, role, term, leader, commit } = raft.status();
+    const { allocatedBytes, inUseBytes } = ports.home.engine.size();
+    return {
+      id,
+      role,
+      term,
+      leader,
+      commit,
+      applied: state.current.applied,
+      revision: state.current.revision,
+      dbSizeBytes: allocatedBytes,
+      dbSizeInUseBytes: inUseBytes,
+      dbQuotaBytes: Number.isFinite(settings.quota.bytes) ? settings.quota.bytes : 0,
+      isLearner: membership.roster.isLearner,
+      isRepairing: raft.isRepairing,
+    };
+  }
+
+  alarms(): readonly AlarmRecord[] {
+    return this.#components.state.current.alarms.list();
+  }
+
+  members(): readonly MemberInfo[] {
+    return this.#components.membership.roster.list();
+  }
+
+  /** Rejects reads during a log repair, when the state may be older than what was acknowledged. */
+  get #uncheckedState(): StateReader {
+    const { raft, state } = this.#components;
+    return raft.isRepairing ? refusing(state.current) : state.current;
+  }
+
+  #proposeWithinQuota(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
+    const { admission, maintenance } = this.#components;
+    const isOverQuota = !maintenance.quota.hasRoom(body.length) && wouldTakeSpace(kind, body);
+    if (isOverQuota && admission.proposalError === undefined)
+      maintenance.quota.refuse((error) => completion.onRefused(error));
+    else admission.propose(kind, body, completion);
+  }
+
+  /** Rejects the request if the member has stopped, and otherwise requests a turn for it. */
+  #accepts(completion: Pick<Completion<void>, "onRefused">): boolean {
+    const { admission, ports } = this.#components;
+    if (admission.isStopped) completion.onRefused(errStopped);
+    else ports.requestTurn();
+    return !admission.isStopped;
+  }
+}

@@ -1,0 +1,146 @@
+// The settings of a member and their defaults. They are resolved once, before the member starts.
+
+import { defaultRequestLimits, type RequestLimits } from "../base/requestLimits.ts";
+import { type Overrides, withDefaults } from "../base/withDefaults.ts";
+import type { ReadBounds } from "../state/apply/readBounds.ts";
+import { checkpointPeriodSec } from "../state/lease/checkpoint.ts";
+import type { LongDeleteBounds } from "../state/mvcc/state.ts";
+import type { WatchHubOptions } from "../state/watch/hub.ts";
+import { defaultTiming, type MemberTiming, type SlowMs } from "./events.ts";
+
+export interface MemberSettings {
+  readonly timing: MemberTiming;
+  /** Whether a member asks for pre-votes before it campaigns. */
+  readonly preVote: boolean;
+  /** Whether the leader serves linearizable reads under its lease, without a quorum round. */
+  readonly leaseReads: boolean;
+  readonly placement: Placement;
+  readonly changePolicy: ChangePolicy;
+  readonly requests: RequestLimits;
+  readonly quota: QuotaSettings;
+  /** Automatic compaction of the key history. */
+  readonly autoCompaction: AutoCompaction | undefined;
+  /** When entries are removed from the Raft log. */
+  readonly compaction: CompactionBounds;
+  /** Comparison of data with other members. */
+  readonly dataChecks: DataCheckSettings;
+  /** Interval of progress messages to an idle watcher. */
+  readonly watchProgressMs: number;
+  /** Interval at which the remaining time of a long lease is recorded. */
+  readonly leaseCheckpointSec: number;
+  /** Durations above which a request is logged as slow. */
+  readonly slowMs: SlowMs;
+  readonly thresholds: Thresholds;
+}
+
+/** Where etcd has the same setting, this is its default. */
+export const defaultMemberSettings: MemberSettings = {
+  timing: defaultTiming,
+  preVote: true,
+  leaseReads: false,
+  placement: { leaderPriority: 0, readReplica: false },
+  changePolicy: { strict: true, learnersMax: 1, promoteLearners: false },
+  requests: defaultRequestLimits,
+  quota: { bytes: Number.POSITIVE_INFINITY },
+  autoCompaction: undefined,
+  compaction: {
+    snapshotEntries: 100_000,
+    catchUpEntries: 10_000,
+    snapshotBytes: 256 << 20,
+    catchUpBytes: 64 << 20,
+  },
+  dataChecks: { atStart: false, everyMs: 0, compactedEveryMs: 0 },
+  watchProgressMs: 600_000,
+  leaseCheckpointSec: checkpointPeriodSec,
+  slowMs: { apply: 100, request: 300 },
+  thresholds: {},
+};
+
+export const memberSettings = (overrides: Overrides<MemberSettings> = {}): MemberSettings =>
+  withDefaults(defaultMemberSettings, overrides);
+
+/** The role of a member in a cluster that spans several sites. */
+export interface Placement {
+  /** Leadership moves to the healthy voter with the highest value. */
+  readonly leaderPriority: number;
+  /** As a learner, the member serves all client requests and is not promoted automatically. */
+  readonly readReplica: boolean;
+}
+
+export interface ChangePolicy {
+  /**
+   * Refuse changes that could leave the cluster without a quorum (etcd's strict-reconfig-check).
+   */
+  readonly strict: boolean;
+  readonly learnersMax: number;
+  /** Promote learners automatically when they have caught up. etcd has no such option. */
+  readonly promoteLearners: boolean;
+  /** Add learners, which do not affect the quorum, even while voters are down. Not in etcd. */
+  readonly addsLearnersWhileDegraded?: boolean;
+  /** Reject peer URLs without TLS. Not in etcd. */
+  readonly requiresTls?: boolean;
+}
+
+export interface QuotaSettings {
+  /** Most bytes that the store may use; Infinity for no limit. */
+  readonly bytes: number;
+  /** Whether an operator must end the alarm, as in etcd. Default: false. */
+  readonly isManual?: boolean;
+}
+
+/** The amount of history to keep. */
+export type AutoCompaction =
+  | { readonly mode: "periodic"; readonly periodMs: number }
+  | { readonly mode: "revision"; readonly revisions: number };
+
+export interface CompactionBounds {
+  /** Entries beyond the margin that accumulate before they are removed: etcd's --snapshot-count. */
+  readonly snapshotEntries: number;
+  /** Entries in the margin: etcd's --experimental-snapshot-catchup-entries. */
+  readonly catchUpEntries: number;
+  /**
+   * The same two limits in bytes, since an entry may contain a thousand commands. The limit that is
+   * reached first applies.
+   */
+  readonly snapshotBytes: number;
+  readonly catchUpBytes: number;
+}
+
+export interface DataCheckSettings {
+  /** Stop this member if its data differ from those of most others (--initial-corrupt-check). */
+  readonly atStart: boolean;
+  /** Interval at which the leader compares all data; 0 for never (--corrupt-check-time). */
+  readonly everyMs: number;
+  /**
+   * Interval at which the leader compares the data compacted since the last comparison
+   * (--compact-hash-check-time).
+   */
+  readonly compactedEveryMs: number;
+}
+
+/**
+ * Replacements for the components' own limits. With low values, the small data of a test or of the
+ * simulator takes the paths of large data.
+ */
+export interface Thresholds {
+  /** Rows per step of a compaction, hash, backup, snapshot or defragmentation. */
+  readonly stepRows?: number;
+  /** Keys that may change during a defragmentation before it restarts. */
+  readonly changedKeysMax?: number;
+  /** Pages in one message of a backup. */
+  readonly backupPages?: number;
+  /** Keys in a chunk of the sorted index. */
+  readonly chunkKeys?: number;
+  /** Unwritten bytes from which writes are throttled. */
+  readonly congestedBytes?: number;
+  /** Time for which a leader defers messages. */
+  readonly deferMs?: number;
+  readonly watch?: Pick<WatchHubOptions, "roundRowsMax" | "bytesAtOnceMax" | "fragmentBytesMax">;
+  /** Bytes of written rows that stay in memory. */
+  readonly recentBytesMax?: number;
+  /** Limits of the reads in one turn. */
+  readonly readBounds?: ReadBounds;
+  readonly longDeletes?: LongDeleteBounds;
+  /** Most data in one append to a peer. */
+  readonly appendBytesMax?: number;
+}

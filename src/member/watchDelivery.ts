@@ -1,0 +1,70 @@
+// Runs the watch hub within the member's turns: it sends new events, lets lagging watchers catch up in
+// the background, and rechecks permissions before any event that follows a change of users or roles.
+
+import { messageBytesMax } from "../base/requestLimits.ts";
+import type { Task } from "../base/task.ts";
+import { encodeEvent } from "../protocol/proto/watchCodec.ts";
+import type { AuthState } from "../state/auth/authState.ts";
+import { WatchHub } from "../state/watch/hub.ts";
+import type { MemberContext } from "./context.ts";
+import type { Job } from "./scheduler.ts";
+
+/** How long a client that does not read its deferred watch events may delay a compaction. */
+const watchStallMsMax = 5_000;
+
+export class WatchDelivery {
+  readonly hub: WatchHub;
+  readonly #context: MemberContext;
+  readonly #catchUp: Job;
+  /** The users and roles against which the watchers were last checked. */
+  #checkedAuth: AuthState;
+  #checkedChanges = 0;
+
+  constructor(context: MemberContext) {
+    const { settings, ports, state, scheduler } = context;
+    const { tickMs } = settings.timing;
+    this.#context = context;
+    this.#checkedAuth = state.current.auth;
+    this.#catchUp = scheduler.job(() => this.#catchUpWatchers());
+    this.hub = new WatchHub({
+      store: state.current.store,
+      encode: encodeEvent,
+      random: ports.random,
+      wake: ports.requestTurn,
+      progressTicks: Math.max(1, Math.round(settings.watchProgressMs / tickMs)),
+      stalledTicksMax: watchStallMsMax / tickMs,
+      fragmentBytesMax: messageBytesMax(settings.requests),
+      ...settings.thresholds.watch,
+    });
+    this.hub.beforeSending = () => this.#reauthorize();
+    state.onReplaced(({ store }) => this.hub.rebind(store));
+  }
+
+  /** Sends the events of the entries that this turn has applied. */
+  turn(): void {
+    this.#reauthorize();
+    this.#send("deliver");
+    if (this.hub.isCatchingUp) this.#catchUp.start();
+  }
+
+  *#catchUpWatchers(): Task {
+    for (; this.hub.isCatchingUp; yield) this.#send("turn");
+  }
+
+  #send(method: "deliver" | "turn"): void {
+    const { times, counters } = this.#context;
+    const { eventCount, watcherCount } = this.hub;
+    const startMs = watcherCount === 0 ? 0 : times.nowMs();
+    this.hub[method]();
+    const sent = this.hub.eventCount - eventCount;
+    if (sent > 0) counters.requests.onEventsSent(sent, times.nowMs() - startMs);
+  }
+
+  #reauthorize(): void {
+    const { auth } = this.#context.state.current;
+    if (auth === this.#checkedAuth && auth.changes === this.#checkedChanges) return;
+    this.#checkedAuth = auth;
+    this.#checkedChanges = auth.changes;
+    this.hub.reauthorize();
+  }
+}
