@@ -1,5 +1,5 @@
 // Exports and imports keys. Each line of a file is a JSON object with `key` and `value` as text, or
-// `keyBase64` and `valueBase64` for other bytes.
+// `keyBase64` and `valueBase64` for other bytes. A key with a lease also has `lease`, its decimal ID.
 import { utf8Bytes } from "../base/bytes.ts";
 import type { Client } from "./client.ts";
 import { quoteKey } from "./requests.ts";
@@ -7,6 +7,8 @@ import { quoteKey } from "./requests.ts";
 export interface FilePair {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+  /** Whether the key had a lease, which an import cannot restore. */
+  readonly isLeased: boolean;
 }
 
 export interface ImportCounts {
@@ -19,15 +21,26 @@ const exportTimeoutMsDefault = 30_000;
 const writesAtOnce = 256;
 const writtenBytesAtOnce = 2 << 20;
 
+export const leasedWarning = (count: number): string =>
+  `${count === 1 ? "1 key has" : `${count} keys have`} a lease. Imported keys never expire, so a lock or election key blocks its lock or election until it is deleted.`;
+
+export const withoutLeased = (pairs: Iterable<FilePair>): Iterable<FilePair> => ({
+  *[Symbol.iterator]() {
+    for (const pair of pairs) if (!pair.isLeased) yield pair;
+  },
+});
+
 /** Yields the lines of a prefix, all as of one revision. The timeout applies to each line. */
 export async function* exportLines(
   client: Client,
   prefix: Uint8Array,
   timeoutMs = exportTimeoutMsDefault,
-): AsyncGenerator<string> {
+): AsyncGenerator<{ readonly line: string; readonly isLeased: boolean }> {
   const fields = ["key", "keyBase64", "value", "valueBase64"];
-  for await (const pair of client.scan({ prefix }, { timeoutMs }))
-    yield `${JSON.stringify(pair, fields)}\n`;
+  for await (const pair of client.scan({ prefix }, { timeoutMs })) {
+    const isLeased = pair.lease !== 0n;
+    yield { line: `${JSON.stringify(pair, isLeased ? [...fields, "lease"] : fields)}\n`, isLeased };
+  }
 }
 
 /** Yields the counts so far. An import is no transaction: what was written before an error stays. */
@@ -75,7 +88,8 @@ function* groupsOf(pairs: Iterable<FilePair>): Generator<readonly FilePair[]> {
 export function pairOf(record: unknown): FilePair {
   const key = fieldOf(Object(record), "key");
   if (key.length === 0) throw new SyntaxError("the key must not be empty");
-  return { key, value: fieldOf(Object(record), "value") };
+  const isLeased = Number(Object(record).lease ?? 0) !== 0;
+  return { key, value: fieldOf(Object(record), "value"), isLeased };
 }
 
 function fieldOf(fields: Readonly<Record<string, unknown>>, name: string): Uint8Array {

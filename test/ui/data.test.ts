@@ -140,6 +140,17 @@ test("the data of a cluster", { skip }, async (t) => {
     await tab.button("Import 2 keys").click();
     await tab.sees("2 written");
     assert.equal((await client.get("out/text"))?.text(), "old");
+    const buffer = Buffer.from(
+      '{"key":"out/text","value":"old"}\n{"key":"l","value":"","lease":"7"}',
+    );
+    await tab
+      .field("File to import")
+      .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
+    await tab.sees(/1 key has a lease/);
+    await tab.field("Skip keys with a lease").check();
+    await tab.button("Import 1 key").click();
+    await tab.sees("1 written, 0 skipped.");
+    assert.equal(await client.get("l"), undefined);
   });
 
   await t.test(

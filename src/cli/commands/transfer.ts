@@ -1,6 +1,6 @@
 // The commands export and import.
 import { EtcdError } from "../../base/errors.ts";
-import { exportLines } from "../../client/transfer.ts";
+import { exportLines, leasedWarning } from "../../client/transfer.ts";
 import { bytesOf } from "../byteStrings.ts";
 import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
@@ -9,7 +9,12 @@ import { importKeyFile, readKeyFile } from "../import/keyFile.ts";
 
 const outputCharactersMax = 1 << 16;
 
+const skipLeasedFlag = {
+  "skip-leased": { kind: "bool", help: "leave out keys with a lease, such as those of locks" },
+} as const satisfies FlagTable;
+
 const exportFlags = {
+  ...skipLeasedFlag,
   prefix: { kind: "text", help: "export only the keys that start with this prefix" },
 } as const satisfies FlagTable;
 
@@ -20,8 +25,11 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
   const timeoutMs = call.globals()["command-timeout"];
   await (await call.cluster()).connect(timeoutMs);
   let output = "";
+  let leased = 0;
   try {
-    for await (const line of exportLines(await call.client(), prefix, timeoutMs)) {
+    for await (const { line, isLeased } of exportLines(await call.client(), prefix, timeoutMs)) {
+      if (isLeased && flags["skip-leased"]) continue;
+      if (isLeased) leased++;
       output += line;
       if (output.length < outputCharactersMax) continue;
       io.write(output);
@@ -33,17 +41,22 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
     throw new Failure(`the export is incomplete: ${cause.message}`, ExitCode.error, { cause });
   }
   io.write(output);
+  if (leased > 0)
+    io.writeError(`Warning: ${leasedWarning(leased)} To leave them out, pass --skip-leased.`);
 });
 
 const importFlags = {
   "dry-run": { kind: "bool", help: "validate the file and count the keys without writing them" },
   overwrite: { kind: "bool", help: "replace existing keys instead of skipping them" },
+  ...skipLeasedFlag,
+  force: { kind: "bool", help: "accept an incomplete dump, or a map that looks like an error" },
 } as const satisfies FlagTable;
 
 export const importKeys = command(importFlags, async ({ flags, words, io, ...call }) => {
   const path = onlyArgument(words, "import needs one file, or - for standard input");
-  const { overwrite: overwrites, "dry-run": dryRun } = flags;
-  const file = await readKeyFile(path === "-" ? io.input : path);
+  const { overwrite: overwrites, "dry-run": dryRun, "skip-leased": skipLeased, force } = flags;
+  const file = await readKeyFile(path === "-" ? io.input : path, { force, skipLeased });
+  for (const warning of file.warnings) io.writeError(`Warning: ${warning}`);
   await (await call.cluster()).connect(call.globals()["command-timeout"]);
   const { written, kept } = await importKeyFile(await call.client(), file, { overwrites, dryRun });
   io.write(

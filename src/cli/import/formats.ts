@@ -2,28 +2,41 @@
 
 import { describe } from "../../client/numbers.ts";
 import { type FilePair, pairOf } from "../../client/transfer.ts";
-import { loadYaml } from "../../server/libraries.ts";
-import { checkBuffered } from "./textFile.ts";
+import { mapPairs } from "./flatMap.ts";
+import { linesOf, located, type TextFile, wholeText } from "./textFile.ts";
+
+export interface ParsedFile {
+  /** Can be iterated repeatedly. The pairs are created again each time, to save memory. */
+  readonly pairs: Iterable<FilePair>;
+  /** The reason why the file is probably not what the user meant to save. */
+  readonly defect?: string | undefined;
+  readonly warning?: string | undefined;
+}
 
 const recordField = /^((key|value)(Base64)?|(create|mod)Revision|version|lease)$/;
-const jsonMistakes =
-  "JSON must not contain comments, curly or unmatched quotes, or non-breaking spaces outside strings";
+const recordFieldsMax = 16;
+const errorCharactersMax = 1 << 16;
+/** Fields in the error responses of etcd's JSON gateway, its v2 API and HTTP proxies. */
+const errorField =
+  /^(error(_?code)?|(grpc_|http_|status_?)?code|(http_)?status|message|details|reason|cause|index)$/i;
+/** Errors of etcdctl, curl and proxies that are also valid YAML, and etcdctl's log lines. */
+const errorText =
+  /^(Error: |curl: |rpc error: |upstream connect error|<(!doctype|html|\?xml)|\{"level":"(warn|error|fatal)","ts":)/i;
 
-/** The result can be iterated repeatedly. An export is parsed again each time, to save memory. */
-export function parsePairs(lines: () => Iterable<string>): Iterable<FilePair> {
-  if (isExport(lines())) return { [Symbol.iterator]: () => exportedPairs(lines()) };
-  let text = "";
-  for (const line of lines()) {
-    text += line;
-    checkBuffered(text.length);
-  }
-  const { header, kvs = [], ...others } = jsonFields(text);
-  const isResponse =
-    "revision" in Object(header) &&
-    Object.keys(others).every((name) => name === "count" || name === "more");
-  if (!isResponse || !Array.isArray(kvs)) return mapPairs(text);
-  return kvs.map((kv, i) =>
-    located(`kvs[${i}]`, () => pairOf({ keyBase64: kv?.key, valueBase64: kv?.value ?? "" })),
+const repeatable = (pairs: () => Iterator<FilePair>): Iterable<FilePair> => ({
+  [Symbol.iterator]: pairs,
+});
+
+export function parseFile(file: TextFile): ParsedFile {
+  if (isExport(linesOf(file))) return { pairs: repeatable(() => exportedPairs(linesOf(file))) };
+  const text = wholeText(file);
+  return (
+    parseDump(text) ?? {
+      pairs: repeatable(() => mapPairs(text)),
+      defect: isError(text)
+        ? `the file contains an error response instead of keys: ${describe(text.trim())}`
+        : undefined,
+    }
   );
 }
 
@@ -39,6 +52,8 @@ function jsonFields(text: string): Readonly<Record<string, unknown>> {
 function isExport(lines: Iterable<string>): boolean {
   for (const line of lines) {
     if (line.trim() === "") continue;
+    // The line may be a whole map, which is too large to parse for this test.
+    if (line.split(/(?<!\\)"\s*:/, recordFieldsMax + 1).length > recordFieldsMax) return false;
     const names = Object.keys(jsonFields(line));
     return (
       names.some((name) => name.startsWith("key")) && names.every((name) => recordField.test(name))
@@ -49,81 +64,59 @@ function isExport(lines: Iterable<string>): boolean {
 
 function* exportedPairs(lines: Iterable<string>): Generator<FilePair, void> {
   let number = 0;
+  const location = (): string => `line ${number}`;
   for (const line of lines) {
     number++;
-    if (line.trim() !== "") yield located(`line ${number}`, () => pairOf(JSON.parse(line)));
+    if (line.trim() !== "") yield located(location, () => pairOf(JSON.parse(line)));
   }
 }
 
-/** YAML includes JSON, and its failsafe schema keeps the spelling of every value. */
-function mapPairs(text: string): readonly FilePair[] {
-  const { isAlias, isMap, isNode, isScalar, LineCounter, parseDocument } = loadYaml();
-  const lineCounter = new LineCounter();
-  const lineAt = (offset = 0): string => `line ${lineCounter.linePos(offset).line}`;
-  // The parser's own check for duplicate keys takes quadratic time.
-  const document = parseDocument(text, {
-    schema: "failsafe",
-    uniqueKeys: false,
-    prettyErrors: false,
-    lineCounter,
-  });
-  const [problem] = [...document.errors, ...document.warnings];
-  if (problem !== undefined) {
-    const [offset] = problem.pos;
-    const reason =
-      problem.code === "MULTIPLE_DOCS"
-        ? "the file must contain one YAML document"
-        : problem.message;
-    const isComment = /^\/[/*]/.test(text.slice(offset, offset + 2));
-    throw new SyntaxError(`${lineAt(offset)}: ${isComment ? jsonMistakes : reason}`);
-  }
-  const { contents } = document;
-  if (contents === null || (isScalar(contents) && contents.value === "")) return [];
-  if (!isMap(contents))
+/** Parses a range response, as etcdctl and the JSON gateway print it. */
+function parseDump(text: string): ParsedFile | undefined {
+  if (!/^\s*\{\s*"(header"\s*:\s*\{|kvs"\s*:\s*\[|count"\s*:|more"\s*:)/.test(text))
+    return undefined;
+  if (!/"header"\s*:\s*\{|"kvs"\s*:\s*\[/.test(text)) return undefined;
+  const { header, kvs = [], count = 0, more, ...others } = jsonFields(text);
+  if (!("revision" in Object(header)) || !Array.isArray(kvs) || Object.keys(others).length > 0)
     throw new SyntaxError(
-      "the file must contain a JSON or YAML map, an export, or the output of etcdctl get -w json",
+      "the file must contain one complete response of etcdctl get -w json, and nothing else",
     );
-  const isInBraces = contents.flow;
-  const anchors = new Map<string, unknown>();
-  function scalar(node: unknown): unknown {
-    if (isAlias(node)) {
-      if (anchors.has(node.source)) return anchors.get(node.source);
-      throw new SyntaxError(`*${node.source} must refer to an earlier anchor, or be in quotes`);
-    }
-    if (!isScalar(node))
-      throw new SyntaxError("expected a single value; put maps and lists in quotes");
-    // YAML would read these mistakes in a JSON file as part of a key or value.
-    if (
-      isInBraces &&
-      node.type === "PLAIN" &&
-      /(?<!:)\/[/*]|["“”„‘\u00a0]/.test(String(node.value))
-    )
-      throw new SyntaxError(jsonMistakes);
-    if (isInBraces && node.type === "QUOTE_DOUBLE")
-      checkEscapes(text.slice(node.range?.[0], node.range?.[1]));
-    if (node.anchor) anchors.set(node.anchor, node.value);
-    return node.value;
-  }
-  return contents.items.map(({ key, value }) =>
-    located(`${lineAt(isNode(key) ? key.range[0] : 0)}: key ${describe(String(key))}`, () =>
-      pairOf({ key: scalar(key), value: scalar(value) }),
-    ),
-  );
+  const pairs = repeatable(function* () {
+    for (const [i, kv] of kvs.entries())
+      yield located(
+        () => `kvs[${i}]`,
+        () => pairOf({ keyBase64: kv?.key, valueBase64: kv?.value ?? "", lease: kv?.lease }),
+      );
+  });
+  const isPartial = Number(count) > kvs.length;
+  const share = isPartial ? `only ${kvs.length} of ${count} keys` : "only some of the keys";
+  if (more || (isPartial && kvs.length === 0))
+    return {
+      pairs,
+      defect: `the dump is incomplete: it has ${share}; repeat the get without --limit or --count-only`,
+    };
+  // Revision filters and programs such as jq remove keys deliberately.
+  if (isPartial) return { pairs, warning: `the dump is incomplete: it has ${share}` };
+  const hasNoValues = kvs.length > 0 && kvs.every((kv) => !kv?.value);
+  return {
+    pairs,
+    warning: hasNoValues ? "all values are empty, as after get --keys-only" : undefined,
+  };
 }
 
-/** YAML has more escapes than JSON, and would change a path such as "C:\Programs". */
-function checkEscapes(source: string): void {
-  const invalid = source.match(/\\./gs)?.find((pair) => !/^\\["\\/bfnrtu]$/.test(pair));
-  if (invalid !== undefined)
-    throw new SyntaxError(`JSON has no escape ${invalid}; write a backslash as \\\\`);
-}
-
-function located(location: string, parse: () => FilePair): FilePair {
-  try {
-    return parse();
-  } catch (cause) {
-    throw new SyntaxError(`${location}: ${cause instanceof Error ? cause.message : cause}`, {
-      cause,
-    });
-  }
+function isError(text: string): boolean {
+  if (text.length > errorCharactersMax) return false;
+  const fields = jsonFields(text);
+  const names = Object.keys(fields);
+  if (names.length > 0 && names.every((name) => errorField.test(name)))
+    return (
+      names.some((name) => /^error/i.test(name)) ||
+      ("message" in fields &&
+        typeof (fields.code ?? fields.status ?? fields.statusCode) === "number")
+    );
+  // A map may have a key such as "error" among others.
+  const lines = text.trim().split("\n");
+  return lines.length === 1 || /^[<{]/.test(text.trim())
+    ? errorText.test(lines[0] ?? "")
+    : lines.every((line) => errorText.test(line));
 }

@@ -2,15 +2,29 @@
 import { escapeControls } from "../../base/controlCharacters.ts";
 import type { Client } from "../../client/client.ts";
 import { quoteKey } from "../../client/requests.ts";
-import { type FilePair, type ImportCounts, importPairs } from "../../client/transfer.ts";
+import {
+  type FilePair,
+  type ImportCounts,
+  importPairs,
+  leasedWarning,
+  withoutLeased,
+} from "../../client/transfer.ts";
 import { compare, op } from "../../client/txn.ts";
 import { ExitCode, Failure } from "../failure.ts";
-import { parsePairs } from "./formats.ts";
-import { openLines } from "./textFile.ts";
+import { parseFile } from "./formats.ts";
+import { KeyHashes } from "./keyHashes.ts";
+import { openText } from "./textFile.ts";
 
 export interface KeyFile {
   readonly pairs: Iterable<FilePair>;
   readonly largest: FilePair | undefined;
+  readonly warnings: readonly string[];
+}
+
+interface ReadOptions {
+  /** Accept an incomplete dump, or a map that looks like an error response. */
+  readonly force?: boolean;
+  readonly skipLeased?: boolean;
 }
 
 const sizeOf = ({ key, value }: FilePair): number => key.length + value.length;
@@ -18,18 +32,34 @@ const messageOf = (error: unknown): string =>
   escapeControls(error instanceof Error ? error.message : String(error));
 
 /** @throws {Failure} if any part of the file is invalid. */
-export async function readKeyFile(source: string | AsyncIterable<Uint8Array>): Promise<KeyFile> {
+export async function readKeyFile(
+  source: string | AsyncIterable<Uint8Array>,
+  { force, skipLeased }: ReadOptions = {},
+): Promise<KeyFile> {
   try {
-    const pairs = parsePairs(await openLines(source));
-    const keys = new Set<string>();
+    const { pairs, defect, warning = defect } = parseFile(await openText(source));
+    if (defect !== undefined && !force)
+      throw new SyntaxError(`${defect} (quorlet import --force accepts it)`);
+    const hashes = new KeyHashes();
     let largest: FilePair | undefined;
+    let leased = 0;
     for (const pair of pairs) {
-      const key = Buffer.from(pair.key).toString("latin1");
-      if (keys.has(key)) throw new SyntaxError(`key ${quoteKey(pair.key)} must appear only once`);
-      keys.add(key);
+      hashes.add(pair.key);
+      if (pair.isLeased) leased++;
+      if (pair.isLeased && skipLeased) continue;
       if (largest === undefined || sizeOf(pair) > sizeOf(largest)) largest = pair;
     }
-    return { pairs, largest };
+    const duplicate = hashes.findDuplicate(pairs);
+    if (duplicate) throw new SyntaxError(`key ${quoteKey(duplicate)} must appear only once`);
+    const warnings = warning === undefined ? [] : [warning];
+    if (largest === undefined && leased === 0) warnings.push("the file contains no keys");
+    if (leased > 0)
+      warnings.push(
+        skipLeased
+          ? `keys with a lease are left out: ${leased}`
+          : `${leasedWarning(leased)} To leave them out, export or import with --skip-leased.`,
+      );
+    return { pairs: skipLeased ? withoutLeased(pairs) : pairs, largest, warnings };
   } catch (cause) {
     const name = typeof source === "string" ? source : "standard input";
     throw new Failure(`cannot import ${name}: ${messageOf(cause)}`, ExitCode.invalidInput, {

@@ -1,23 +1,23 @@
-// Reads a text file line by line, as often as needed, in UTF-8 or in UTF-16 with a byte order mark.
+// Reads a text file as often as needed, in UTF-8 or in UTF-16 with a byte order mark.
 import { closeSync, createReadStream, openSync, readSync, statSync } from "node:fs";
 
 const chunkBytes = 1 << 16;
 /** Limits what is held in memory: one line, one JSON or YAML document, or the contents of a pipe. */
-const bufferedMiBMax = 256;
+export const bufferedMiBMax = 256;
 
-export function checkBuffered(length: number): void {
+function checkBuffered(length: number): void {
   if (length > bufferedMiBMax << 20)
     throw new RangeError(
       `input larger than ${bufferedMiBMax} MiB must be a regular file in the format of quorlet export`,
     );
 }
 
-/** @returns a function that starts at the first line. Lines include their line breaks, as LF. */
-export async function openLines(
-  source: string | AsyncIterable<Uint8Array>,
-): Promise<() => Generator<string, void>> {
+/** Each call starts at the beginning, and yields the text in pieces. Line breaks become LF. */
+export type TextFile = () => Iterable<string>;
+
+export async function openText(source: string | AsyncIterable<Uint8Array>): Promise<TextFile> {
   if (typeof source === "string" && statSync(source).isFile())
-    return () => linesOf(chunksOf(source));
+    return () => textOf(chunksOf(source));
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of typeof source === "string" ? createReadStream(source) : source) {
@@ -25,7 +25,7 @@ export async function openLines(
     checkBuffered(length);
     chunks.push(chunk);
   }
-  return () => linesOf(chunks);
+  return () => textOf(chunks);
 }
 
 function* chunksOf(path: string): Generator<Uint8Array, void> {
@@ -41,9 +41,8 @@ function* chunksOf(path: string): Generator<Uint8Array, void> {
 
 const encodingsByFirstByte: Readonly<Record<number, string>> = { 255: "utf-16le", 254: "utf-16be" };
 
-function* linesOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
+function* textOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
-  let line = "";
   let isAfterCr = false;
   for (const chunk of chunks) {
     decoder ??= new TextDecoder(encodingsByFirstByte[chunk[0] ?? 0], { fatal: true });
@@ -51,15 +50,43 @@ function* linesOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
     // A CRLF can span two chunks.
     const start = isAfterCr && text.startsWith("\n") ? 1 : 0;
     if (text !== "") isAfterCr = text.endsWith("\r");
-    const [first = "", ...others] = text.slice(start).split(/\r\n?|\n/);
+    yield text.slice(start).split(/\r\n?/).join("\n");
+  }
+  if (decoder) yield decode(decoder);
+}
+
+export function* linesOf(file: TextFile): Generator<string, void> {
+  let line = "";
+  for (const piece of file()) {
+    const [first = "", ...others] = piece.split("\n");
     line += first;
     checkBuffered(line.length);
     for (const next of others) {
-      yield `${line}\n`;
+      yield line;
       line = next;
     }
   }
-  yield line + (decoder ? decode(decoder) : "");
+  yield line;
+}
+
+export function wholeText(file: TextFile): string {
+  let text = "";
+  for (const piece of file()) {
+    text += piece;
+    checkBuffered(text.length);
+  }
+  return text;
+}
+
+/** Adds a position in the file to the errors of `parse`. */
+export function located<T>(location: () => string, parse: () => T): T {
+  try {
+    return parse();
+  } catch (cause) {
+    throw new SyntaxError(`${location()}: ${cause instanceof Error ? cause.message : cause}`, {
+      cause,
+    });
+  }
 }
 
 /** Without a chunk, ends the text. */

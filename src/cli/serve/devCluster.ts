@@ -32,6 +32,7 @@ async function startSeeded(options: ClusterOptions, path: string, print: Print):
   let cluster: Cluster | undefined;
   try {
     const file = await readKeyFile(path);
+    for (const warning of file.warnings) print(`Warning: ${path}: ${warning}`);
     cluster = await Cluster.start(options);
     const { written, kept } = await cluster.asOwner((channel) =>
       importKeyFile(new Client(channel), file, { overwrites: false }),

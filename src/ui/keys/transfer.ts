@@ -2,19 +2,43 @@
 import { type FilePair, pairOf } from "../../client/transfer.ts";
 import { utf8Of } from "../text/byteText.ts";
 
+export interface ParsedLines {
+  /** Each iteration parses the file again, because the pairs would take many times its size. */
+  readonly pairs: Iterable<FilePair>;
+  readonly count: number;
+  readonly leased: number;
+}
+
+const lineFeed = 10;
+
 /** @throws {SyntaxError} naming the first line that is no pair. */
-export function parseLines(file: Uint8Array): readonly FilePair[] {
-  // A lenient decoder would import other bytes than those of the file.
-  const text = utf8Of(file)?.replace(/^\ufeff/, "");
-  if (text === undefined) throw new SyntaxError("The file must be encoded in UTF-8.");
-  return text.split("\n").flatMap((line, i) => {
-    if (line.trim() === "") return [];
-    try {
-      return [pairOf(JSON.parse(line))];
-    } catch (cause) {
-      throw new SyntaxError(`Line ${i + 1} must be a JSON object with a key and a value.`, {
-        cause,
-      });
-    }
-  });
+export function parseLines(file: Uint8Array): ParsedLines {
+  const pairs = { [Symbol.iterator]: () => pairsOf(file) };
+  let [count, leased] = [0, 0];
+  for (const { isLeased } of pairs) {
+    count++;
+    if (isLeased) leased++;
+  }
+  return { pairs, count, leased };
+}
+
+function* pairsOf(file: Uint8Array): Generator<FilePair, void> {
+  for (let start = 0, number = 1; start < file.length; number++) {
+    const end = file.indexOf(lineFeed, start) + 1 || file.length;
+    // A lenient decoder would import other bytes than those of the file.
+    const line = utf8Of(file.subarray(start, end))?.trim();
+    if (line === undefined) throw new SyntaxError("The file must be encoded in UTF-8.");
+    start = end;
+    if (line !== "") yield parseLine(line, number);
+  }
+}
+
+function parseLine(line: string, number: number): FilePair {
+  try {
+    return pairOf(JSON.parse(line));
+  } catch (cause) {
+    throw new SyntaxError(`Line ${number} must be a JSON object with a key and a value.`, {
+      cause,
+    });
+  }
 }

@@ -1,13 +1,13 @@
 // Export of a prefix to a file, and import of such a file.
 import { useState } from "preact/hooks";
-import { exportLines, type FilePair, importPairs } from "../../client/transfer.ts";
+import { exportLines, importPairs, leasedWarning, withoutLeased } from "../../client/transfer.ts";
 import { Check, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
 import { useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { bytesOf, typed } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
-import { parseLines } from "./transfer.ts";
+import { type ParsedLines, parseLines } from "./transfer.ts";
 
 /** A file is held in the browser's memory. */
 const fileMiBMax = 500;
@@ -23,7 +23,7 @@ export function ExportCard({ session }: { readonly session: Session }) {
     setNews("");
     const lines: string[] = [];
     let chars = 0;
-    for await (const line of exportLines(session.client, bytesOf(typed(prefix)))) {
+    for await (const { line } of exportLines(session.client, bytesOf(typed(prefix)))) {
       chars += line.length;
       if (chars > fileMiBMax << 20) throw new RangeError(tooLarge);
       if (lines.push(line) % 10_000 === 0) setNews(`Read ${counted(lines.length, "key")}…`);
@@ -47,10 +47,14 @@ export function ExportCard({ session }: { readonly session: Session }) {
 export function ImportCard({ session }: { readonly session: Session }) {
   const [file, setFile] = useState<File>();
   const [overwrites, setOverwrites] = useState(false);
+  const [skipsLeased, setSkipsLeased] = useState(false);
   const [news, setNews] = useState("");
   const action = useAction();
-  const { value: pairs = [], problem } = useLoaded(async () => file && pairsIn(file), [file]);
+  const { value: parsed, problem } = useLoaded(async () => file && pairsIn(file), [file]);
+  const { pairs: all = [], count: total = 0, leased = 0 } = parsed ?? {};
+  const count = skipsLeased ? total - leased : total;
   async function run(): Promise<void> {
+    const pairs = skipsLeased ? withoutLeased(all) : all;
     for await (const { written, kept } of importPairs(session.client, pairs, { overwrites })) {
       setNews(`${numberText(written)} written, ${numberText(kept)} skipped.`);
     }
@@ -64,16 +68,20 @@ export function ImportCard({ session }: { readonly session: Session }) {
           onChange={(event) => setFile(event.currentTarget.files?.[0])}
         />
         <Check label="Overwrite existing keys" value={overwrites} onInput={setOverwrites} />
-        <button type="submit" class="apart" disabled={action.isBusy || pairs.length === 0}>
-          Import {pairs.length > 0 && counted(pairs.length, "key")}
+        {leased > 0 && (
+          <Check label="Skip keys with a lease" value={skipsLeased} onInput={setSkipsLeased} />
+        )}
+        <button type="submit" class="apart" disabled={action.isBusy || count === 0}>
+          Import {count > 0 && counted(count, "key")}
         </button>
       </Form>
+      <Problem text={leased > 0 && !skipsLeased ? leasedWarning(leased) : undefined} />
       <Problem text={problem ?? action.problem} />
     </Card>
   );
 }
 
-async function pairsIn(file: File): Promise<readonly FilePair[]> {
+async function pairsIn(file: File): Promise<ParsedLines> {
   if (file.size > fileMiBMax << 20) throw new RangeError(tooLarge);
   return parseLines(new Uint8Array(await file.arrayBuffer()));
 }

@@ -1,0 +1,147 @@
+// Parses a flat YAML or JSON map. YAML includes JSON, and its failsafe schema keeps the spelling of
+// every value. A syntax tree takes 40 times the size of its text, so the entries are taken from the
+// parser in batches.
+import type { CST } from "yaml";
+import { describe } from "../../client/numbers.ts";
+import { type FilePair, pairOf } from "../../client/transfer.ts";
+import { loadYaml } from "../../server/libraries.ts";
+import { bufferedMiBMax, located } from "./textFile.ts";
+
+const batchCharacters = 1 << 14;
+const entryMiBMax = 32;
+/** What a token adds to the size of its entry, besides its text. */
+const tokenCharacters = 4;
+/** Nested values are errors. Beyond these limits, they are rejected without being parsed. */
+const nested = { depthMax: 32, charactersMax: 1 << 16 };
+
+const notAMap =
+  "the file must contain a JSON or YAML map, an export, or the output of etcdctl get -w json";
+const notAScalar = "expected a single value; put maps and lists in quotes";
+const multipleDocuments = "the file must contain one YAML document";
+const jsonMistakes =
+  "JSON must not contain comments, curly or unmatched quotes, or non-breaking spaces outside strings";
+
+export function* mapPairs(text: string): Generator<FilePair, void> {
+  const { Composer, isAlias, isMap, isNode, isScalar } = loadYaml();
+  const anchors = new Map<string, unknown>();
+  let aliasedCharacters = 0;
+  function scalar(node: unknown, isInBraces: boolean | undefined): unknown {
+    if (isAlias(node)) {
+      if (!anchors.has(node.source))
+        throw new SyntaxError(`*${node.source} must refer to an earlier anchor, or be in quotes`);
+      const value = anchors.get(node.source);
+      aliasedCharacters += String(value).length;
+      if (aliasedCharacters <= bufferedMiBMax << 20) return value;
+      throw new RangeError(`aliases must expand to at most ${bufferedMiBMax} MiB in total`);
+    }
+    if (!isScalar(node)) throw new SyntaxError(notAScalar);
+    // YAML would read these mistakes in a JSON file as part of a key or value.
+    if (
+      isInBraces &&
+      node.type === "PLAIN" &&
+      /(?<!:)\/[/*]|["“”„‘\u00a0]/.test(String(node.value))
+    )
+      throw new SyntaxError(jsonMistakes);
+    if (isInBraces && node.type === "QUOTE_DOUBLE")
+      checkEscapes(text.slice(node.range?.[0], node.range?.[1]));
+    if (node.anchor) anchors.set(node.anchor, node.value);
+    return node.value;
+  }
+  let repeated = 0;
+  for (const tokens of batchesOf(text)) {
+    // The parser's own check for duplicate keys takes quadratic time.
+    const composer = new Composer({ schema: "failsafe", uniqueKeys: false });
+    const [document] = composer.compose(tokens, true, text.length);
+    const problem = document?.errors[0] ?? document?.warnings[0];
+    if (problem !== undefined) throw errorAt(text, problem.pos[0], problem.message);
+    const contents = document?.contents;
+    if (!contents || (isScalar(contents) && contents.value === "")) return;
+    if (!isMap(contents)) throw new SyntaxError(notAMap);
+    for (const { key, value } of contents.items.slice(repeated))
+      yield located(
+        () => `${lineAt(text, isNode(key) ? key.range[0] : 0)}: key ${describe(String(key))}`,
+        () => pairOf({ key: scalar(key, contents.flow), value: scalar(value, contents.flow) }),
+      );
+    if (contents.flow) repeated = 1;
+  }
+}
+
+/**
+ * Yields a document for each batch of entries. In braces, a comma precedes every entry but the
+ * first, so each later batch starts with a placeholder.
+ */
+function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
+  const { Lexer, Parser } = loadYaml();
+  const parser = new Parser();
+  const tokens: CST.Token[] = [];
+  let [batchStart, entryStart, entrySize, entries] = [0, 0, 0, 0];
+  let hasDocument = false;
+  for (const lexeme of new Lexer().lex(text)) {
+    for (const token of parser.next(lexeme)) {
+      hasDocument ||= token.type === "document";
+      if (!["comment", "newline", "space"].includes(token.type)) tokens.push(token);
+    }
+    const [document, map, inner] = parser.stack;
+    if (document?.type === "document" && hasDocument)
+      throw errorAt(text, document.offset, multipleDocuments);
+    entrySize += lexeme.length + tokenCharacters;
+    if (entrySize > entryMiBMax << 20)
+      throw errorAt(text, entryStart, `an entry of a map must be at most ${entryMiBMax} MiB`);
+    if (document?.type !== "document" || map === undefined || !("items" in map)) continue;
+    const isDeep = parser.stack.length > nested.depthMax;
+    if (map.type === "block-seq" || (map.type === "flow-collection" && map.start.source === "[")) {
+      if (isDeep || parser.offset - map.offset > nested.charactersMax)
+        throw new SyntaxError(notAMap);
+      continue;
+    }
+    if (
+      inner &&
+      "items" in inner &&
+      (isDeep || parser.offset - inner.offset > nested.charactersMax)
+    )
+      throw errorAt(text, inner.offset, notAScalar);
+    if (map.items.length === entries) continue;
+    // The parser may still change the last two entries.
+    if (map.items.length > 3 && parser.offset - batchStart >= batchCharacters) {
+      const before = tokens.filter(({ type }) => type === "directive" || type === "error");
+      yield [...before, { ...document, value: takeBatch(map) }];
+      batchStart = parser.offset;
+    }
+    [entryStart, entrySize, entries] = [parser.offset, 0, map.items.length];
+  }
+  yield [...tokens, ...parser.end()];
+}
+
+/** Moves all entries but the last two into a complete map. */
+function takeBatch(map: CST.BlockMap | CST.FlowCollection): CST.Token {
+  const count = map.items.length - 2;
+  if (map.type === "block-map") {
+    const batch = { ...map, items: map.items.splice(0, count) };
+    const [next] = map.items;
+    map.offset = (next?.start[0] ?? next?.key ?? next?.sep?.[0] ?? map).offset;
+    return batch;
+  }
+  const { offset, indent } = map;
+  const key = { type: "scalar", offset, indent, source: "placeholder" } as const;
+  const items = map.items.splice(0, count, { start: [], key, sep: [] });
+  return { ...map, items, end: [{ type: "flow-map-end", offset, indent, source: "}" }] };
+}
+
+/** YAML has more escapes than JSON, and would change a path such as "C:\Programs". */
+function checkEscapes(source: string): void {
+  if (!source.includes("\\")) return;
+  for (const [pair] of source.matchAll(/\\./gs))
+    if (!/^\\["\\/bfnrtu]$/.test(pair))
+      throw new SyntaxError(`JSON has no escape ${pair}; write a backslash as \\\\`);
+}
+
+function errorAt(text: string, offset: number, reason: string): SyntaxError {
+  const isComment = /^\/[/*]/.test(text.slice(offset, offset + 2));
+  return new SyntaxError(`${lineAt(text, offset)}: ${isComment ? jsonMistakes : reason}`);
+}
+
+function lineAt(text: string, offset: number): string {
+  let line = 1;
+  for (let at = text.indexOf("\n"); at >= 0 && at < offset; at = text.indexOf("\n", at + 1)) line++;
+  return `line ${line}`;
+}
