@@ -1,16 +1,19 @@
 // Bundles the compiler's output into the files of the package, which halves a thread's startup
 // time. The separate modules remain available for tests.
 //
-//   .build/bundle/main.js, server.js      the command, and the part of it that runs members
+//   .build/bundle/main.js                 the quorlet command, which loads the server or ctl-*.cjs
 //   .build/bundle/bench.js                quorlet bench
-//   .build/bundle/quorlet.js, client.js   what programs import
-//   .build/bundle/testing.js              what tests import
-//   .build/bundle/browser.js              what pages import
-//   .build/bundle/member.js, load.js, …   threads
+//   .build/bundle/quorlet.js, client.js   the library
+//   .build/bundle/testing.js              the test kit
+//   .build/bundle/browser.js              the client for browsers
+//   .build/bundle/member.js, load.js, …   worker threads
 //   .build/bundle/ui                      the dashboard, compressed
-//   .build/bundle/*.cjs                   what main.js and member.js run from cached bytecode
-//   .build/bundle/types, types/cjs        declarations, for modules and for CommonJS
-//   .build/bundle/LICENSES.txt            of the packages within
+//   .build/bundle/*.cjs                   scripts that run from cached bytecode, and libraries loaded on first use
+//   .build/bundle/types, types/cjs        declarations for ES modules and for CommonJS
+//   .build/bundle/LICENSES.txt            licenses of the bundled packages
+//
+// An optimization must save at least 10 ms to stay here. The stated gains are median differences in
+// CPU time over 15 to 30 alternating runs, on Node 20 unless noted.
 import {
   existsSync,
   mkdirSync,
@@ -24,41 +27,33 @@ import { dirname, join, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
 
 const folder = ".build/bundle";
-const rooms = [".build/src", ".build/workers", ".build/bench"];
+const compiledDirectories = [".build/src", ".build/workers", ".build/bench"];
 
 /** Rewrites the paths of threads and programs, which share one directory in the bundle. */
-const sideBySide = {
-  name: "side by side",
+const flattenPaths = {
+  name: "flatten-paths",
   setup({ onLoad }) {
     onLoad({ filter: /[/\\]\.build[/\\]bench[/\\].*\.js$/ }, ({ path }) => {
-      const named = /new URL\("[./]+(?:\w+\/)*(\w+\.js)", import\.meta\.url\)/g;
+      const relativeUrl = /new URL\("[./]+(?:\w+\/)*(\w+\.js)", import\.meta\.url\)/g;
       const contents = readFileSync(path, "utf8");
-      return { contents: contents.replace(named, 'new URL("./$1", import.meta.url)') };
+      return { contents: contents.replace(relativeUrl, 'new URL("./$1", import.meta.url)') };
     });
   },
 };
 
-/** The server is bundled separately, because dozens of shared chunks would slow every CLI command. */
-const serverApart = {
-  name: "server apart",
-  setup({ onResolve }) {
-    onResolve({ filter: /\/server\.js$/ }, () => ({ path: "./server.js", external: true }));
-  },
-};
-
-/** The benchmark is bundled separately, because its dynamic imports would split the server into many chunks. */
-const benchApart = {
-  name: "bench apart",
+/** Keeps the benchmark out of the server, which its dynamic imports would split into many chunks. Saves 40 ms per start. */
+const externalBench = {
+  name: "external-bench",
   setup({ onResolve }) {
     onResolve({ filter: /\.\.\/bench\/cli\.js$/ }, () => ({ path: "./bench.js", external: true }));
   },
 };
 
-/** A member in memory without TLS, users, WebSockets or log lines needs none of these. None is used in a hot path. */
-const seldomUsed = /^(ws|piscina|pino|node:(child_process|(dns|fs)\/promises|https|os|tls|zlib))$/;
+/** Modules that are loaded on first use. A minimal member needs none of them, and none is on a hot path. */
+const lazyModules = /^(ws|piscina|pino|node:(child_process|(dns|fs)\/promises|https|os|tls|zlib))$/;
 
 /** Prefers the installed ws. The copy serves applications that are bundled and shipped without node_modules. */
-const installedOrCopiedWs = `(() => {
+const installedOrBundledWs = `(() => {
   const { createRequire } = require("node:module");
   try {
     return createRequire(createRequire(bundleUrl).resolve("quorlet/package.json"))("ws");
@@ -68,12 +63,12 @@ const installedOrCopiedWs = `(() => {
 })()`;
 
 /**
- * Loads modules of Node, ws, Piscina and pino with `require`. An `import` reads every
- * export, and those of node:http load all of `fetch`: 45 ms a thread on Node 24. Seldom used modules are loaded when
- * one of their exports is first read. node:assert is left alone, since it is a function.
+ * Loads Node's modules, ws, Piscina and pino with `require`. An `import` reads every export, and those
+ * of node:http load all of `fetch`. node:assert is excluded, because it is a function.
+ * Saves 50 ms per server start (90 ms on Node 24).
  */
-const required = {
-  name: "required",
+const importsToRequire = {
+  name: "imports-to-require",
   setup({ onResolve, onLoad, initialOptions }) {
     onResolve({ filter: /^(ws$|piscina$|pino$|node:)/, namespace: "file" }, ({ kind, path }) =>
       kind === "import-statement" && !path.startsWith("node:assert")
@@ -81,50 +76,38 @@ const required = {
         : undefined,
     );
     onLoad({ filter: /./, namespace: "required" }, ({ path }) => {
-      const isCopied = path === "ws" && !initialOptions.external.includes(path);
-      const loaded = isCopied ? installedOrCopiedWs : `require("${path}")`;
-      const later = `new Proxy({}, { get: (_, name) => ${loaded}[name] })`;
+      const isBundled = path === "ws" && !initialOptions.external.includes(path);
+      const loaded = isBundled ? installedOrBundledWs : `require("${path}")`;
+      const lazy = `new Proxy({}, { get: (_, name) => ${loaded}[name] })`;
       // For each importer esbuild copies the own properties of a module, and only keeps its prototype.
-      const contents = `module.exports = Object.create(${seldomUsed.test(path) ? later : loaded});`;
+      const contents = `module.exports = Object.create(${lazyModules.test(path) ? lazy : loaded});`;
       return { contents, resolveDir: resolve() };
     });
   },
 };
 
 /** Replaces the matching modules with this source text. */
-const replaced = (filter, contents) => ({
-  name: "replaced",
+const replaceModule = (filter, contents) => ({
+  name: "replace-module",
   setup({ onLoad }) {
     onLoad({ filter }, () => ({ contents, resolveDir: resolve(".config") }));
   },
 });
 
-/** `require` would give all of msgpackr with its native code, so the module that runs a script imports this part. */
-const importedPack = {
-  name: "imported pack",
+/** `require` would load all of msgpackr and its native code, so the script's loader imports this part. Saves 14 ms per member. */
+const msgpackrFromLoader = {
+  name: "msgpackr-from-loader",
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /^msgpackr\/pack$/ }, ({ path }) => ({ path, namespace: "imported" }));
     onLoad({ filter: /./, namespace: "imported" }, () => ({
-      contents: "module.exports = globalThis.importedPack;",
+      contents: "module.exports = globalThis.msgpackrPack;",
     }));
-  },
-};
-
-/** Omits the modules that put, get and del do not need. */
-const withoutOtherVerbs = {
-  name: "without other commands",
-  setup({ onResolve }) {
-    onResolve({ filter: /^\.\/(commands\/\w+|typedClient|complete|execute|page)\.js$/ }, ({ kind, path }) =>
-      kind === "dynamic-import" ? { path, external: true } : undefined,
-    );
   },
 };
 
 if (!isCurrent()) {
   rmSync(folder, { recursive: true, force: true });
   const licenses = new Map([
-    // Sharing chunks with the library would make the server open many more files at startup.
-    ...(await bundleForNode([".build/src/cli/serve/server.js"])),
     ...(await bundleForNode([
       ".build/src/quorlet.js",
       ".build/src/client.js",
@@ -146,90 +129,82 @@ if (!isCurrent()) {
     ...(await bundleLibrary("yaml", ["yaml"])),
     ...(await bundleLibrary("x509", ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "asn1"])),
     ...(await bundleForBrowsers()),
-    ...(await bundlePage()),
+    ...(await bundleDashboard()),
   ]);
   writeTypes("types", "module");
   writeTypes("types/cjs", "commonjs");
-  // Last, as its time is taken for that of the bundle.
+  // Written last, because `isCurrent` reads its modification time.
   const texts = [...licenses].sort().map(([name, text]) => `${name}\n\n${text.trim()}\n`);
   writeFileSync(join(folder, "LICENSES.txt"), texts.join(`\n${"-".repeat(80)}\n\n`));
 }
 
-/** True when nothing is newer than the bundle that it is made of: the compiler leaves alone what did not change. */
+/** Whether the bundle is newer than all its inputs. The compiler does not rewrite unchanged files. */
 function isCurrent() {
-  const last = join(folder, "LICENSES.txt");
-  if (!existsSync(last)) return false;
-  const builtMs = statSync(last).mtimeMs;
-  const parts = rooms.flatMap((room) =>
-    readdirSync(room, { recursive: true })
+  const lastOutput = join(folder, "LICENSES.txt");
+  if (!existsSync(lastOutput)) return false;
+  const builtMs = statSync(lastOutput).mtimeMs;
+  const compiled = compiledDirectories.flatMap((directory) =>
+    readdirSync(directory, { recursive: true })
       .filter((name) => /\.(js|d\.ts)$/.test(name))
-      .map((name) => join(room, name)),
+      .map((name) => join(directory, name)),
   );
-  const pageParts = ["src/ui"].flatMap((room) =>
-    readdirSync(room, { recursive: true }).map((name) => join(room, name)),
-  );
+  const dashboard = readdirSync("src/ui", { recursive: true }).map((name) => join("src/ui", name));
   const tools = [".config/bundle.mjs", ".config/cachedScript.mjs", "node_modules/.package-lock.json"];
-  return [...tools, ...parts, ...pageParts].every(
+  return [...tools, ...compiled, ...dashboard].every(
     (file) => !existsSync(file) || statSync(file).mtimeMs < builtMs,
   );
 }
 
-async function bundleForNode(entryPoints) {
+async function bundleForNode(entryPoints, plugins = []) {
   return await bundle({
     entryPoints,
     splitting: true,
     platform: "node",
     target: "node20",
-    // Piscina looks for files of its own. The others parse network input, so `npm update` must be able to patch them.
-    // Native packages are asked for by name at run time.
+    // Piscina loads its own files. The others parse network input, so `npm update` must be able to patch them.
+    // Native packages are required by name at run time.
     external: ["piscina", "msgpackr", "bufferutil", "utf-8-validate"],
-    plugins: [sideBySide, benchApart, required],
-    // Packages that are not modules ask for Node's own by this name. Rebundled as CommonJS, a file has no URL.
+    plugins: [flattenPaths, externalBench, importsToRequire, ...plugins],
+    // Bundled CommonJS packages need `require`. If an application bundles this again as CommonJS, it has no URL.
     banner: {
       js: 'import { createRequire as requireOf } from "node:module"; const bundleUrl = import.meta.url ?? process.execPath; const require = requireOf(bundleUrl);',
     },
   });
 }
 
-/** The thread of a member: a script, and the module that runs it. */
+/** Bundles the member thread as a script and its loader. Cached bytecode saves 60 ms per start. */
 async function bundleMember() {
   const entry = ".build/workers/member.js";
   const { path, licenses } = await bundleScript("member", entry);
   const contents = `
     import * as pack from "msgpackr/pack";
     import { runScript } from "./cachedScript.mjs";
-    globalThis.importedPack = pack;
+    globalThis.msgpackrPack = pack;
     runScript(${path}, process.getBuiltinModule("node:v8").cachedDataVersionTag());`;
   await bundle({
     entryPoints: [entry],
     platform: "node",
     external: ["msgpackr"],
-    plugins: [replaced(/[/\\]member\.js$/, contents)],
+    plugins: [replaceModule(/[/\\]member\.js$/, contents)],
   });
   return licenses;
 }
 
-/** The command. What talks to a cluster is a script; put, get and del have a second one, a third as long. */
+/**
+ * Bundles the quorlet command. Client commands are a script, whose cached bytecode saves 16 ms per command.
+ * The server shares no chunks with the library, which saves 19 ms per start.
+ */
 async function bundleCommand() {
-  const entry = ".build/src/cli/process.js";
-  const { path, licenses } = await bundleScript("ctl", entry);
-  const short = await bundleScript("kv", entry, [withoutOtherVerbs]);
+  const { path, licenses } = await bundleScript("ctl", ".build/src/cli/process.js");
   const contents = `
-    import { isKeyValueLine } from "../.build/src/cli/clientLine.js";
     import { runScript } from "./cachedScript.mjs";
-    export const runInProcess = (line) =>
-      runScript(isKeyValueLine(line) ? ${short.path} : ${path}).runInProcess(line);`;
-  await bundle({
-    entryPoints: [".build/src/main.js"],
-    platform: "node",
-    target: "node20",
-    plugins: [serverApart, replaced(/[/\\]cli[/\\]process\.js$/, contents)],
-  });
-  return licenses;
+    export const runInProcess = (line) => runScript(${path}).runInProcess(line);`;
+  const loader = replaceModule(/[/\\]cli[/\\]process\.js$/, contents);
+  return [...licenses, ...(await bundleForNode([".build/src/main.js"], [loader]))];
 }
 
-/** @returns licenses, and an expression for the path of the script in a module beside it. */
-async function bundleScript(name, entry, plugins = []) {
+/** @returns the licenses, and an expression that gives the script's path in a module of the same directory. */
+async function bundleScript(name, entry) {
   const licenses = await bundle({
     entryPoints: { [name]: entry },
     entryNames: "[name]-[hash]",
@@ -239,8 +214,8 @@ async function bundleScript(name, entry, plugins = []) {
     target: "node20",
     supported: { "dynamic-import": false },
     external: ["piscina", "ws"],
-    plugins: [required, importedPack, ...plugins],
-    // A third less to read. Names stay, for stacks and profiles.
+    plugins: [importsToRequire, msgpackrFromLoader],
+    // Makes the file a third smaller. Names are kept for stack traces and profiles.
     minifyWhitespace: true,
     lineLimit: 120,
     // Loading Node's `performance` would add two milliseconds to every command.
@@ -249,13 +224,13 @@ async function bundleScript(name, entry, plugins = []) {
       js: '"use strict"; const processUptimeMs = () => process.uptime() * 1000; const importMeta = { get url() { return require("node:url").pathToFileURL(__filename).href; } };',
     },
   });
-  const file = readdirSync(folder).find((one) => one.startsWith(`${name}-`) && one.endsWith(".cjs"));
+  const file = readdirSync(folder).find((entry) => entry.startsWith(`${name}-`) && entry.endsWith(".cjs"));
   return { path: `import.meta.dirname + "/${file}"`, licenses };
 }
 
 /** A script that src/server/libraries.ts loads at first use. */
 async function bundleLibrary(name, packages) {
-  const contents = packages.map((one) => `export * from "${one}";`).join("");
+  const contents = packages.map((specifier) => `export * from "${specifier}";`).join("");
   return await bundle({
     stdin: { contents, resolveDir: resolve() },
     entryNames: name,
@@ -277,8 +252,8 @@ async function bundleForBrowsers() {
   });
 }
 
-/** The page is built from its source: the compiler only checks it, in `npm run lint`. */
-async function bundlePage() {
+/** The dashboard is bundled from its source. `npm run lint` checks its types. */
+async function bundleDashboard() {
   const outdir = join(folder, "ui");
   const common = { outdir, platform: "browser", target: "es2023", minify: true, sourcemap: false };
   const page = await bundle({
@@ -303,7 +278,7 @@ async function bundlePage() {
   return [...page, ...simulator];
 }
 
-/** @returns the licenses of the packages within, by name. */
+/** @returns the licenses of the bundled packages, by name. */
 async function bundle(options) {
   const { build } = await import("esbuild");
   const { metafile } = await build({
@@ -329,8 +304,8 @@ async function bundle(options) {
     });
 }
 
-/** The declarations that the entries lead to. What `await using` needs is not in every program's settings. */
-function writeTypes(place, type) {
+/** Copies the declarations that the entry points import. They reference the library that `await using` needs. */
+function writeTypes(subdirectory, type) {
   const entries = ["quorlet.d.ts", "client.d.ts", "browser.d.ts", "testing.d.ts"];
   const found = new Set(entries);
   for (const name of found) {
@@ -341,10 +316,10 @@ function writeTypes(place, type) {
         return `${before}${path}.js"`;
       },
     );
-    const file = join(folder, place, name);
+    const file = join(folder, subdirectory, name);
     mkdirSync(dirname(file), { recursive: true });
     const head = entries.includes(name) ? '/// <reference lib="esnext.disposable" />\n' : "";
     writeFileSync(file, head + text);
   }
-  writeFileSync(join(folder, place, "package.json"), `{ "type": "${type}" }\n`);
+  writeFileSync(join(folder, subdirectory, "package.json"), `{ "type": "${type}" }\n`);
 }

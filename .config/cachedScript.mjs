@@ -4,8 +4,8 @@
 const fs = process.getBuiltinModule("node:fs");
 
 /**
- * @param file path of a CommonJS script. Its name holds a hash of its text, since V8 compares only the length.
- * @param variant tells apart runs with different flags of V8, which would replace each other's cache.
+ * @param file path of a CommonJS script. Its name contains a hash of its text, because V8 compares only the length.
+ * @param variant distinguishes runs with different V8 flags, which would overwrite each other's cache.
  * @returns its exports.
  */
 export function runScript(file, variant = 0) {
@@ -23,7 +23,7 @@ export function runScript(file, variant = 0) {
   const text = `(function (module, require, __filename) {${body}\n})`;
   const script = new Script(text, { filename: file, cachedData });
   if (cachedData === undefined || script.cachedDataRejected) {
-    // V8 compiles a function at its first call, so the cache is fullest at the end.
+    // V8 compiles a function at its first call, so the cache is most complete at exit.
     process.once("exit", (code) => code === 0 && writeCache(cacheFile, script));
   }
   const module = { exports: {} };
@@ -37,27 +37,27 @@ export function runScript(file, variant = 0) {
  */
 function readCache(file) {
   try {
-    const both = fs.readFileSync(file);
-    const bytecode = both.subarray(0, both.length >>> 1);
-    return bytecode.length > 0 && bytecode.equals(both.subarray(bytecode.length)) ? bytecode : undefined;
+    const copies = fs.readFileSync(file);
+    const bytecode = copies.subarray(0, copies.length >>> 1);
+    return bytecode.length > 0 && bytecode.equals(copies.subarray(bytecode.length)) ? bytecode : undefined;
   } catch {
     return undefined;
   }
 }
 
-/** The file gets its name only when all of it is on disk. */
+/** Writes a temporary file and renames it, so that no run reads an incomplete cache. */
 function writeCache(file, script) {
-  const draft = `${file}.${Math.random().toString(36).slice(2)}.cache`;
+  const temporary = `${file}.${Math.random().toString(36).slice(2)}.cache`;
   try {
-    const descriptor = fs.openSync(draft, "wx", 0o644);
+    const descriptor = fs.openSync(temporary, "wx", 0o644);
     try {
       const bytecode = script.createCachedData();
       fs.writeFileSync(descriptor, Buffer.concat([bytecode, bytecode]));
       fs.fsyncSync(descriptor);
-      fs.renameSync(draft, file);
+      fs.renameSync(temporary, file);
     } finally {
       fs.closeSync(descriptor);
-      fs.rmSync(draft, { force: true });
+      fs.rmSync(temporary, { force: true });
     }
   } catch {
     // The folder is read-only or the disk is full: the next run compiles again.

@@ -3,6 +3,6 @@ import { spawnSync } from "node:child_process";
 
 const { status } = spawnSync(process.execPath, [".config/build.mjs"], { stdio: "inherit" });
 if (status !== 0) process.exit(status ?? 1);
-// Stacks name the lines of the source, those of threads as well.
+// Stack traces refer to source lines, also in worker threads.
 process.setSourceMapsEnabled(true);
 await import("../.build/bundle/main.js");

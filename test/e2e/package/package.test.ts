@@ -75,13 +75,18 @@ async function compile(flags: readonly string[], sources: Readonly<Record<string
   );
 }
 
-test("the package holds what runs and its types", () => {
-  const beside = ["LICENSE", "README.md", "package.json"];
-  const strange = files.filter(
-    (path) =>
-      !beside.includes(path) && !/^\.build\/bundle\/.*(\.c?js|\.c?js\.map|\.d\.ts)$/.test(path),
+test("the package contains the targets of the README's links", () => {
+  const readme = readFileSync(join(projectRoot, "README.md"), "utf8");
+  const targets = readme.match(/(?<=\]\(|src=")(?![a-z]+:)[^)"#]+/g) ?? [];
+  assert.ok(targets.length > 0);
+  for (const target of targets) assert.ok(files.includes(target), target);
+});
+
+test("the package contains only code, types, the manual and the listed files", () => {
+  const others = files.filter(
+    (path) => !/^(src\/docs\/|\.build\/bundle\/.*\.(c?js|d\.ts)$)/.test(path),
   );
-  assert.deepEqual(strange.toSorted(), [
+  assert.deepEqual(others.toSorted(), [
     ".build/bundle/LICENSES.txt",
     ".build/bundle/types/cjs/package.json",
     ".build/bundle/types/package.json",
@@ -90,6 +95,12 @@ test("the package holds what runs and its types", () => {
     ".build/bundle/ui/page.css.gz",
     ".build/bundle/ui/page.js.gz",
     ".build/bundle/ui/simulator.js.gz",
+    ".deploy/alerts.yml",
+    ".deploy/quorlet.service",
+    "LICENSE",
+    "README.md",
+    "bench/results/headline.svg",
+    "package.json",
   ]);
 });
 
@@ -108,7 +119,7 @@ test("programs import it and require it", async () => {
 test("a run leaves bytecode for the next, which replaces it only if it is of no use", async () => {
   const bundle = join(project, "node_modules/quorlet/.build/bundle");
   const help = (env = {}) => run(process.execPath, [join(bundle, "main.js"), "put", "-h"], { env });
-  const caches = () => readdirSync(bundle).filter((name) => /^kv-.*\.cache$/.test(name));
+  const caches = () => readdirSync(bundle).filter((name) => /^ctl-.*\.cache$/.test(name));
   const plain = await help({ NODE_DISABLE_COMPILE_CACHE: "1" });
   assert.deepEqual(caches(), []);
   assert.deepEqual(await help(), plain);
