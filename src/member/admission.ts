@@ -72,7 +72,8 @@ export class Admission {
 
   /** Why a write through this member would not commit; undefined if there is no sign of that. */
   get writeObstacle(): string | undefined {
-    return this.diskSpace.isFull ? "disk full" : this.stalls.reason;
+    if (this.diskSpace.isFull) return "disk full";
+    return this.#context.raft.isRepairing ? "log repair" : this.stalls.reason;
   }
 
   /** Adds a command to the batch of this turn, or rejects it within the call. */

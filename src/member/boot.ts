@@ -108,7 +108,9 @@ function meet(id: MemberId, log: RaftLog, applier: Applier): void {
   const lastIndex = log.lastIndex();
   const firstIndex = log.firstIndex();
   const othersVote = membership.voters.some((voter) => voter !== id);
-  if (repair !== undefined && !othersVote) throw new LogFault({ kind: "alone", lastIndex, repair });
+  // A member that joined knows no voters until it has applied entries.
+  const isSoleVoter = !othersVote && membership.voters.length > 0;
+  if (repair !== undefined && isSoleVoter) throw new LogFault({ kind: "alone", lastIndex, repair });
   const isBehind = index < firstIndex - 1;
   const isWithin = !isBehind && index <= lastIndex;
   // A damaged log may end in entries that were replaced in its lost part.

@@ -82,8 +82,12 @@ export class Core {
   leadership: LeaderState | undefined;
   /** While set, this member grants no vote and does not campaign. */
   repair: RepairFloor | undefined;
+  /** `repair` was set or raised since the last Ready. */
+  isFloorUnsaved = false;
   /** Follower: highest index acknowledged to the present leader. */
   acceptedIndex = LogIndex(0);
+  /** Highest index that this member can have acknowledged in this term, even before a restart. */
+  acceptedIndexMax: LogIndex;
   /**
    * This member may have granted a leader's lease before it restarted; not so on its first start.
    */
@@ -113,6 +117,7 @@ export class Core {
     this.term = hardState.term;
     this.vote = hardState.vote;
     this.log = new EntryLog(reader, { commit: hardState.commit, applied: config.applied });
+    this.acceptedIndexMax = LogIndex(Math.max(reader.lastIndex(), repair?.index ?? 0));
     const base = LogIndex(reader.firstIndex() - 1);
     const known = config.configurations ?? [];
     const isKnown = known.length > 0;
@@ -198,6 +203,7 @@ export class Core {
     this.term = term;
     this.vote = noMember;
     this.acceptedIndex = LogIndex(0);
+    this.acceptedIndexMax = LogIndex(0);
   }
 
   setLeader(leader: MemberId): void {

@@ -1,7 +1,7 @@
 // The follower's part: appends, heartbeats and snapshots of the leader (thesis 3.5, 5).
 import { LogIndex, type MemberId, noMember, Term } from "../base/brand.ts";
 import type { Core } from "./core.ts";
-import { heedCommit } from "./logRepair.ts";
+import { detectRollback, heedCommit } from "./logRepair.ts";
 import type { AppendMessage, HeartbeatMessage, SnapshotMessage } from "./message.ts";
 import { type Entry, EntryKind } from "./types.ts";
 
@@ -77,6 +77,7 @@ function merge(core: Core, entries: readonly Entry[], known: number): void {
 /** Merges the acknowledgements of one turn: the last one covers the others. */
 function accept(core: Core, to: MemberId, index: LogIndex): void {
   core.acceptedIndex = LogIndex(Math.max(core.acceptedIndex, index));
+  core.acceptedIndexMax = LogIndex(Math.max(core.acceptedIndexMax, index));
   const waiting = core.outbox.afterPersist;
   const last = waiting.at(-1);
   if (last?.kind === "appendReply" && !last.rejected && last.to === to && last.term === core.term) {
@@ -115,11 +116,19 @@ function reject(core: Core, { from, prevIndex, prevTerm }: AppendMessage): void 
 
 export function onHeartbeat(core: Core, { from, commit, readId }: HeartbeatMessage): void {
   if (!followLeader(core, from)) return;
-  // A leader names no commit index above what this member acknowledged; one that does is wrong
-  // about this log.
-  if (core.repair !== undefined) heedCommit(core, from, commit);
-  else if (commit <= core.log.last) core.log.commitTo(commit);
-  core.send({ kind: "heartbeatReply", from: core.id, to: from, term: core.term, readId });
+  detectRollback(core, commit);
+  // A log that ends in an entry of this term is a prefix of the leader's.
+  if (core.repair === undefined && core.log.lastTerm === core.term) core.log.commitTo(commit);
+  else heedCommit(core, from, commit);
+  // A member under repair may have forgotten a later term, so it confirms no leadership.
+  const confirmed = core.repair === undefined ? readId : 0;
+  core.send({
+    kind: "heartbeatReply",
+    from: core.id,
+    to: from,
+    term: core.term,
+    readId: confirmed,
+  });
 }
 
 /**

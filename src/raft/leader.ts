@@ -171,11 +171,13 @@ export function flushLeader(core: Core, leadership: LeaderState): void {
 function broadcastHeartbeat(core: Core, leadership: LeaderState): void {
   leadership.heartbeatDue = false;
   const readId = core.rounds.waiting ? core.rounds.lastId : 0;
-  for (const peer of leadership.peers.values()) {
-    const commit = LogIndex(Math.min(core.log.commit, peer.match));
-    core.send({ kind: "heartbeat", from: core.id, to: peer.id, term: core.term, commit, readId });
-    peer.told(commit);
-  }
+  for (const peer of leadership.peers.values()) sendHeartbeat(core, peer, peer.match, readId);
+}
+
+function sendHeartbeat(core: Core, peer: Progress, match: LogIndex, readId: number): void {
+  const commit = LogIndex(Math.min(core.log.commit, match));
+  core.send({ kind: "heartbeat", from: core.id, to: peer.id, term: core.term, commit, readId });
+  peer.told(commit);
 }
 
 /** Sends entries as far as the peer's window allows; without any, tells it a new commit index. */
@@ -268,7 +270,10 @@ function onRejected(
 ): void {
   const at = { index: LogIndex(Math.min(hintIndex, index)), term: hintTerm };
   const hint = hintTerm > 0 ? core.log.lastAtOrBelow(at).index : at.index;
+  const { match } = peer;
   if (!peer.rejected({ index, hint })) return;
+  // Only a heartbeat shows the peer what it has lost, and later ones no longer would.
+  if (peer.match < match) sendHeartbeat(core, peer, match, 0);
   leadership.acked.set(peer.id, peer.match);
   leadership.appendsDue = true;
 }

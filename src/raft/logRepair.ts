@@ -2,19 +2,41 @@
 // vote until it has every entry that it may have acknowledged (src/docs/internals/consensus.md).
 import { LogIndex, type MemberId, Term } from "../base/brand.ts";
 import type { Core } from "./core.ts";
+import { higherFloor, type RepairFloor } from "./types.ts";
+
+/**
+ * The commit index of a heartbeat never exceeds what this member acknowledged to that leader. If it
+ * exceeds what this member remembers, the disk has returned to an earlier state.
+ */
+export function detectRollback(core: Core, commit: LogIndex): void {
+  if (commit <= core.acceptedIndexMax) return;
+  const floor = { index: commit, term: core.term };
+  core.acceptedIndexMax = commit;
+  core.repair = higherFloor(core.repair ?? floor, floor);
+  core.isFloorUnsaved = true;
+}
+
+/** @returns a new floor once, when the log has to store it. */
+export function takeUnsavedFloor(core: Core): RepairFloor | undefined {
+  if (!core.isFloorUnsaved) return undefined;
+  core.isFloorUnsaved = false;
+  return core.repair;
+}
 
 /**
  * Whether this log holds every committed entry that it acknowledged before the loss. Either is
  * enough:
  *
- * 1. It is committed up to the floor: entries acknowledged up to there are in it, or were never
- *    committed.
+ * 1. It is committed up to the floor's index and term: entries acknowledged up to there are in it,
+ *    or were never committed. An entry of that term also makes it reject every candidate of that
+ *    term, in which it may have forgotten a vote.
  * 2. It has a committed entry of a later term than the floor's. That term's leader held everything
  *    committed before (leader completeness), and up to that entry the two logs are equal.
  */
 export function isRepaired({ repair, log }: Core): boolean {
   if (repair === undefined) return false;
-  return log.commit >= repair.index || (log.term(log.commit) ?? 0) > repair.term;
+  const term = log.term(log.commit) ?? 0;
+  return term > repair.term || (term === repair.term && log.commit >= repair.index);
 }
 
 /** @returns true once, when the log has to be told. */

@@ -17,7 +17,7 @@ import {
   resign,
   tickLeader,
 } from "./leader.ts";
-import { endRepair, isRepaired } from "./logRepair.ts";
+import { endRepair, isRepaired, takeUnsavedFloor } from "./logRepair.ts";
 import type { MembershipChange } from "./membership.ts";
 import type { Message } from "./message.ts";
 import type { ProgressState } from "./progress.ts";
@@ -134,6 +134,11 @@ export class RaftNode {
   /** Last index up to which the log is on this member's disk. */
   get durableIndex(): LogIndex {
     return this.#core.durability.index;
+  }
+
+  /** Whether this member's disk has finished no write for an election timeout. */
+  get diskStalls(): boolean {
+    return this.#core.diskStalls;
   }
 
   /** Whether this member's disk stalls while a quorum of others is much faster. */
@@ -278,7 +283,7 @@ export class RaftNode {
     const { log, leadership, rounds } = core;
     if (!core.outbox.empty || log.hasTail || log.pendingSnapshot !== undefined) return true;
     if (this.#applicableLast() > log.handedOut || this.#hardStateDue()) return true;
-    if (isRepaired(core)) return true;
+    if (core.isFloorUnsaved || isRepaired(core)) return true;
     if (leadership === undefined) return false;
     if (leadership.appendsDue || leadership.heartbeatDue) return true;
     return rounds.hasGathered && log.commit >= leadership.barrierIndex;
@@ -291,9 +296,11 @@ export class RaftNode {
     const core = this.#core;
     if (core.leadership) this.#lead(core.leadership);
     const { entries, snapshot } = core.log.handOver();
-    const refilled = endRepair(core);
+    const repair = takeUnsavedFloor(core);
+    const refilled = repair === undefined && endRepair(core);
+    const movesFloor = refilled || repair !== undefined;
     const mustVote = core.term !== this.#saved.term || core.vote !== this.#saved.vote;
-    const mustSync = mustVote || refilled || entries.length > 0 || snapshot !== undefined;
+    const mustSync = mustVote || movesFloor || entries.length > 0 || snapshot !== undefined;
     const hardState = this.#takeHardState(mustSync);
     const persist = this.#beginWrite(mustSync);
     const committed = this.#takeCommitted();
@@ -304,6 +311,7 @@ export class RaftNode {
       snapshot,
       hardState,
       entries,
+      repair,
       refilled,
       mustSync,
       persist,

@@ -1,7 +1,7 @@
 // What the caller must do after a step, and in which order.
 import type { LogIndex, MemberId, Term } from "../base/brand.ts";
 import type { Message } from "./message.ts";
-import type { Entry, HardState, RaftRole, SnapshotMeta } from "./types.ts";
+import type { Entry, HardState, RaftRole, RepairFloor, SnapshotMeta } from "./types.ts";
 
 /** A linearizable read of this member may be served once `index` is applied. */
 export interface ReadState {
@@ -23,8 +23,8 @@ export interface PersistMark {
 /**
  * Duties of the caller, in this order:
  * 1. send `messages`; they promise nothing about the local disk, so they may leave before it;
- * 2. hand `snapshot`, `hardState`, `entries` and `refilled` to the log in one write; entries replace
- *    everything at or after the first one's index;
+ * 2. hand `snapshot`, `hardState`, `entries`, `repair` and `refilled` to the log in one write;
+ *    entries replace everything at or after the first one's index;
  * 3. when that write and all before it are durable, call `node.persisted(persist)` and only then
  *    send `messagesAfterPersist`; a Ready without a write still waits for the earlier ones;
  * 4. apply `committed` and call `node.applied(index)`; with a slow disk they may not be durable here
@@ -37,6 +37,8 @@ export interface Ready {
   /** Present only when it changed. */
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
+  /** The log was found to have lost acknowledged entries: this write stores the repair floor. */
+  readonly repair: RepairFloor | undefined;
   /** The log again holds everything that was lost: this write removes its repair floor. */
   readonly refilled: boolean;
   /** False when only `commit` moved: then the write needs no sync. */

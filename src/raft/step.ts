@@ -78,7 +78,7 @@ function adoptTerm(core: Core, message: Message): boolean {
       if (!message.pre) core.becomeFollower(message.term, noMember);
       return true;
     case "voteReply":
-      if (!isMember(core, message.from)) return false;
+      if (!isMember(core, message.from) || backsLeaseReads(core)) return false;
       // A granted pre-vote repeats the term that the pre-candidate asked about.
       if (!(message.pre && message.granted)) core.becomeFollower(message.term, noMember);
       return true;
@@ -89,11 +89,15 @@ function adoptTerm(core: Core, message: Message): boolean {
       return true;
     default:
       // We never asked a stranger; its answer must not depose a leader.
-      if (!isMember(core, message.from)) return false;
+      if (!isMember(core, message.from) || backsLeaseReads(core)) return false;
       core.becomeFollower(message.term, noMember);
       return true;
   }
 }
+
+/** In a new term, this follower would forget its leader and could vote before the lease expires. */
+const backsLeaseReads = (core: Core): boolean =>
+  core.config.readMode === "lease" && core.role === "follower" && holdsLease(core);
 
 const isMember = (core: Core, id: MemberId): boolean => everyMember(core.membership).includes(id);
 

@@ -1,5 +1,5 @@
 // Types of consensus that other modules use. See the Raft thesis (Ongaro, 2014).
-import type { LogIndex, MemberId, Term } from "../base/brand.ts";
+import { LogIndex, type MemberId, Term } from "../base/brand.ts";
 
 /** What an entry carries. The numbers are on disk and on the wire: never reuse one. */
 export const EntryKind = {
@@ -50,11 +50,19 @@ export interface SnapshotMeta {
 
 /**
  * The last entry that a member may have acknowledged before its disk lost a part of the log. It
- * does not vote until it again holds everything committed up to there (see refill.ts).
+ * does not vote until it again holds everything committed up to there (see logRepair.ts).
  */
 export interface RepairFloor {
   readonly index: LogIndex;
   readonly term: Term;
+}
+
+/** The floor that covers both. */
+export function higherFloor(a: RepairFloor, b: RepairFloor): RepairFloor {
+  return {
+    index: LogIndex(Math.max(a.index, b.index)),
+    term: Term(Math.max(a.term, b.term)),
+  };
 }
 
 export type RaftRole = "follower" | "preCandidate" | "candidate" | "leader";

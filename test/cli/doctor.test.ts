@@ -108,6 +108,13 @@ test("each fault is reported as one problem", () => {
   }
 });
 
+test("a voter under log repair is reported and does not count towards fault tolerance", () => {
+  const errors = ["the log was damaged and is being repaired; the member cannot vote"];
+  const { problems, failuresTolerated } = diagnose(membersWith({ errors }));
+  assert.match(problems.flatMap(Object.values).join(" "), /m1 .*repaired.*Keep the other voters/);
+  assert.equal(failuresTolerated, 0);
+});
+
 test("fault tolerance accounts for relays, learners and members that only peers reach", () => {
   const links = { 3: { state: "relayed" } } as const;
   const clusters = [

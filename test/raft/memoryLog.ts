@@ -13,6 +13,7 @@ import type {
 } from "../../src/raft/types.ts";
 
 export type Write = Pick<Ready, "hardState" | "entries" | "snapshot"> & {
+  readonly repair?: RepairFloor | undefined;
   readonly refilled?: boolean;
 };
 
@@ -128,6 +129,15 @@ export class MemoryLog implements LogReader {
     this.crash(0);
   }
 
+  /** @returns a function that returns the disk to its present state. */
+  saveImage(): () => void {
+    const image = copy(this.#durable);
+    return () => {
+      this.#durable = copy(image);
+      this.crash(0);
+    };
+  }
+
   firstIndex(): LogIndex {
     return LogIndex(this.#written.snapshot.index + 1);
   }
@@ -167,8 +177,8 @@ function termAt({ snapshot, entries }: Image, index: LogIndex): Term | undefined
   return index === snapshot.index ? snapshot.term : entries[index - snapshot.index - 1]?.term;
 }
 
-function put(image: Image, { snapshot, hardState, entries, refilled }: Write): void {
-  if (refilled) image.repair = undefined;
+function put(image: Image, { snapshot, hardState, entries, repair, refilled }: Write): void {
+  if (repair || refilled) image.repair = repair;
   if (snapshot && snapshot.index > image.snapshot.index) {
     image.snapshot = snapshot;
     image.entries = [];

@@ -30,7 +30,7 @@ export function diagnose(members: Members): Diagnosis {
   if (failuresTolerated < 0) {
     problems.unshift({
       problem: `There is no quorum: ${working.length} of ${voters.length} voters are available.`,
-      remedy: voters.some(({ status }) => status && hasDiskFault(status))
+      remedy: voters.some(({ status }) => status && cannotVote(status))
         ? "Resolve the problems of the voters below."
         : "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
     });
@@ -58,12 +58,14 @@ export function skewMsOf({ clockOffsetMs }: Status, members: Members): number | 
   return Math.round(Math.max(0, clockOffsetMs[0] - median[1], median[0] - clockOffsetMs[1]));
 }
 
-const hasDiskFault = ({ writeObstacle }: Status): boolean =>
-  writeObstacle === "disk stalled" || writeObstacle === "disk full";
+const isRepairError = (text: string): boolean => text.includes("is being repaired");
+
+const cannotVote = ({ writeObstacle, errors }: Status): boolean =>
+  writeObstacle === "disk stalled" || writeObstacle === "disk full" || errors.some(isRepairError);
 
 /** A member that cannot be queried from here, as behind NAT, works if a working peer reaches it. */
 function isWorking({ id, status }: MemberState, members: Members): boolean {
-  if (status !== undefined) return status.leader !== "0" && !hasDiskFault(status);
+  if (status !== undefined) return status.leader !== "0" && !cannotVote(status);
   return members.some(
     ({ status: peer }) => peer?.leader !== "0" && (peer?.links[id]?.state ?? "down") !== "down",
   );
@@ -150,6 +152,8 @@ function remedyOf(error: string): string {
   if (error.includes("NOSPACE")) return `${freeSpace} Then run "quorlet alarm disarm".`;
   if (error.includes("CORRUPT"))
     return 'Replace the member that the alarm names, then run "quorlet alarm disarm".';
+  if (isRepairError(error))
+    return "Keep the other voters running until the leader has repaired it. Its log names the cause: a damaged disk, or a restored older copy of its data.";
   return "Check its log and its links to the other voters.";
 }
 

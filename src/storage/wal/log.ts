@@ -18,6 +18,8 @@ export interface LogWrite {
   readonly entries: readonly Entry[];
   /** Empties the log, which then starts after this snapshot; `entries` follow it. */
   readonly snapshot?: SnapshotMeta | undefined;
+  /** Stores a repair floor in place of any earlier one. */
+  readonly repair?: RepairFloor | undefined;
   /** Removes the repair floor: no acknowledged entry is missing any more. */
   readonly refilled?: boolean | undefined;
 }

@@ -1,19 +1,16 @@
 // The state that the records of a log add up to. Replay and live writes change it through the same
 // methods.
 import { LogIndex, noMember, Term } from "../../base/brand.ts";
-import type { HardState, RepairFloor, SnapshotMeta } from "../../raft/types.ts";
+import {
+  type HardState,
+  higherFloor,
+  type RepairFloor,
+  type SnapshotMeta,
+} from "../../raft/types.ts";
 import { EntryIndex, type EntryLocation } from "./entryIndex.ts";
 import type { LogSummary } from "./record.ts";
 
 export const noHardState: HardState = { term: Term(0), vote: noMember, commit: LogIndex(0) };
-
-/** The floor that covers both. */
-export function higherFloor(a: RepairFloor, b: RepairFloor): RepairFloor {
-  return {
-    index: LogIndex(Math.max(a.index, b.index)),
-    term: Term(Math.max(a.term, b.term)),
-  };
-}
 
 /** Why an entry does not fit the log. */
 export type EntryRefusal = "gap" | "termBackwards";

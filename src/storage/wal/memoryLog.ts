@@ -2,16 +2,17 @@
 // completions and crash it.
 import { assert } from "../../base/assert.ts";
 import { LogIndex, Term } from "../../base/brand.ts";
-import type {
-  Entry,
-  HardState,
-  InitialState,
-  Membership,
-  RepairFloor,
-  SnapshotMeta,
+import {
+  type Entry,
+  type HardState,
+  higherFloor,
+  type InitialState,
+  type Membership,
+  type RepairFloor,
+  type SnapshotMeta,
 } from "../../raft/types.ts";
 import type { LogWrite, RaftLog } from "./log.ts";
-import { higherFloor, noHardState } from "./logState.ts";
+import { noHardState } from "./logState.ts";
 import { checkEntries, onlyCommitMoves } from "./logWrite.ts";
 
 export interface MemoryLogOptions {
@@ -188,7 +189,7 @@ function apply(contents: Contents, write: LogWrite): void {
     contents.base = write.snapshot;
     contents.entries = [];
   }
-  if (write.refilled) contents.repair = undefined;
+  if (write.repair || write.refilled) contents.repair = write.repair;
   if (write.hardState) contents.hardState = write.hardState;
   const first = write.entries[0];
   if (first === undefined) return;

@@ -1,17 +1,19 @@
 // A member's log on disk: one batch per save, an index in memory, recovery on opening.
 import { assert, unreachable } from "../../base/assert.ts";
 import { LogIndex, type Term } from "../../base/brand.ts";
-import type {
-  Entry,
-  InitialState,
-  Membership,
-  RepairFloor,
-  SnapshotMeta,
+import type { Log } from "../../base/ports.ts";
+import {
+  type Entry,
+  higherFloor,
+  type InitialState,
+  type Membership,
+  type RepairFloor,
+  type SnapshotMeta,
 } from "../../raft/types.ts";
 import { EntryReader } from "./entryReader.ts";
 import type { LogFault, LogWrite, RaftLog } from "./log.ts";
 import { LogFile } from "./logFile.ts";
-import { higherFloor, type LogState } from "./logState.ts";
+import type { LogState } from "./logState.ts";
 import { checkEntries, onlyCommitMoves } from "./logWrite.ts";
 import { openLog, type RaftLogOptions } from "./openLog.ts";
 import { RecentEntries } from "./recentEntries.ts";
@@ -54,6 +56,7 @@ const reservedBytesMax = 256 * 1024;
 export class DiskRaftLog implements RaftLog {
   readonly #state: LogState;
   readonly #file: LogFile;
+  readonly #log: Log;
   readonly #batch = new RecordBuilder();
   readonly #recent: RecentEntries;
   readonly #reader: EntryReader;
@@ -66,6 +69,7 @@ export class DiskRaftLog implements RaftLog {
   constructor(options: RaftLogOptions, segments: readonly OpenSegment[], recovered: Recovered) {
     const { state, nextNumber, tailOffset } = recovered;
     this.#state = state;
+    this.#log = options.log;
     this.tornTail = recovered.torn;
     this.#file = new LogFile(options, { segments, nextNumber, offset: tailOffset });
     this.#recent = new RecentEntries(options.recentBytesMax);
@@ -190,16 +194,16 @@ export class DiskRaftLog implements RaftLog {
   }
 
   #append(write: LogWrite): void {
-    const { snapshot, entries, refilled } = write;
+    const { snapshot, entries, repair, refilled } = write;
     const hardState = write.hardState ?? (this.#heldHardState ? this.#state.hardState : undefined);
     const isVote = !onlyCommitMoves({ hardState, entries: [] }, this.#state.hardState);
-    this.#begin(recordsBytes({ snapshot, hardState, entries, refilled }));
+    this.#begin(recordsBytes({ snapshot, hardState, entries, repair, refilled }));
     if (snapshot) this.#batch.addBase(RecordType.snapshot, snapshot);
     if (hardState) this.#batch.addHardState(hardState);
-    if (refilled) this.#batch.addRepair(undefined);
+    if (repair || refilled) this.#batch.addRepair(repair);
     const offsets = entries.map((entry) => this.#batch.addEntry(entry));
     const { sequence } = this.#file.active;
-    if (refilled) this.#state.repair = undefined;
+    if (repair || refilled) this.#setFloor(repair);
     if (hardState) this.#state.hardState = hardState;
     if (snapshot) this.#reset(snapshot);
     const batchOffset = this.#file.write(this.#batch, this.#summaryWith(entries));
@@ -213,6 +217,18 @@ export class DiskRaftLog implements RaftLog {
       this.#recent.push(entry);
     }
     if (isVote) this.#repeatVote();
+  }
+
+  #setFloor(floor: RepairFloor | undefined): void {
+    const { repair, lastIndex } = this.#state;
+    this.#state.repair = floor;
+    if (floor === undefined) this.#log.info("the log is repaired");
+    else if (repair === undefined) {
+      this.#log.warn(
+        "the log has lost acknowledged entries, as after a restore of an older disk image: this member will not vote until a leader has repaired it",
+        { lastIndex, acknowledgedIndex: floor.index },
+      );
+    }
   }
 
   #summaryWith(entries: readonly Entry[]): LogSummary {
@@ -290,7 +306,7 @@ function recordsBytes(write: LogWrite): number {
   let bytes = 0;
   if (write.snapshot) bytes += baseRecordBytes(write.snapshot);
   if (write.hardState) bytes += hardStateRecordBytes;
-  if (write.refilled) bytes += repairRecordBytes;
+  if (write.repair || write.refilled) bytes += repairRecordBytes;
   for (const entry of write.entries) bytes += entryRecordBytes(entry);
   return bytes;
 }

@@ -71,7 +71,7 @@ const refills: readonly Mutant[] = [
     name: "a refill ends with the first commit",
     trap: "own",
     file: "src/raft/logRepair.ts",
-    find: `  return log.commit >= repair.index || (log.term(log.commit) ?? 0) > repair.term;`,
+    find: `  return term > repair.term || (term === repair.term && log.commit >= repair.index);`,
     replace: `  return log.commit > 0;`,
     focus: damagedLogs,
   },

@@ -85,6 +85,16 @@ onEach("a new log is empty and knows its members", ({ log }) => {
   log.close();
 });
 
+onEach("a saved repair floor survives a restart", async ({ log, reopen }) => {
+  const repair = { index: LogIndex(9), term: Term(2) };
+  await save(log, { hardState: hardState(1, 0n, 0), entries: entries(1, 4) });
+  await save(log, { hardState: hardState(2, 0n, 3), entries: [entry(4, 2, 0)], repair });
+  log.close();
+  const again = reopen();
+  assert.deepEqual([again.initialState().repair, again.lastIndex()], [repair, 4]);
+  again.close();
+});
+
 onEach("what was saved is read at once and after a restart", async ({ log, reopen }) => {
   await save(log, { hardState: hardState(2, 0xa2n, 0), entries: entries(1, 4) });
   await save(log, { entries: [entry(4, 2, 0), entry(5, 2, 3000)] });
