@@ -16,13 +16,14 @@ import { MaintenanceClient } from "./maintenanceClient.ts";
 import { Network } from "./network.ts";
 import type { Odds } from "./odds.ts";
 import { Operator, peerUrlOf } from "./operator.ts";
-import { SimMember, type World } from "./simMember.ts";
+import { SimMember } from "./simMember.ts";
 import { Sites } from "./sites.ts";
 import { Trace, type TraceSink } from "./trace.ts";
 import { UserClient } from "./userClient.ts";
 import { check } from "./violation.ts";
 import { WatchClient } from "./watchClient.ts";
 import { Workload } from "./workload.ts";
+import type { World } from "./world.ts";
 
 /** From a change to what the operator does about it by hand. */
 const handworkUsMax = 2_000_000;

@@ -2,7 +2,7 @@
 import { AlarmKind } from "../protocol/proto/maintenanceCodec.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
-import type { World } from "./simMember.ts";
+import type { World } from "./world.ts";
 
 /** In the order of their bits. */
 const activities = [

@@ -3,8 +3,9 @@ import type { MemberId } from "../base/brand.ts";
 import type { Network } from "./network.ts";
 import { type FaultKind, faultKinds } from "./odds.ts";
 import { PartialFaults } from "./partialFaults.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
 import { crashSites, snapshotSites } from "./sites.ts";
+import type { World } from "./world.ts";
 
 /** A member told to crash at a site does so within this many passages. */
 const passagesMax = 30;

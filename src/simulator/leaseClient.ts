@@ -10,8 +10,9 @@ import { CommandKind } from "../state/apply/command.ts";
 import type { Outcome } from "../state/apply/outcome.ts";
 import type { HeldLease, LeaseChecker } from "./checkers/leases.ts";
 import { Leaseholder } from "./leaseholder.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
 import { Violation } from "./violation.ts";
+import type { World } from "./world.ts";
 
 const name = "leases";
 const ttlSecMin = 2;

@@ -3,7 +3,8 @@ import { LeaseId } from "../base/brand.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodeLeaseGrantRequest } from "../protocol/proto/leaseCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
+import type { World } from "./world.ts";
 
 /** Each client has as many, from the first of its kind on. */
 const idsPerClient = 1_000_000n;

@@ -10,7 +10,8 @@ import { CommandKind } from "../state/apply/command.ts";
 import { type LockChecker, lockLine } from "./checkers/locks.ts";
 import { serviceWith } from "./doubles.ts";
 import { Leaseholder } from "./leaseholder.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
+import type { World } from "./world.ts";
 
 const ttlSecMin = 2;
 const ttlSecMax = 4;

@@ -7,8 +7,9 @@ import { Writer } from "../protocol/proto/writer.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { checkBackup } from "./checkers/backups.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
 import { check } from "./violation.ts";
+import type { World } from "./world.ts";
 
 const name = "maintenance";
 const pollUs = 100_000;

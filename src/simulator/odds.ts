@@ -1,7 +1,6 @@
 // Everything that one seed decides beforehand: size, network, disks, faults and load.
 import type { Prng } from "../base/prng.ts";
 import { drawFeatures, type Features } from "./features.ts";
-import { type ScenarioName, scenarioNames } from "./scenarios.ts";
 
 /** Parts of 1000 by which clocks may differ where leases answer reads: two ticks of eight allow for more. */
 const leaseDriftMax = 10;
@@ -125,6 +124,30 @@ export const faultKinds = [
   "hangDisk",
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
+
+/** See scenarios.ts. */
+export const scenarioNames = [
+  "leaderExits",
+  "leaderUnreachable",
+  "leaderCannotSendLargeFrames",
+  "leaderCannotReceiveLargeFrames",
+  "leaderLinksFlap",
+  "leaderLinksSlow",
+  "leaderDiskSlow",
+  "leaderDiskHangs",
+  "leaderDiskStallsOnce",
+  "leaderLinksFlapTwice",
+  "followerDiskHangs",
+  "followerPartitionedFromLeader",
+  "falseExitAtOneFollower",
+  "allDisksSlow",
+  "allLinksSlow",
+  "allLinksFlap",
+  "allLinksDropLargeFrames",
+  "allOverloaded",
+  "leaderOverloaded",
+] as const;
+export type ScenarioName = (typeof scenarioNames)[number];
 
 export interface LoadOdds {
   readonly clients: number;

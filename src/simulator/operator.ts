@@ -4,7 +4,8 @@ import type { MemberId } from "../base/brand.ts";
 import type { ChangeRequest } from "../member/membership/changeRequest.ts";
 import { everyMember } from "../raft/membership.ts";
 import type { Membership } from "../raft/types.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
+import type { World } from "./world.ts";
 
 /** What is asked for, by its share, beside removals: clusters rather grow than shrink to one. */
 const lots = ["addVoter", "addLearner", "addLearner", "promote", "promote"] as const;

@@ -1,6 +1,7 @@
 // Faults that degrade a member or its links without stopping it, and reports of exited processes.
 import type { Network } from "./network.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
+import type { World } from "./world.ts";
 
 const packetBytesMax = 1_400;
 const flapUs = 500_000;

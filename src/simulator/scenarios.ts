@@ -1,5 +1,5 @@
 // Single faults in an otherwise healthy cluster, each with the recovery that it must have.
-import type { Odds } from "./odds.ts";
+import type { Odds, ScenarioName } from "./odds.ts";
 import type { PartialFaults } from "./partialFaults.ts";
 import type { SimMember } from "./simMember.ts";
 
@@ -30,7 +30,7 @@ const slowLinkUs = 100_000;
 const hasTimedDisk = ({ disk }: Odds): boolean => disk.log !== "inline";
 const replaced = { elections: 1, unavailable: "leader" } as const;
 
-export const scenarios = {
+export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   leaderExits: {
     ...replaced,
     recoveryMs: 250,
@@ -140,7 +140,4 @@ export const scenarios = {
     },
   },
   leaderOverloaded: { elections: 0, inject: ({ faults, leader }) => faults.overload(leader) },
-} as const satisfies Record<string, Scenario>;
-
-export type ScenarioName = keyof typeof scenarios;
-export const scenarioNames = Object.keys(scenarios) as readonly ScenarioName[];
+};

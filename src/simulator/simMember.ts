@@ -3,7 +3,6 @@
 import { AssertionFailure } from "../base/assert.ts";
 import type { MemberId } from "../base/brand.ts";
 import { type Log, silentLog } from "../base/ports.ts";
-import type { Prng } from "../base/prng.ts";
 import { bootMember } from "../member/boot.ts";
 import type { MemberIdentity } from "../member/context.ts";
 import { defaultTiming, type MemberEvent } from "../member/events.ts";
@@ -23,32 +22,21 @@ import type { CheckerSet } from "./checkerSet.ts";
 import { checkBuiltIndex } from "./checkers/builtIndex.ts";
 import { Coverage } from "./coverage.ts";
 import type { SimDisk } from "./disk.ts";
-import type { Doubles } from "./doubles.ts";
-import type { EventOwner, EventQueue } from "./eventQueue.ts";
+import type { EventOwner } from "./eventQueue.ts";
 import { maintenanceOf, quotaOf, thresholdsOf } from "./features.ts";
 import type { Network } from "./network.ts";
 import type { Odds } from "./odds.ts";
 import { backendWith } from "./simBackend.ts";
 import { SimClock } from "./simClock.ts";
-import { CrashSignal, type Sites } from "./sites.ts";
-import type { Trace } from "./trace.ts";
+import { CrashSignal } from "./sites.ts";
 import { Violation } from "./violation.ts";
+import type { World } from "./world.ts";
 
 /** Often enough for a run of seconds. */
 const watchProgressMs = 700;
 
 /** Every range has steps, between which others write. */
 const readBounds = { keysAtOnce: 1, bytesAtOnce: 1_000, step: { keys: 2, rows: 1, bytes: 1_000 } };
-
-/** What all members of a run share. */
-export interface World {
-  readonly queue: EventQueue;
-  readonly random: Prng;
-  readonly trace: Trace;
-  readonly sites: Sites;
-  readonly odds: Odds;
-  readonly doubles: Doubles;
-}
 
 export interface SimMemberParts {
   readonly id: MemberId;

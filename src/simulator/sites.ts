@@ -1,8 +1,7 @@
 // Named and counted fault injection points. A member can be set to crash the nth time it passes
 // one.
 import type { MemberId } from "../base/brand.ts";
-import { faultKinds } from "./odds.ts";
-import { scenarioNames } from "./scenarios.ts";
+import { faultKinds, scenarioNames } from "./odds.ts";
 
 /** Steps of a member between which it may die. */
 export const crashSites = [

@@ -17,7 +17,8 @@ import {
   refusalOf,
 } from "./checkers/permissions.ts";
 import { rangeRequestOf } from "./requests.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
+import type { World } from "./world.ts";
 
 const users = ["ann", "bob"] as const;
 const roles = ["r1", "r2"] as const;

@@ -12,8 +12,9 @@ import type { WatchSink } from "../state/watch/stream.ts";
 import { type WatchChecker, type Watched, WatchView } from "./checkers/watches.ts";
 import { WatchLag } from "./checkers/watchLag.ts";
 import { keysFrom, keysTo } from "./operation.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
 import { check, Violation } from "./violation.ts";
+import type { World } from "./world.ts";
 
 const name = "watches";
 /** Before a client tries another member. */

@@ -6,7 +6,8 @@ import type { CheckerSet } from "./checkerSet.ts";
 import { Intents } from "./intents.ts";
 import { type Action, describeAction, type Operation, type OperationState } from "./operation.ts";
 import { Requests } from "./requests.ts";
-import type { SimMember, World } from "./simMember.ts";
+import type { SimMember } from "./simMember.ts";
+import type { World } from "./world.ts";
 
 /** Before a client tries another member. */
 const retryUs = 20_000;

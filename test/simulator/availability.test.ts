@@ -6,9 +6,8 @@ import { encodeProbeFrame } from "../../src/member/leadership/probeFrames.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import type { Doubles } from "../../src/simulator/doubles.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
-import { drawOdds } from "../../src/simulator/odds.ts";
+import { drawOdds, scenarioNames } from "../../src/simulator/odds.ts";
 import { runSeed } from "../../src/simulator/runSeed.ts";
-import { scenarioNames } from "../../src/simulator/scenarios.ts";
 import { onlyScenario } from "./mutants/failover.ts";
 
 const seedFirst = Number(process.env.QUORLET_SEED ?? 1);

@@ -1,6 +1,6 @@
 // Deliberate bugs in fast failover and in the rules that transfer leadership.
 import type { Focus } from "../../../src/simulator/focus.ts";
-import type { ScenarioName } from "../../../src/simulator/scenarios.ts";
+import type { ScenarioName } from "../../../src/simulator/odds.ts";
 import { only } from "./corners.ts";
 import type { Mutant } from "./mutant.ts";
 

@@ -1,0 +1,16 @@
+// What all members and clients of a run share.
+import type { Prng } from "../base/prng.ts";
+import type { Doubles } from "./doubles.ts";
+import type { EventQueue } from "./eventQueue.ts";
+import type { Odds } from "./odds.ts";
+import type { Sites } from "./sites.ts";
+import type { Trace } from "./trace.ts";
+
+export interface World {
+  readonly queue: EventQueue;
+  readonly random: Prng;
+  readonly trace: Trace;
+  readonly sites: Sites;
+  readonly odds: Odds;
+  readonly doubles: Doubles;
+}
