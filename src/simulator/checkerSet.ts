@@ -124,6 +124,10 @@ export class CheckerSet {
     this.#promises.onSend(from, to, bytes);
   }
 
+  onRollback(id: MemberId): void {
+    this.#oneLeader.onRollback(id);
+  }
+
   onDurable(id: MemberId): void {
     const disk = this.#disks.get(id);
     if (disk !== undefined) this.#oneLeader.onDurable(id, disk.hardState);

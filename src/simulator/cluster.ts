@@ -86,6 +86,7 @@ export class SimCluster {
         sites,
         odds: odds.network,
         onSend: (from, to, bytes) => this.checkers.onSend(from, to, bytes),
+        forgottenTerm: (id) => durables.get(id)?.forgotten?.term,
         deliver: (from, to, bytes) => this.#memberOf(to).receive(from, bytes),
       },
       ids,
@@ -182,6 +183,7 @@ export class SimCluster {
         },
         mayDamage: () => this.#mayDamage(id),
         onDurable: () => checkers.onDurable(id),
+        onRollback: () => checkers.onRollback(id),
       },
       membership,
     );

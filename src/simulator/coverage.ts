@@ -40,6 +40,7 @@ export const coverageMarks: readonly string[] = [
   "read.prevKv",
   "read.compares",
   "replication.deferred",
+  "rollback.detected",
   "timer.fired",
   "watch.deferredProgress",
   "watch.fragment",

@@ -5,9 +5,10 @@ import type { LogIndex, MemberId } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Entry, InitialState, Membership, RepairFloor, SnapshotMeta } from "../raft/types.ts";
-import { type Engine, Table } from "../storage/engine.ts";
+import { type Engine, type EngineRow, Table } from "../storage/engine.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import { MemoryBackend } from "../storage/memory/memoryBackend.ts";
+import { MemoryEngine } from "../storage/memory/memoryEngine.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
 import { LogFault, type LogWrite, type RaftLog } from "../storage/wal/log.ts";
 import { damageKinds } from "./damage.ts";
@@ -36,6 +37,8 @@ export interface DiskParts {
   readonly mayDamage: () => boolean;
   /** What the disk holds for certain has changed. */
   readonly onDurable: () => void;
+  /** The disk is about to forget its latest terms and votes. */
+  readonly onRollback: () => void;
 }
 
 const healed = { syncUsMax: 500, storeUsMax: 5_000, stall: 0, fail: 0, damage: 0 } as const;
@@ -109,7 +112,32 @@ export class SimDisk {
 
   /** Lost what it had acknowledged, and does not have it again yet. */
   get isDamaged(): boolean {
-    return this.#isStoreLost || this.#store.log.initialState().repair !== undefined;
+    if (this.#isStoreLost || this.#parts.durable.forgotten !== undefined) return true;
+    return this.#store.log.initialState().repair !== undefined;
+  }
+
+  /**
+   * Call it, and its result, while the member is down.
+   * @returns a function that restores log and store, unless the cluster could not survive that.
+   */
+  saveImage(): () => boolean {
+    if (this.#isStoreLost) return () => false;
+    const { durable, sites, mayDamage, onRollback, onDurable } = this.#parts;
+    const restoreLog = this.#store.saveImage();
+    const engine = copyOf(this.#home.engine);
+    return () => {
+      // No leader could reveal a term in which the member has acknowledged nothing.
+      if (this.isDamaged || !mayDamage() || durable.hardState.term > durable.end.term) return false;
+      sites.count("disk.rollback");
+      durable.onRollback();
+      onRollback();
+      restoreLog();
+      this.#home = this.#newHome();
+      this.#home.engine.adopt(engine);
+      durable.reload(this.#store.log);
+      onDurable();
+      return true;
+    };
   }
 
   /** The next segment of the log finds no room. */
@@ -222,6 +250,15 @@ export class SimDisk {
   }
 }
 
+function copyOf(engine: Engine): MemoryEngine {
+  const puts: (EngineRow & { readonly table: Table })[] = [];
+  for (const table of Object.values(Table))
+    engine.scan({ table, from: emptyBytes }, (key, value) => puts.push({ table, key, value }) > 0);
+  const copy = new MemoryEngine({ defer: (run) => run() });
+  copy.submit({ puts, deletes: [] }, () => {});
+  return copy;
+}
+
 /** Tells of saves, notes when they are durable, and fails now and then. */
 class WatchedLog implements RaftLog {
   readonly #store: LogStore;
@@ -243,6 +280,11 @@ class WatchedLog implements RaftLog {
     const { id, sites, random, onSave, later } = this.#parts;
     sites.pass(id, "log.save");
     if (random.oneIn(this.#failOdds())) this.#failed = true;
+    if (write.repair !== undefined) {
+      const { wasRolledBack } = this.#parts.durable;
+      check(wasRolledBack, "durability", () => `m${id} detects a rollback of an intact disk`);
+      sites.count("rollback.detected");
+    }
     this.#unsynced.push(write);
     const onDone = (error?: Error): void => {
       if (error === undefined) this.#synced(write);

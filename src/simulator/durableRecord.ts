@@ -1,16 +1,28 @@
 // What one member's disk holds for certain, kept apart from the log that claims it.
 import { LogIndex, noMember, Term } from "../base/brand.ts";
-import type { HardState } from "../raft/types.ts";
+import type { HardState, RepairFloor } from "../raft/types.ts";
 import type { LogWrite, RaftLog } from "../storage/wal/log.ts";
 
 export class DurableRecord {
+  wasRolledBack = false;
   /** Everything up to here is in a snapshot or in the store. */
   #base = 0;
+  #baseTerm = Term(0);
   /** Terms of entries; position is index - base - 1. */
   #terms: Term[] = [];
   /** Held and acknowledged once, then lost by damage: a leader may still count on it, and be right. */
   #lost = new Map<number, Term>();
   #hardState: HardState = { term: Term(0), vote: noMember, commit: LogIndex(0) };
+  #forgotten: RepairFloor | undefined;
+
+  /** The end of the log before a rollback, until the log or its repair floor covers it again. */
+  get forgotten(): RepairFloor | undefined {
+    return this.#forgotten;
+  }
+
+  get end(): RepairFloor {
+    return { index: LogIndex(this.lastIndex), term: this.#terms.at(-1) ?? this.#baseTerm };
+  }
 
   get hardState(): HardState {
     return this.#hardState;
@@ -27,25 +39,44 @@ export class DurableRecord {
   }
 
   /** The next save in order is on the disk. */
-  saved({ hardState, entries, snapshot }: LogWrite): void {
+  saved({ hardState, entries, snapshot, repair }: LogWrite): void {
     if (hardState !== undefined) this.#hardState = hardState;
     if (snapshot !== undefined) {
       this.#base = snapshot.index;
+      this.#baseTerm = snapshot.term;
       this.#terms = [];
     }
     const [first] = entries;
     if (first !== undefined) this.#terms.length = first.index - this.#base - 1;
     for (const { term } of entries) this.#terms.push(term);
+    this.#recall(repair);
   }
 
   /** What the log holds is durable, all of it: after a crash, and where the log syncs by itself. */
   reload(log: RaftLog): void {
     this.#hardState = log.initialState().hardState;
     this.#base = log.base().index;
+    this.#baseTerm = log.base().term;
     this.#terms = [];
     for (let index = this.#base + 1; index <= log.lastIndex(); index++) {
       this.#terms.push(log.term(LogIndex(index)) ?? Term(0));
     }
+    this.#recall(log.initialState().repair);
+  }
+
+  /** The disk is about to return to an earlier state. */
+  onRollback(): void {
+    this.onDamage();
+    this.wasRolledBack = true;
+    this.#forgotten = this.end;
+  }
+
+  #recall(floor: RepairFloor | undefined): void {
+    const lost = this.#forgotten;
+    if (lost === undefined) return;
+    const covers = ({ index, term }: RepairFloor): boolean =>
+      term > lost.term || (term === lost.term && index >= lost.index);
+    if (covers(floor ?? this.end)) this.#forgotten = undefined;
   }
 
   /** The disk is about to lose some of what it holds. */

@@ -21,6 +21,7 @@ const lagUs = 1_000_000;
 /** A member in a crash loop lives about this long, this many times. */
 const loopLifeUsMax = 400_000;
 const loopCrashesMax = 6;
+const imageAgeUsMax = 3_000_000;
 
 export class Faults {
   readonly partial: PartialFaults;
@@ -74,6 +75,7 @@ export class Faults {
       this.#undoLater(this.#durationUs(), () => disk.delaySyncs(0));
     },
     hangDisk: ({ disk }) => disk.hang(this.#upTo(this.#world.odds.faults.pauseUsMax)),
+    rollBack: (member) => this.#rollBack(member),
   };
   #running = true;
   #hasLeader = false;
@@ -174,6 +176,22 @@ export class Faults {
     this.#world.queue.after(this.#upTo(loopLifeUsMax), () =>
       this.#crashAgain(member, crashesLeft - 1),
     );
+  }
+
+  /** Saves an image of the member's disk, and restores it a little later. */
+  #rollBack(member: SimMember): void {
+    // As with damage, the minority that may be affected is undefined while the members change.
+    if (!member.isUp || this.#world.odds.operator.gapUs > 0) return;
+    member.crash("disk image");
+    const restore = member.disk.saveImage();
+    member.restartLater(1_000);
+    this.#undoLater(this.#upTo(imageAgeUsMax), () => {
+      if (!member.isUp) return;
+      this.#crash(member);
+      const isRestored = restore();
+      const { trace } = this.#world;
+      if (isRestored && trace.on) trace.line(`m${member.id} is rolled back to its disk image`);
+    });
   }
 
   #stop(member: SimMember): void {

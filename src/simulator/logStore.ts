@@ -30,6 +30,8 @@ export interface LogStore {
   crash(): string;
   /** The disk harms what it held, while the member is down. @returns what; undefined: nothing. */
   damage(kind: DamageKind): string | undefined;
+  /** Call it after `crash`. @returns a function that returns the log to this state, once. */
+  saveImage(): () => void;
   /** No room for another segment, until the member died of it or there is room again. */
   fill(): void;
   makeRoom(): void;
@@ -58,6 +60,14 @@ export class MemoryStore implements LogStore {
   }
 
   damage(): undefined {}
+
+  saveImage(): () => void {
+    const image = this.#log;
+    this.#log = image.afterCrash();
+    return () => {
+      this.#log = image.afterCrash();
+    };
+  }
 
   fill(): void {}
 
@@ -121,6 +131,14 @@ export class SegmentStore implements LogStore {
     this.#disk = disk;
     this.#reopen();
     return harm;
+  }
+
+  saveImage(): () => void {
+    const image = this.#disk.clone();
+    return () => {
+      this.#disk = image;
+      this.#reopen();
+    };
   }
 
   fill(): void {

@@ -22,6 +22,8 @@ export interface NetworkParts {
   readonly sites: Sites;
   readonly odds: NetworkOdds;
   readonly onSend: (from: MemberId, to: MemberId, bytes: Uint8Array) => void;
+  /** The term of a member before a rollback that it has not yet detected or made up for. */
+  readonly forgottenTerm: (id: MemberId) => number | undefined;
   readonly deliver: (from: MemberId, to: MemberId, bytes: Uint8Array) => void;
 }
 
@@ -130,6 +132,7 @@ export class Network {
     if (relayed?.type === "forward") onSend(from, relayed.member, relayed.frame);
     else if (relayed?.type === "deliver") sites.count("network.relayed");
     else onSend(from, to, bytes);
+    if (this.#isWithheld(from, to, relayed?.type === "forward" ? relayed.frame : bytes)) return;
     const lane = this.#lanes.get(from)?.get(to);
     if (lane === undefined || lane.underWay >= underWayMax) return;
     if (trace.on) trace.line(`m${from} sends ${describeFrame(from, to, bytes)}`);
@@ -143,6 +146,23 @@ export class Network {
       }
       this.#carry(from, to, lane, bytes);
     }
+  }
+
+  /**
+   * No protocol is safe if a member votes, or follows a deposed leader, before it can know of its
+   * rollback (src/docs/internals/consensus.md). Such frames are lost.
+   */
+  #isWithheld(from: MemberId, to: MemberId, bytes: Uint8Array): boolean {
+    const forgotten = this.#parts.forgottenTerm(from);
+    if (forgotten === undefined || frameKind(bytes) !== FrameKind.raft) return false;
+    const frame = decodeFrame({ from, to, bytes });
+    return (
+      frame.kind === "messages" &&
+      frame.messages.some(
+        ({ kind, term }) =>
+          kind === "vote" || kind === "voteReply" || (term > 0 && term < forgotten),
+      )
+    );
   }
 
   #carry(from: MemberId, to: MemberId, lane: Lane, bytes: Uint8Array): void {

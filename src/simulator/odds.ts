@@ -122,6 +122,7 @@ export const faultKinds = [
   "partitionFromLeader",
   "slowLeaderDisk",
   "hangDisk",
+  "rollBack",
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -301,6 +302,7 @@ function drawWeights(random: Prng): Readonly<Record<FaultKind, number>> {
     partitionFromLeader: random.integer(2),
     slowLeaderDisk: random.integer(2),
     hangDisk: random.integer(2),
+    rollBack: draw(),
   };
 }
 

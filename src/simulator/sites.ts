@@ -43,6 +43,7 @@ const otherSites = [
   "preVote.on",
   "splitAtElection",
   "disk.logRepair",
+  "disk.rollback",
   "log.restart",
   "store.fail",
   "store.crash within a long deletion",

@@ -26,6 +26,10 @@ export class OneLeader {
     return true;
   }
 
+  onRollback(id: MemberId): void {
+    this.#votes.delete(id);
+  }
+
   /** What the member's disk holds now, as the member was told or as it found it. */
   onDurable(id: MemberId, { term, vote }: HardState): void {
     const last = this.#votes.get(id);

@@ -291,6 +291,17 @@ export const damagedLogs: Focus = {
   },
 };
 
+/** Followers return with older disks, and leaders change soon afterwards. */
+export const rollbacks: Focus = {
+  ...damagedLogs,
+  disk: quickDisk,
+  faults: {
+    ...faultsEvery(400_000, { rollBack: 6, crashLeader: 1, isolate: 2 }),
+    downUsMax: 5_000,
+    cutUsMax: 2_000_000,
+  },
+};
+
 /** Crashes between the steps of installing a snapshot. */
 export const crashesDuringSnapshot: Focus = {
   ...plain,

@@ -7,6 +7,7 @@ import {
   refilling,
   renewalsAtOldLeader,
   renewalsAtTransfer,
+  rollbacks,
   slowEnds,
 } from "./corners.ts";
 import type { Mutant } from "./mutant.ts";
@@ -73,6 +74,22 @@ const refills: readonly Mutant[] = [
     file: "src/raft/logRepair.ts",
     find: `  return term > repair.term || (term === repair.term && log.commit >= repair.index);`,
     replace: `  return log.commit > 0;`,
+    focus: damagedLogs,
+  },
+  {
+    name: "a follower does not detect the rollback of its log",
+    trap: "own",
+    file: "src/raft/follower.ts",
+    find: `  detectRollback(core, commit);\n`,
+    replace: `  if (commit > core.log.last) return;\n`,
+    focus: rollbacks,
+  },
+  {
+    name: "a follower takes its own acknowledgements for a rollback",
+    trap: "own",
+    file: "src/raft/core.ts",
+    find: `Math.max(reader.lastIndex(), repair?.index ?? 0)`,
+    replace: `hardState.commit`,
     focus: damagedLogs,
   },
   {
