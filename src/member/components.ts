@@ -63,6 +63,8 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const monitor = new LeaderMonitor(context, {
     pending,
     isDiskFull: () => admission.diskSpace.isFull,
+    isDiskHung: () => admission.stalls.rejectsRequests,
+    isSendingSnapshot: () => store.snapshots.isDelivering,
     hasWatchers: () => watches.hub.watcherCount > 0,
     onReplica: (id) => membership.changes.onReplica(id),
   });

@@ -136,6 +136,11 @@ export class RaftNode {
     return this.#core.durability.index;
   }
 
+  /** Whether the current or the previous write of this member has taken more than a tick. */
+  get isDiskSlow(): boolean {
+    return this.#core.durability.isSlow(this.#core.now);
+  }
+
   /** Whether this member's disk has finished no write for an election timeout. */
   get diskStalls(): boolean {
     return this.#core.diskStalls;

@@ -15,6 +15,8 @@ export interface Odds {
   readonly faultsUs: number;
   /** The single fault that follows once the cluster has healed. */
   readonly scenario: ScenarioName;
+  /** Two faults that take its place in a cluster of five voters; or none. */
+  readonly faultPair: readonly LastingFault[];
   /** 1: members relay around failed links, as processes do; 0: they do not, like threads. */
   readonly relay: number;
   readonly network: NetworkOdds;
@@ -150,6 +152,25 @@ export const scenarioNames = [
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
+/** See lastingFaults.ts. */
+export const lastingFaultNames = [
+  "leaderDown",
+  "leaderLosesLargeFrames",
+  "leaderLinksSlow",
+  "leaderLinksFlap",
+  "leaderDiskSlow",
+  "leaderDiskHangs",
+  "twoLinksDown",
+  "twoLinksLoseLargeFrames",
+  "twoLinksSlow",
+  "followerDown",
+  "followerLosesLargeFrames",
+  "followerLinksSlow",
+  "followerDiskSlow",
+  "followerDiskHangs",
+] as const;
+export type LastingFault = (typeof lastingFaultNames)[number];
+
 export interface LoadOdds {
   readonly clients: number;
   readonly keys: number;
@@ -245,6 +266,7 @@ function drawAll(random: Prng): Odds {
       readUsMax: pick(1_000, 50_000, 700_000),
     },
     scenario: scenarioNames[random.integer(scenarioNames.length)] ?? "leaderExits",
+    faultPair: random.oneIn(2) ? drawFaultPair(random) : [],
     driftMax: pick(0, 10, 150),
     recentBytesMax: pick(0, 2_000, 16 << 20),
     longDeleteKeysMin: pick(1, 2, 2_048),
@@ -265,6 +287,12 @@ function drawAll(random: Prng): Odds {
     },
     features: drawFeatures(random),
   };
+}
+
+function drawFaultPair(random: Prng): readonly LastingFault[] {
+  const names = [...lastingFaultNames];
+  const draw = (): readonly LastingFault[] => names.splice(random.integer(names.length), 1);
+  return [...draw(), ...draw()];
 }
 
 function drawLog(random: Prng): DiskOdds["log"] {

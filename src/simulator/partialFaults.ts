@@ -41,15 +41,19 @@ export class PartialFaults {
     }
   }
 
-  delay(member: SimMember, oneWayUs: number): void {
-    for (const { id } of this.#peersOf(member)) {
+  delay(member: SimMember, oneWayUs: number, peers = this.#peersOf(member)): void {
+    for (const { id } of peers) {
       this.#network.slow(member.id, id, oneWayUs);
       this.#network.slow(id, member.id, oneWayUs);
     }
   }
 
-  dropLargeFrames(member: SimMember, direction: "outbound" | "inbound"): void {
-    for (const { id } of this.#peersOf(member)) {
+  dropLargeFrames(
+    member: SimMember,
+    direction: "outbound" | "inbound",
+    peers = this.#peersOf(member),
+  ): void {
+    for (const { id } of peers) {
       if (direction === "outbound") this.#network.limitFrames(member.id, id, packetBytesMax);
       else this.#network.limitFrames(id, member.id, packetBytesMax);
     }

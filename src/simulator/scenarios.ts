@@ -22,9 +22,9 @@ export interface Scenario {
   readonly requires?: (odds: Odds) => boolean;
 }
 
-const slowSyncUs = 300_000;
+export const slowSyncUs = 300_000;
 const hangUs = 4_000_000;
-const slowLinkUs = 100_000;
+export const slowLinkUs = 100_000;
 
 /** An inline sync takes no virtual time. */
 const hasTimedDisk = ({ disk }: Odds): boolean => disk.log !== "inline";

@@ -8,7 +8,7 @@ import type { Doubles } from "../../src/simulator/doubles.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
 import { drawOdds, scenarioNames } from "../../src/simulator/odds.ts";
 import { runSeed } from "../../src/simulator/runSeed.ts";
-import { onlyScenario } from "./mutants/failover.ts";
+import { onlyPair, onlyScenario } from "./mutants/failover.ts";
 
 const seedFirst = Number(process.env.QUORLET_SEED ?? 1);
 const seedCount = Number(process.env.QUORLET_SEEDS ?? 2);
@@ -21,6 +21,21 @@ for (const scenario of scenarioNames) {
       assert.ok(violation === undefined, `seed ${seed}: ${violation?.message}`);
       assert.equal(faults.get(`scenario.${scenario}`), 1);
     }
+  });
+}
+
+// In each of these pairs, probes reach a quorum that cannot commit quickly.
+for (const pair of [
+  ["twoLinksLoseLargeFrames", "followerDiskHangs"],
+  ["twoLinksDown", "leaderDiskHangs"],
+  ["twoLinksSlow", "followerDiskSlow"],
+  ["twoLinksSlow", "followerLosesLargeFrames"],
+] as const) {
+  test(`${pair.join(" and ")}: the healthy majority regains normal latency`, () => {
+    const focus = { ...onlyPair(...pair), relay: 0, compactEntries: 2 };
+    const { violation, faults } = runSeed(seedFirst, { odds: (drawn) => withFocus(drawn, focus) });
+    assert.ok(violation === undefined, `seed ${seedFirst}: ${violation?.message}`);
+    assert.equal(faults.get("faultPair"), 1);
   });
 }
 

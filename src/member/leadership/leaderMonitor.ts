@@ -32,6 +32,8 @@ interface Backoff {
 export interface LeaderMonitorParts {
   readonly pending: Pick<Pending, "isOverdue">;
   readonly isDiskFull: () => boolean;
+  readonly isDiskHung: () => boolean;
+  readonly isSendingSnapshot: () => boolean;
   readonly hasWatchers: () => boolean;
   /** Receives the periodic report of a read replica. */
   readonly onReplica: (id: MemberId) => void;
@@ -77,7 +79,7 @@ export class LeaderMonitor {
       link: ports.link,
       clock: ports.clock,
       electionTicks: settings.timing.electionTicks,
-      canLead: () => raft.mayCampaign && !parts.isDiskFull(),
+      rejectsEntries: () => parts.isDiskFull() || parts.isDiskHung(),
     });
   }
 
@@ -93,7 +95,7 @@ export class LeaderMonitor {
     this.#tick++;
     const rules = this.#currentRules();
     if (rules !== undefined) {
-      rules.tick();
+      rules.tick(this.#parts.isSendingSnapshot());
       this.#considerTransfer(rules, this.#priorityRule?.tick(rules.commitMs));
       return;
     }

@@ -1,5 +1,6 @@
 // Measures how well this member reaches a quorum. All voters do so while the leader requests it,
 // which lets the leader compare its links with theirs. A healthy local cluster sends no probes.
+// An echo stands for an acknowledgement of entries, so it counts only if one could be given.
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { RaftNode } from "../../raft/node.ts";
@@ -22,8 +23,7 @@ export interface LinkProbesParts {
   readonly link: PeerLink;
   readonly clock: Clock;
   readonly electionTicks: number;
-  /** A member that could not take over reports no measurements. */
-  readonly canLead: () => boolean;
+  readonly rejectsEntries: () => boolean;
 }
 
 interface Probe {
@@ -42,6 +42,9 @@ export class LinkProbes {
   readonly #echoed = new Map<MemberId, number>();
   readonly #largeEchoTicks = new Map<MemberId, number>();
   readonly #reports = new Map<MemberId, { readonly echo: ProbeFrame; readonly tick: number }>();
+  readonly #slowDisks = new Set<MemberId>();
+  /** Set by a leader: the peers to which its replication makes no progress. */
+  stuckPeers: readonly MemberId[] = [];
   #sequence = 0;
   #tick = 0;
   #untilTick = 0;
@@ -58,8 +61,26 @@ export class LinkProbes {
   /** Whether a quorum has echoed large probes within the last election timeout. */
   get largeReachesQuorum(): boolean {
     const { self, raft } = this.#parts;
-    const recent = [...this.#largeEchoTicks].filter(([, tick]) => this.#isRecent(tick));
-    return areQuorum([self, ...recent.map(([id]) => id)], raft.latestMembership);
+    const ids = [...this.#largeEchoTicks].flatMap(([id, tick]) => (this.#isRecent(tick) ? id : []));
+    return areQuorum(this.#storesEntries ? [self, ...ids] : ids, raft.latestMembership);
+  }
+
+  get #storesEntries(): boolean {
+    const { raft, rejectsEntries } = this.#parts;
+    return !raft.diskStalls && !rejectsEntries();
+  }
+
+  get #isDiskSlow(): boolean {
+    return this.#parts.raft.isDiskSlow || !this.#storesEntries;
+  }
+
+  /** Whether a fast commit could include this voter. Slow disks count if every quorum has one. */
+  counts(id: MemberId): boolean {
+    if (this.stuckPeers.includes(id)) return false;
+    if (!this.#slowDisks.has(id)) return true;
+    const membership = this.#parts.raft.latestMembership;
+    const others = membership.voters.filter((voter) => !this.#slowDisks.has(voter));
+    return !areQuorum(others, membership);
   }
 
   /** Starts or prolongs the measurement. */
@@ -76,6 +97,8 @@ export class LinkProbes {
     this.#echoed.clear();
     this.#largeEchoTicks.clear();
     this.#reports.clear();
+    this.#slowDisks.clear();
+    this.stuckPeers = [];
   }
 
   /** The peer's own measurements, unless they are outdated. */
@@ -108,7 +131,7 @@ export class LinkProbes {
       return;
     }
     const sequence = ++this.#sequence;
-    this.#echoed.set(self, sequence);
+    this.#noteEcho(self, sequence, this.#isDiskSlow);
     this.#probes.push({ sequence, sentMs: clock.nowMs(), allowanceMs, echoedMs: undefined });
     if (this.#probes.length > windowTimeouts * electionTicks) this.#probes.shift();
     const large = this.#tick < this.#largeUntilTick;
@@ -122,9 +145,9 @@ export class LinkProbes {
 
   onFrame(from: MemberId, frame: Required<ProbeFrame>): void {
     if (frame.type === "probe") this.#onProbe(from, frame);
-    else if (frame.type === "largeProbe")
-      this.send(from, { type: "largeEcho", urgent: frame.urgent });
-    else if (!this.isActive) return;
+    else if (frame.type === "largeProbe") {
+      if (this.#storesEntries) this.send(from, { type: "largeEcho", urgent: frame.urgent });
+    } else if (!this.isActive) return;
     else if (frame.type === "echo") this.#onEcho(from, frame);
     else if (frame.type === "largeEcho") this.#largeEchoTicks.set(from, this.#tick);
   }
@@ -139,14 +162,15 @@ export class LinkProbes {
   }
 
   #onProbe(from: MemberId, { sequence, large }: Required<ProbeFrame>): void {
-    const { raft, canLead } = this.#parts;
+    const { raft } = this.#parts;
     const isFromLeader = from === raft.leader;
     if (isFromLeader) this.request({ large });
+    // A member that could not take over reports no measurements.
     const report =
-      isFromLeader && canLead()
+      isFromLeader && raft.mayCampaign && this.#storesEntries
         ? { large: this.largeReachesQuorum, delayMs: this.meanDelayMs() }
         : {};
-    this.send(from, { type: "echo", sequence, ...report });
+    this.send(from, { type: "echo", sequence, slowDisk: this.#isDiskSlow, ...report });
   }
 
   /** Mean round trip to a quorum; undefined until it has been measured for long enough. */
@@ -159,12 +183,19 @@ export class LinkProbes {
   #onEcho(from: MemberId, echo: Required<ProbeFrame>): void {
     const { raft, clock } = this.#parts;
     if (echo.sequence > this.#sequence || echo.sequence <= (this.#echoed.get(from) ?? 0)) return;
-    this.#echoed.set(from, echo.sequence);
+    this.#noteEcho(from, echo.sequence, echo.slowDisk);
     this.#reports.set(from, { echo, tick: this.#tick });
-    const confirmed = jointNumber(this.#echoed, raft.latestMembership);
+    const counted = new Map([...this.#echoed].filter(([id]) => this.counts(id)));
+    const confirmed = jointNumber(counted, raft.latestMembership);
     for (const probe of this.#probes) {
       if (probe.sequence <= confirmed) probe.echoedMs ??= clock.nowMs();
     }
+  }
+
+  #noteEcho(id: MemberId, sequence: number, isDiskSlow: boolean): void {
+    this.#echoed.set(id, sequence);
+    if (isDiskSlow) this.#slowDisks.add(id);
+    else this.#slowDisks.delete(id);
   }
 
   #isRecent(tick: number): boolean {

@@ -32,12 +32,14 @@ export interface ProbeFrame {
   readonly large?: boolean;
   /** Large probe and echo: use the connection of heartbeats, where no log entries are queued. */
   readonly urgent?: boolean;
+  /** Echo: the sender would acknowledge entries late, or not at all. */
+  readonly slowDisk?: boolean;
   /** Echo: the sender's mean round trip to a quorum, if known. Offer: its disk latency. */
   readonly delayMs?: number | undefined;
 }
 
 const formatVersion = 1;
-const Flag = { large: 1, urgent: 2 } as const;
+const Flag = { large: 1, urgent: 2, slowDisk: 4 } as const;
 const smallBytes = 12;
 /** More than one Ethernet packet. */
 const largeBytes = 2_048;
@@ -51,7 +53,10 @@ export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
   bytes[0] = formatVersion;
   bytes[1] = FrameKind.probe;
   bytes[2] = types.indexOf(frame.type);
-  bytes[3] = (frame.large ? Flag.large : 0) | (frame.urgent ? Flag.urgent : 0);
+  bytes[3] =
+    (frame.large ? Flag.large : 0) |
+    (frame.urgent ? Flag.urgent : 0) |
+    (frame.slowDisk ? Flag.slowDisk : 0);
   bytes.writeUInt32LE(frame.sequence ?? 0, 4);
   bytes.writeUInt32LE(Math.min(Math.ceil(frame.delayMs ?? unknownDelay), unknownDelay), 8);
   return bytes;
@@ -68,6 +73,7 @@ export function decodeProbeFrame(bytes: Uint8Array): Required<ProbeFrame> | unde
     sequence: frame.readUInt32LE(4),
     large: (frame.readUInt8(3) & Flag.large) !== 0,
     urgent: (frame.readUInt8(3) & Flag.urgent) !== 0,
+    slowDisk: (frame.readUInt8(3) & Flag.slowDisk) !== 0,
     delayMs: delayMs === unknownDelay ? undefined : delayMs,
   };
 }

@@ -49,6 +49,8 @@ export class TransferRules {
   readonly #unblockedPeers = new Set<MemberId>();
   /** Ticks for which a follower's report of stalled writes still counts. */
   #reportedTicks = 0;
+  /** For each peer, the ticks for which it has lacked committed entries and acknowledged none. */
+  #idlePeers = new Map<MemberId, { readonly match: number; readonly ticks: number }>();
   #slowSamples = 0;
   #slowSinceMs = 0;
   /** Empty unless the disk is persistently slow. */
@@ -73,7 +75,7 @@ export class TransferRules {
     this.#reportedTicks = this.#parts.timing.electionTicks;
   }
 
-  tick(): void {
+  tick(isSendingSnapshot: boolean): void {
     const { raft, probes, timing } = this.#parts;
     const peers = raft.peers();
     const transmitMs = (raft.uncommittedBytes * peers.length) / bytesPerMsMin;
@@ -81,7 +83,8 @@ export class TransferRules {
     const heard = peers.filter(({ silentTicks }) => silentTicks <= timing.heartbeatTicks + 1);
     const hasQuorum = areQuorum([raft.leader, ...heard.map(({ id }) => id)], raft.latestMembership);
     if (isStalled || !hasQuorum) probes.request({ large: isStalled });
-    probes.tick(this.#allowanceMs(peers, transmitMs));
+    probes.stuckPeers = this.#checkStuck(peers);
+    probes.tick(this.#allowanceMs(isSendingSnapshot ? Number.POSITIVE_INFINITY : transmitMs));
     this.#checkBlocked(peers, isStalled && !probes.largeReachesQuorum);
     this.#sampler.tick();
   }
@@ -94,7 +97,7 @@ export class TransferRules {
     if (silentTicks > timing.heartbeatTicks) return false;
     if (reason === "slowDisk") return this.#fasterDisks.includes(id);
     const delayMs = probes.reportOf(id)?.delayMs;
-    if (delayMs === undefined) return false;
+    if (delayMs === undefined || !probes.counts(id)) return false;
     const slow = probes.periodDelaysMs().map((ms) => isMuchWorse(ms, delayMs));
     return slow[0] === true && slow.filter(Boolean).length >= slowPeriodsMin;
   }
@@ -121,6 +124,20 @@ export class TransferRules {
     for (const { id } of peers) probes.send(id, { type: "largeProbe", urgent: true });
   }
 
+  #checkStuck(peers: readonly PeerStatus[]): readonly MemberId[] {
+    const before = this.#idlePeers;
+    this.#idlePeers = new Map();
+    const stuck: MemberId[] = [];
+    for (const { id, match } of peers) {
+      if (match >= this.#commit) continue;
+      const last = before.get(id);
+      const ticks = last?.match === match ? last.ticks + 1 : 0;
+      this.#idlePeers.set(id, { match, ticks });
+      if (ticks >= this.#parts.timing.electionTicks) stuck.push(id);
+    }
+    return stuck;
+  }
+
   #checkStall(): boolean {
     const { raft, timing } = this.#parts;
     const { commit } = raft.status();
@@ -131,15 +148,12 @@ export class TransferRules {
   }
 
   /** The delay that any leader would have: a busy event loop, and its own data on the links. */
-  #allowanceMs(peers: readonly PeerStatus[], transmitMs: number): number {
+  #allowanceMs(transmitMs: number): number {
     const { clock, timing } = this.#parts;
     const nowMs = clock.nowMs();
     const lateMs = Math.max(0, nowMs - this.#lastTickMs - timing.tickMs);
     this.#lastTickMs = nowMs;
-    const isSendingSnapshot = peers.some(
-      ({ state, silentTicks }) => state === "snapshot" && silentTicks < timing.electionTicks,
-    );
-    return isSendingSnapshot ? Number.POSITIVE_INFINITY : worseFactor * lateMs + transmitMs;
+    return worseFactor * lateMs + transmitMs;
   }
 
   #compareDisk({ startMs, commitMs, diskMs, fastPeers }: CommitSample): void {

@@ -122,6 +122,11 @@ export class SnapshotSender {
     return !this.#isEndBuilt && this.#snapshot.rows.isOpen;
   }
 
+  /** Whether chunks are reaching the peer. The offer is small, and may arrive when they do not. */
+  get isDelivering(): boolean {
+    return this.#base > 1 && this.#stalledTicks < silentTicksMax;
+  }
+
   get framesUnderWay(): number {
     return this.#cursor - this.#base;
   }

@@ -72,6 +72,11 @@ export class SnapshotTransfers {
     return [...this.#senders.keys()];
   }
 
+  /** Whether the chunks of a snapshot are reaching some peer. */
+  get isDelivering(): boolean {
+    return [...this.#senders.values()].some((sender) => sender.isDelivering);
+  }
+
   /** Whether a transfer still reads the store, so that replacing it would end the transfer. */
   get isReadingStore(): boolean {
     for (const sender of this.#senders.values()) if (sender.isReading) return true;

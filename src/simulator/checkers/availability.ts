@@ -1,7 +1,9 @@
-// Injects one fault into the healed cluster. Liveness: a healthy majority commits within the
+// Injects one fault or two into the healed cluster. Liveness: a healthy majority commits within the
 // scenario's bound. Churn: there are no more elections than the fault requires.
 import type { Prng } from "../../base/prng.ts";
 import type { SimCluster } from "../cluster.ts";
+import { lastingFaults, pairRecoveryUs } from "../lastingFaults.ts";
+import type { OperationState } from "../operation.ts";
 import { type Scenario, scenarios } from "../scenarios.ts";
 import type { SimMember } from "../simMember.ts";
 import { check } from "../violation.ts";
@@ -18,10 +20,31 @@ const settleUs = 3_000_000;
 /** Covers the longest backoff that earlier faults can have caused. */
 const preferredLeadsUs = 700_000_000;
 
+/** Each faulty member may lead once, and one election may fail. */
+const pairElectionsMax = 3;
+
+interface Roles {
+  readonly leader: SimMember;
+  readonly follower: SimMember;
+  /** The remaining voters. */
+  readonly others: readonly SimMember[];
+}
+
 export function checkAvailability(cluster: SimCluster, random: Prng): void {
-  const { members, odds, faults, queue } = cluster;
-  const scenario: Scenario = scenarios[odds.scenario];
-  if (cluster.checkers.membership.voters.length < 3 || scenario.requires?.(odds) === false) return;
+  const { odds, faults, checkers } = cluster;
+  const voterCount = checkers.membership.voters.length;
+  const scenario = scenarios[odds.scenario];
+  const hasPair = voterCount === 5 && odds.faultPair.length > 0;
+  if (!hasPair && (voterCount < 3 || scenario.requires?.(odds) === false)) return;
+  const roles = settle(cluster, random);
+  if (hasPair) checkPair(cluster, roles);
+  else checkScenario(cluster, scenario, roles);
+  faults.end();
+  checkConverges(cluster);
+}
+
+function settle(cluster: SimCluster, random: Prng): Roles {
+  const { members } = cluster;
   for (const member of members) {
     member.clock.setRate(1);
     // Members that started together would otherwise tick together.
@@ -35,7 +58,37 @@ export function checkAvailability(cluster: SimCluster, random: Prng): void {
   );
   const follower = followers[random.integer(followers.length)];
   check(leader !== undefined && follower !== undefined, "liveness", () => "there is no leader");
-  const roles = { leader, follower };
+  return { leader, follower, others: followers.filter((each) => each !== follower) };
+}
+
+/** Large writes at the one voter that no fault concerns must regain their normal latency. */
+function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): void {
+  const { members, odds, faults, queue, workload } = cluster;
+  const [healthy = leader, ...linked] = others;
+  const name = odds.faultPair.join(" and ");
+  const termBefore = highestTerm(members);
+  cluster.sites.count("faultPair");
+  for (const fault of odds.faultPair)
+    lastingFaults[fault]({ faults: faults.partial, leader, follower, linked });
+  const endUs = queue.nowUs + pairRecoveryUs;
+  for (let normalSinceUs = queue.nowUs; queue.nowUs < normalSinceUs + afterRecoveryUs; ) {
+    check(queue.nowUs < endUs, "liveness", () => `${name}: writes at m${healthy.id} are overdue`);
+    let isDone = false;
+    const onEnd = (state: OperationState): void => {
+      isDone = state === "done";
+    };
+    workload.probe(healthy, onEnd, { isLarge: true });
+    cluster.run(normalLatencyUs);
+    if (!isDone) normalSinceUs = queue.nowUs;
+    cluster.run(writeGapUs - normalLatencyUs);
+  }
+  const held = highestTerm(members) - termBefore;
+  check(held <= pairElectionsMax, "churn", () => `${name}: ${held} elections`);
+}
+
+function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): void {
+  const { members, odds, faults, queue } = cluster;
+  const { leader } = roles;
   const { recoveryMs, unavailable, largeWrites, elections } = scenario;
   const serving = members.filter((each) => each !== (unavailable && roles[unavailable]));
   const termBefore = highestTerm(members);
@@ -54,8 +107,6 @@ export function checkAvailability(cluster: SimCluster, random: Prng): void {
   const describe = (): string => `${odds.scenario}: ${held} elections, expected ${elections}`;
   check(held <= elections, "churn", describe);
   check(held >= elections, "liveness", describe);
-  faults.end();
-  checkConverges(cluster);
 }
 
 function checkPreferredLeads(cluster: SimCluster): void {

@@ -1,12 +1,13 @@
 // Deliberate bugs in fast failover and in the rules that transfer leadership.
 import type { Focus } from "../../../src/simulator/focus.ts";
-import type { ScenarioName } from "../../../src/simulator/odds.ts";
+import type { LastingFault, ScenarioName } from "../../../src/simulator/odds.ts";
 import { only } from "./corners.ts";
 import type { Mutant } from "./mutant.ts";
 
 /** Skips the random faults and runs this scenario. */
 export const onlyScenario = (scenario: ScenarioName): Focus => ({
   scenario,
+  faultPair: [],
   members: 3,
   faultsUs: 0,
   preVoteFromUs: 0,
@@ -14,6 +15,13 @@ export const onlyScenario = (scenario: ScenarioName): Focus => ({
   disk: { log: "memory" },
   operator: { gapUs: 0 },
   load: { clients: 1, leaseClients: 0, lockClients: 0, watchClients: 0 },
+});
+
+/** Skips the random faults and injects these two. */
+export const onlyPair = (...faultPair: readonly LastingFault[]): Focus => ({
+  ...onlyScenario("leaderExits"),
+  members: 5,
+  faultPair,
 });
 
 const falseExitsWithLeaseReads: Focus = {
@@ -63,6 +71,30 @@ export const failoverMutants: readonly Mutant[] = [
     find: ' && core.config.readMode !== "lease"',
     replace: "",
     focus: falseExitsWithLeaseReads,
+  },
+  {
+    name: "a member with a hung disk counts towards the quorum of large probes",
+    trap: "own",
+    file: "src/member/leadership/linkProbes.ts",
+    find: "return !raft.diskStalls && !rejectsEntries();",
+    replace: "return true;",
+    focus: onlyPair("twoLinksLoseLargeFrames", "followerDiskHangs"),
+  },
+  {
+    name: "a member with a slow disk hides the leader's slow links",
+    trap: "own",
+    file: "src/member/leadership/linkProbes.ts",
+    find: "if (!this.#slowDisks.has(id)) return true;",
+    replace: "return true;",
+    focus: onlyPair("twoLinksSlow", "followerDiskSlow"),
+  },
+  {
+    name: "a peer that receives no entries hides the leader's slow links",
+    trap: "own",
+    file: "src/member/leadership/linkProbes.ts",
+    find: "if (this.stuckPeers.includes(id)) return false;",
+    replace: "",
+    focus: onlyPair("twoLinksSlow", "followerLosesLargeFrames"),
   },
   {
     name: "a stalled leader keeps its leadership",

@@ -210,7 +210,7 @@ const replication: readonly Mutant[] = [
     name: "a heartbeat tells a commit that the follower may not have",
     trap: "own",
     file: "src/raft/leader.ts",
-    find: `    const commit = LogIndex(Math.min(core.log.commit, peer.match));`,
+    find: `    const commit = LogIndex(Math.min(core.log.commit, match));`,
     replace: `    const { commit } = core.log;`,
     focus: ownTails,
   },
