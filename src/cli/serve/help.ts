@@ -21,7 +21,7 @@ const commandsByTopic = [
   ["Leases", "lease, lock, elect"],
   ["Members", "member, move-leader, leave, token, downgrade"],
   ["Access", "auth, user, role, credentials"],
-  ["Diagnosis", "doctor, top, endpoint, alarm"],
+  ["Diagnosis", "doctor, top, endpoint, probe, alarm"],
   ["Storage", "snapshot, compaction, defrag, hashkv, make-mirror"],
   ["Testing", "bench, check, fault"],
   ["Other", "ctl (as etcdctl), utl (as etcdutl), completion, version"],

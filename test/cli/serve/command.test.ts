@@ -183,6 +183,7 @@ test("every flag that dev shares with the server produces the same option", () =
     "max-txn-ops": ["18446744073709551615", "requests"],
     "max-request-bytes": ["1e9", "requests"],
     "watch-progress-notify-interval": ["1ms", "watchProgressMs"],
+    "max-client-connections": ["5", "clientConnectionsMax"],
     "lease-reads": ["true", "leaseReads"],
     "warm-up": ["true", "warmUp"],
   };
@@ -194,6 +195,7 @@ test("every flag that dev shares with the server produces the same option", () =
   const served: Readonly<Record<string, unknown>> = {
     ...server(args),
     ...server(args)?.clients.door,
+    clientConnectionsMax: server(args)?.clients.door.connectionsMax,
   };
   for (const [, option] of Object.values(samples)) {
     assert.deepEqual(devConfig(args)[option], served[option], option);
