@@ -26,6 +26,7 @@ import {
 } from "./options.ts";
 import { applyInThread } from "./path/applyPool.ts";
 import { runPipeline } from "./path/pipeline.ts";
+import { fitDefaults } from "./plannedWrites.ts";
 import { htmlReport } from "./report/html.ts";
 import { reportResults } from "./report/output.ts";
 import { ratioPicture } from "./report/picture.ts";
@@ -73,18 +74,21 @@ function benchCommand(commandLine: string): Command {
     name: string,
     description: string,
     flags: readonly Option[],
-    run: (options: Options, onResult: OnResult) => Promise<void>,
+    run: (options: Options, onResult: OnResult, command: Command) => Promise<void>,
   ): void => {
     const command = program.command(name).description(description);
     for (const flag of flags) command.addOption(flag);
     command.action((options: Options) =>
-      reportResults({ name, commandLine }, options, (onResult) => run(options, onResult)),
+      reportResults({ name, commandLine }, options, (onResult) => run(options, onResult, command)),
     );
   };
-  const runLoad = (kind: LoadKind) => async (options: BenchOptions, onResult: OnResult) => {
-    await using session = new Session(withDefaults(options));
-    await session.alternate(kind, withDefaults(options), onResult);
-  };
+  const runLoad =
+    (kind: LoadKind) => async (given: BenchOptions, onResult: OnResult, command: Command) => {
+      const isDefault = (name: string): boolean => command.getOptionValueSource(name) !== "cli";
+      const options = fitDefaults(kind, withDefaults(given), isDefault);
+      await using session = new Session(options);
+      await session.alternate(kind, options, onResult);
+    };
   const workload = new Option(
     "--workload <name|file>",
     "a name from `bench workloads`, or a YAML file",

@@ -5,6 +5,7 @@ import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
 import { cpuMsOf, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
+import { needsKeys, plannedWrites } from "./plannedWrites.ts";
 import { type BenchResult, type OnResult, wasDisturbed } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench } from "./run.ts";
 import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
@@ -63,14 +64,16 @@ export class Session implements AsyncDisposable {
     request: Pick<RunPlan, "verb" | "options" | "target" | "round"> & { isFilled?: true },
   ): Promise<BenchResult> {
     const { verb, options, target } = request;
-    const keys = `${options.keySize} ${options.valSize} ${options.keySpace}`;
-    const needsKeys = verb !== "run" && !verb.startsWith("watch");
-    const plan = {
-      isFilled: !needsKeys || this.#filled.get(target) === keys,
-      ...request,
-      pool: this.#pool,
-    };
-    if (needsKeys) this.#filled.set(target, keys);
+    const { workload, keySize, valSize, keySpace } = options;
+    const keys = workload?.name ?? `${keySize} ${valSize} ${keySpace}`;
+    const isNeeded = workload !== undefined || needsKeys(verb, options);
+    const isFilled = request.isFilled ?? (!isNeeded || this.#filled.get(target) === keys);
+    await target.admit?.(plannedWrites(verb, options, { ...target.scope, isFilled }));
+    if (isNeeded) this.#filled.set(target, keys);
+    // The run may overwrite the keys with values of another size.
+    else if (this.#filled.get(target) !== keys) this.#filled.delete(target);
+    // A workload writes its own keys.
+    const plan = { ...request, isFilled: isFilled || workload !== undefined, pool: this.#pool };
     await untilIdle(this.#targets.flatMap((other) => (other === target ? [] : other.pids)));
     const run = options.client === "go" || target.generator ? runGoClient : runBench;
     if (!options.profile) return await run(plan);

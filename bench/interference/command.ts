@@ -16,8 +16,8 @@ import { openTarget } from "../targets/openTarget.ts";
 import { startTarget } from "../targets/started.ts";
 import type { Target } from "../targets/target.ts";
 import type { HeavyCall, HeavyResult } from "./heavyCall.ts";
-import { callOf, type HeavyRequest, heavyRequests } from "./heavyRequests.ts";
-import { type Amounts, Preparation, steadyPut } from "./preparation.ts";
+import { callOf, type HeavyRequest, heavyRequests, type Needs } from "./heavyRequests.ts";
+import { type Amounts, bytesOfNeeds, Preparation, steadyPut } from "./preparation.ts";
 import { SteadyPuts } from "./steadyPuts.ts";
 
 /** Few: more transactions in flight than a slow machine does in seconds would time out. */
@@ -97,6 +97,7 @@ async function measure(target: Target, names: readonly string[], options: Option
   const { name: cluster, endpoints, scope } = target;
   const access = await target.access();
   const requests = heavyRequests(scope.prefix);
+  await target.admit?.({ bytes: plannedBytes(names, options, scope), isOpenEnded: false });
   const endpoint = await memberAt(endpoints, access, options.at);
   const callers = await Promise.all(
     Array.from({ length: connections }, () => GrpcConnection.open(endpoint, access)),
@@ -138,6 +139,21 @@ async function measure(target: Target, names: readonly string[], options: Option
     await pool.destroy();
     for (const caller of callers) caller.close();
   }
+}
+
+function plannedBytes(names: readonly string[], options: Options, scope: Target["scope"]): number {
+  const requests = heavyRequests(scope.prefix);
+  const present = new Set<Needs>();
+  let bytes = 0;
+  for (const heavy of names.map((name) => requests[name])) {
+    if (heavy === undefined || (heavy.path === paths.compact && !scope.mayCompact)) continue;
+    for (let time = 0; time < options.times; time++) {
+      if (!present.has(heavy.needs)) bytes += bytesOfNeeds(heavy.needs, options, scope.prefix);
+      if (heavy.consumes) present.delete(heavy.needs);
+      else present.add(heavy.needs);
+    }
+  }
+  return bytes;
 }
 
 async function memberAt(

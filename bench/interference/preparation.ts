@@ -1,10 +1,12 @@
 // Writes the keys and leases that the expensive requests need.
 
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
+import { storedBytes } from "../../src/cli/storeQuota.ts";
 import { decodePutResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { Caller } from "../load/caller.ts";
 import { grantLease } from "../load/lease.ts";
+import { bytesOfPuts } from "../load/manyKeys.ts";
 import { callOnce, inParallel, paths, putRequest, wellFormed, writer } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
 import { callAll } from "../scale/callers.ts";
@@ -20,6 +22,20 @@ export interface Amounts {
   readonly leased: number;
   /** Values of 1 MiB. */
   readonly large: number;
+}
+
+/** The space that the data for a request takes in the store. */
+export function bytesOfNeeds(
+  needs: Needs,
+  { keys, leased, large }: Amounts,
+  prefix: string,
+): number {
+  return {
+    keys: bytesOfPuts(keys + keys / rewrittenShare, prefix),
+    leasedKeys: bytesOfPuts(leased, prefix),
+    largeValues: large * storedBytes(1 << 20),
+    leases: leased * storedBytes(0),
+  }[needs];
 }
 
 export class Preparation {

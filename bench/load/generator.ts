@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { monitorEventLoopDelay, PerformanceObserver } from "node:perf_hooks";
 import { Prng } from "../../src/base/prng.ts";
+import { failingMsMax, isPersistent } from "../../src/cli/storeQuota.ts";
 import { sampleUsage } from "../measure/usage.ts";
 import { WorkloadScenario } from "../workloads/scenario.ts";
 import type { Caller, OnReply } from "./caller.ts";
@@ -60,6 +61,9 @@ class Generator implements Recorder {
   #startedCount = 0;
   /** A client stops at the end of the run, or when its connection is lost. */
   #activeCount: number;
+  /** When the first of the failures since the last success occurred. */
+  #failingSinceMs: number | undefined;
+  #persistentError: string | undefined;
   #onEnd: (() => void) | undefined;
 
   constructor(task: LoadTask, callers: readonly Caller[]) {
@@ -95,6 +99,7 @@ class Generator implements Recorder {
       this.#flush();
     });
     clearInterval(timer);
+    if (this.#persistentError !== undefined) throw new Error(this.#persistentError);
     const unsent = this.#total - this.#startedCount;
     if (unsent > 0 && unsent < Infinity) this.fail("not sent before the end of the run", unsent);
     await this.#scenario.finish?.();
@@ -132,12 +137,22 @@ class Generator implements Recorder {
   #client(number: number, caller: Caller): Client {
     const onReply: OnReply = (reply, reason) => {
       const nowMs = performance.now();
-      if (reply === undefined) this.fail(reason);
-      else if (!this.#scenario.recordsItself) this.record(nowMs - client.dueMs, nowMs);
+      if (reply === undefined) this.#onFailure(reason, nowMs);
+      else {
+        this.#failingSinceMs = undefined;
+        if (!this.#scenario.recordsItself) this.record(nowMs - client.dueMs, nowMs);
+      }
       this.#next(client, nowMs);
     };
     const client: Client = { number, caller, dueMs: 0, onReply };
     return client;
+  }
+
+  #onFailure(reason: string, nowMs: number): void {
+    this.fail(reason);
+    this.#failingSinceMs ??= nowMs;
+    if (isPersistent(reason) || nowMs - this.#failingSinceMs > failingMsMax)
+      this.#persistentError ??= reason;
   }
 
   /** Starts the client's next operation, or leaves it idle until one is due. */
@@ -158,7 +173,10 @@ class Generator implements Recorder {
 
   #isOver(nowMs: number): boolean {
     return (
-      this.#startedCount >= this.#total || nowMs >= this.#deadlineMs || isClosed(this.#task.scope)
+      this.#persistentError !== undefined ||
+      this.#startedCount >= this.#total ||
+      nowMs >= this.#deadlineMs ||
+      isClosed(this.#task.scope)
     );
   }
 

@@ -3,6 +3,7 @@
 import type { Socket } from "node:net";
 import { unescape as percentDecode } from "node:querystring";
 import { parseEndpoint } from "../../src/cli/endpoints.ts";
+import { quotaReached, spend } from "../../src/cli/storeQuota.ts";
 import { MessageCollector } from "../../src/client/connection/grpcMessages.ts";
 import type { TlsOptions } from "../../src/client/connection/tlsOptions.ts";
 import {
@@ -22,6 +23,7 @@ import { HpackDecoder } from "../../src/protocol/http2/hpack.ts";
 import { dial } from "../../src/protocol/net/dial.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 import { RequestHeaders } from "./requestHeaders.ts";
+import { paths } from "./requests.ts";
 import { isClosed, type Scope, ScopeCounter } from "./scope.ts";
 
 /** How to connect to a cluster. It is plain data, so that threads can receive it. */
@@ -126,6 +128,11 @@ export class GrpcConnection implements Caller {
   }
 
   call(path: string, message: Uint8Array, onReply: OnReply): void {
+    const isWrite = path === paths.put || path === paths.txn;
+    if (isWrite && this.#scope && !spend(this.#scope.allowance, message.length)) {
+      setImmediate(onReply, undefined, quotaReached);
+      return;
+    }
     const stream = this.#open(path, undefined, onReply);
     if (stream) this.#send(stream, message);
   }

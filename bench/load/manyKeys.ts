@@ -1,5 +1,6 @@
 // The keys that the scale benchmarks write, and requests that read them.
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
+import { storedBytes } from "../../src/cli/storeQuota.ts";
 import type { PutRequest, RangeRequest } from "../../src/protocol/proto/kv.ts";
 import { keysUnder, putRequest, rangeRequest } from "./requests.ts";
 
@@ -16,6 +17,10 @@ export function putOf(i: number, prefix = "", lease: LeaseId = noLease): PutRequ
   value.writeUInt32BE(Math.imul(i, stride) >>> 0);
   return putRequest(key, value, lease);
 }
+
+/** The space that `count` puts from `putOf` take in the store. */
+export const bytesOfPuts = (count: number, prefix: string): number =>
+  count * storedBytes(putOf(0, prefix).key.length + valueBytes);
 
 export const allKeys = (prefix = ""): RangeRequest => rangeRequest(keysUnder(`${prefix}scale/`));
 

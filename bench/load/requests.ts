@@ -134,7 +134,12 @@ export async function inParallel(
 ): Promise<void> {
   let next = 0;
   const work = async (): Promise<void> => {
-    while (next < count) await task(next++);
+    try {
+      while (next < count) await task(next++);
+    } finally {
+      // An error also stops the other workers.
+      next = count;
+    }
   };
   await Promise.all(Array.from({ length: width }, work));
 }

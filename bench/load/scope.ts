@@ -1,6 +1,7 @@
 // The keys and lease IDs that belong to one benchmark. It is plain data that all threads share.
 import { randomBytes } from "node:crypto";
 import { LeaseId } from "../../src/base/brand.ts";
+import { newAllowance } from "../../src/cli/storeQuota.ts";
 
 export interface Scope {
   /** Starts every key. Empty only in a cluster that the benchmark started. */
@@ -10,6 +11,8 @@ export interface Scope {
   /** Lease IDs are consecutive, so that cleanup also finds a lease whose response was lost. */
   readonly firstLease: bigint;
   readonly counters: Int32Array;
+  /** The space left within the quota of an existing cluster. */
+  readonly allowance: Int32Array;
 }
 
 /** Indexes of `Scope.counters`. No request is sent once `closed` is 1. */
@@ -17,7 +20,13 @@ export const ScopeCounter = { leases: 0, inFlight: 1, closed: 2 } as const;
 
 export function newScope(prefix = "", mayCompact = true): Scope {
   const firstLease = (randomBytes(8).readBigUInt64BE() >> 2n) + 1n;
-  return { prefix, mayCompact, firstLease, counters: new Int32Array(new SharedArrayBuffer(12)) };
+  return {
+    prefix,
+    mayCompact,
+    firstLease,
+    counters: new Int32Array(new SharedArrayBuffer(12)),
+    allowance: newAllowance(),
+  };
 }
 
 /** Reserves `count` consecutive lease IDs, and returns the first. */

@@ -56,7 +56,7 @@ function sumOf(figures: readonly (number | undefined)[]): number | undefined {
   return known.length === 0 ? undefined : known.reduce((sum, value) => sum + value, 0);
 }
 
-function metricsPage(endpoint: string, access: Access): Promise<string | undefined> {
+export function metricsPage(endpoint: string, access: Access): Promise<string | undefined> {
   return new Promise((resolve) => {
     const request = httpRequest(endpoint, access, {
       path: "/metrics",

@@ -1,4 +1,6 @@
 // Helpers of the scale benchmarks: bulk requests, background puts and memory readings.
+
+import { isPersistent } from "../../src/cli/storeQuota.ts";
 import type { Caller } from "../load/caller.ts";
 import { serverUsage, type Target } from "../targets/target.ts";
 
@@ -31,8 +33,9 @@ export async function callAll(
           open++;
           caller.call(path, messageOf(next++), (reply, why) => {
             open--;
-            if (reply === undefined) reject(new Error(`${path}: ${why}`));
-            else fill();
+            if (reply !== undefined) return fill();
+            next = count;
+            reject(new Error(`${path}: ${why}`));
           });
         }
       };
@@ -48,6 +51,7 @@ export class Puts {
   readonly #latencies: number[] = [];
   #failed = 0;
   #isOver = false;
+  #persistentError: string | undefined;
 
   constructor(caller: Caller, { clients, put }: { clients: number; put: () => Uint8Array }) {
     this.#caller = caller;
@@ -62,14 +66,16 @@ export class Puts {
   /** @returns the slowest one percent begins there, in milliseconds. */
   end(): { readonly p99Ms: number; readonly failed: number } {
     this.#isOver = true;
+    if (this.#persistentError !== undefined) throw new Error(this.#persistentError);
     const ascending = this.#latencies.sort((a, b) => a - b);
     return { p99Ms: ascending[Math.floor(0.99 * ascending.length)] ?? 0, failed: this.#failed };
   }
 
   #next(put: () => Uint8Array): void {
-    if (this.#isOver) return;
+    if (this.#isOver || this.#persistentError !== undefined) return;
     const startMs = performance.now();
-    this.#caller.call("/etcdserverpb.KV/Put", put(), (reply) => {
+    this.#caller.call("/etcdserverpb.KV/Put", put(), (reply, reason) => {
+      if (reply === undefined && isPersistent(reason)) this.#persistentError ??= reason;
       if (reply !== undefined) this.#latencies.push(performance.now() - startMs);
       else if (!this.#isOver) this.#failed++;
       if (!this.#caller.isGone) this.#next(put);

@@ -1,7 +1,9 @@
 // The scale-* commands, which measure large numbers of keys, leases and watchers.
 import type { Command } from "commander";
+import { storedBytes } from "../../src/cli/storeQuota.ts";
 import { interrupted } from "../interrupt.ts";
 import type { Caller } from "../load/caller.ts";
+import { bytesOfPuts } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
 import { machineLine } from "../report/table.ts";
@@ -24,16 +26,39 @@ type Measure = (
   options: ScaleOptions,
 ) => Promise<readonly string[]>;
 
-const commands: Readonly<Record<string, { measure: Measure; preset: number; text: string }>> = {
-  "scale-leases": { measure: leaseMemory, preset: 100_000, text: "measure memory per lease" },
-  "scale-expiry": { measure: leaseExpiry, preset: 50_000, text: "measure mass lease expiry" },
+interface ScaleCommand {
+  readonly measure: Measure;
+  readonly preset: number;
+  readonly text: string;
+  /** What `--count` counts, if not puts. */
+  readonly counts?: "leases" | "watchers";
+  /** Whether it puts for a fixed time. */
+  readonly isTimed?: true;
+}
+
+const commands: Readonly<Record<string, ScaleCommand>> = {
+  "scale-leases": {
+    measure: leaseMemory,
+    counts: "leases",
+    preset: 100_000,
+    text: "measure memory per lease",
+  },
+  "scale-expiry": {
+    measure: leaseExpiry,
+    isTimed: true,
+    preset: 50_000,
+    text: "measure mass lease expiry",
+  },
   "scale-watchers": {
     measure: idleWatchers,
+    counts: "watchers",
+    isTimed: true,
     preset: 100_000,
     text: "measure the cost of idle watchers",
   },
   "scale-compaction": {
     measure: compaction,
+    isTimed: true,
     preset: 1_000_000,
     text: "measure puts during a large compaction",
   },
@@ -44,6 +69,7 @@ const commands: Readonly<Record<string, { measure: Measure; preset: number; text
   },
   "scale-range": {
     measure: longRanges,
+    isTimed: true,
     preset: 100_000,
     text: "measure puts during large range reads",
   },
@@ -54,7 +80,8 @@ export function addScale(program: Command): void {
     ...existingClusterFlags(),
     ...only(clusterFlags(), "members memory data-dir"),
   ];
-  for (const [name, { measure, preset, text }] of Object.entries(commands)) {
+  for (const [name, row] of Object.entries(commands)) {
+    const { preset, text } = row;
     const command = program
       .command(name)
       .description(text)
@@ -64,15 +91,24 @@ export function addScale(program: Command): void {
       .addOption(count("--ms <n>", "milliseconds for which puts are measured", 5_000))
       .addOption(count("--conns <n>", "connections", 4, 2));
     for (const flag of targetFlags) command.addOption(flag);
-    command.action(async (options: BenchOptions & ScaleOptions) => await run(measure, options));
+    command.action(async (options: BenchOptions & ScaleOptions) => await run(row, options));
   }
   addKeys(program);
   addRestart(program);
 }
 
-async function run(measure: Measure, options: BenchOptions & ScaleOptions): Promise<void> {
+async function run(
+  { measure, counts, isTimed }: ScaleCommand,
+  options: BenchOptions & ScaleOptions,
+): Promise<void> {
   console.log(machineLine(machineFacts()));
   await using target = await openTarget(options);
+  const bytes = {
+    puts: bytesOfPuts(options.count, target.scope.prefix),
+    leases: (options.count + options.warmup) * storedBytes(0),
+    watchers: 0,
+  }[counts ?? "puts"];
+  await target.admit?.({ bytes, isOpenEnded: isTimed ?? false });
   const callers = await connectTo(target, options.conns);
   try {
     const lines = await measure(callers, target, options);

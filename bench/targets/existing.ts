@@ -1,12 +1,15 @@
 // A cluster that holds the user's data. The benchmark stays within its scope and then removes it.
 import { setTimeout as delay } from "node:timers/promises";
 import { LeaseId } from "../../src/base/brand.ts";
+import { StoreQuota, sizeText } from "../../src/cli/storeQuota.ts";
 import { exitTasks, interrupted } from "../interrupt.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { revokeLease } from "../load/lease.ts";
 import { callMethod, inParallel, keysUnder, paths, range } from "../load/requests.ts";
 import { type Scope, ScopeCounter } from "../load/scope.ts";
+import { metricsPage } from "../measure/counters.ts";
 import type { ConnectionSettings } from "../options.ts";
+import type { PlannedWrites } from "../plannedWrites.ts";
 import { logIn } from "./auth.ts";
 import type { Target } from "./target.ts";
 
@@ -32,7 +35,31 @@ export async function existingTarget(
       throw new Error(`${endpoint}: cannot read the prefix ${scope.prefix}: ${message}${hint}`);
     });
   }
+  const monitors = await Promise.all(endpoints.map(connect));
+  const quota = new StoreQuota(
+    monitors.map((connection, i) => ({
+      status: () => callMethod(connection, "/etcdserverpb.Maintenance/Status"),
+      metrics: () => metricsPage(endpoints[i] ?? "", access),
+    })),
+    scope.allowance,
+  );
+  let announced = "";
+  const admit = async ({ bytes, isOpenEnded }: PlannedWrites): Promise<void> => {
+    const { fits, available } = await quota.admit(bytes);
+    const amount = `about ${sizeText(bytes)}`;
+    if (!fits)
+      throw new Error(
+        `${name}: the run would write ${amount}, but only ${available}; use fewer or smaller values, or compact the history`,
+      );
+    const planned = isOpenEnded
+      ? `${bytes > 0 ? `${amount}, and then ` : ""}as much as its speed allows`
+      : amount;
+    if (planned !== announced) console.error(`The run writes ${planned}; ${available}.`);
+    announced = planned;
+  };
   const cleanUp = async (): Promise<void> => {
+    quota[Symbol.dispose]();
+    for (const connection of monitors) connection.close();
     await drain(scope);
     let failure: unknown;
     for (const endpoint of endpoints) {
@@ -57,6 +84,7 @@ export async function existingTarget(
   console.error(`Using the key prefix ${scope.prefix} on ${endpoints.join()}`);
   return {
     ...cluster,
+    admit,
     access: async () => ({ ...access, scope, token: (await logInAt(endpoints[0] ?? "")).token }),
     [Symbol.asyncDispose]: dispose,
   };

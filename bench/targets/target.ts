@@ -3,6 +3,7 @@ import type { Caller } from "../load/caller.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import type { Scope } from "../load/scope.ts";
 import { ownUsage, type ServerUsage, usageOf } from "../measure/usage.ts";
+import type { PlannedWrites } from "../plannedWrites.ts";
 
 export interface Target extends AsyncDisposable {
   readonly name: string;
@@ -16,6 +17,8 @@ export interface Target extends AsyncDisposable {
   readonly startup?: ServerUsage & { readonly ms: number };
   /** The command that loads a target without etcd's API; see load/goClient.ts. */
   readonly generator?: readonly string[];
+  /** For an existing cluster: announces the writes, and throws if they exceed its quota. */
+  admit?(writes: PlannedWrites): Promise<void>;
   /** Logs in if the cluster has users. Each run calls it, because tokens expire. */
   access(): Promise<Access>;
   /** Connects through message ports, if the cluster runs in this process. */

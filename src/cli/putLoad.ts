@@ -5,6 +5,7 @@ import type { Client } from "../client/client.ts";
 import { pause } from "../client/connection/retry.ts";
 import { bytesOf } from "./byteStrings.ts";
 import type { Measured } from "./perfVerdict.ts";
+import { failingMsMax, isPersistent, quotaReached, spend } from "./storeQuota.ts";
 
 export interface PutLoad {
   readonly clients: number;
@@ -17,11 +18,14 @@ export interface PutLoad {
   /** Stops the load after the pending puts. */
   readonly signal: AbortSignal;
   readonly value: Uint8Array;
+  /** See storeQuota.ts. */
+  readonly allowance: Int32Array;
   onPut(done: number): void;
 }
 
+/** Stops at the first persistent error. */
 export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
-  const { clients, total, rate, prefix, keyBytes, signal, value, onPut } = load;
+  const { clients, total, rate, prefix, keyBytes, signal, value, allowance, onPut } = load;
   const startMs = performance.now();
   const errors: Record<string, number> = {};
   let next = 0;
@@ -29,18 +33,26 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
   let sumMs = 0;
   let squares = 0;
   let max = 0;
+  let failingSinceMs: number | undefined;
+  const fail = (reason: string): void => {
+    errors[reason] = (errors[reason] ?? 0) + 1;
+    failingSinceMs ??= performance.now();
+    if (isPersistent(reason) || performance.now() - failingSinceMs > failingMsMax) next = total;
+  };
   const call = async (): Promise<void> => {
     while (next < total && !signal.aborted) {
       const index = next++;
       const dueMs = rate === undefined ? 0 : startMs + (index * 1_000) / rate;
       const earlyMs = dueMs - performance.now();
       if (earlyMs > 1) await pause(earlyMs, undefined);
+      if (!spend(allowance, prefix.length + keyBytes + value.length)) return fail(quotaReached);
       const sentMs = performance.now();
       try {
         await client.put(bytesOf(prefix + `${index}`.padEnd(keyBytes, "-")), value);
+        failingSinceMs = undefined;
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
-        errors[error.message] = (errors[error.message] ?? 0) + 1;
+        fail(error.message);
       }
       const ms = performance.now() - sentMs;
       sumMs += ms;
@@ -50,10 +62,11 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
     }
   };
   await Promise.all(Array.from({ length: clients }, call));
-  const mean = sumMs / total;
+  const count = Math.max(1, done);
+  const mean = sumMs / count;
   return {
-    perSec: (total * 1_000) / (performance.now() - startMs),
-    latencyMs: { max, stddev: Math.sqrt(Math.max(0, squares / total - mean * mean)) },
+    perSec: (done * 1_000) / (performance.now() - startMs),
+    latencyMs: { max, stddev: Math.sqrt(Math.max(0, squares / count - mean * mean)) },
     errors,
   };
 }

@@ -6,12 +6,21 @@ import { bytesOf } from "../byteStrings.ts";
 import { callMethod } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { type Call, command } from "../command.ts";
+import type { CommandIo } from "../environment.ts";
 import { badFeature, ExitCode, Failure } from "../failure.ts";
 import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
-import { errorLines, type LoadName, loadNamed, perfLines, perfLoads } from "../perfVerdict.ts";
-import { putAll } from "../putLoad.ts";
+import {
+  errorLines,
+  type LoadName,
+  loadNamed,
+  type Measured,
+  perfLines,
+  perfLoads,
+} from "../perfVerdict.ts";
+import { type PutLoad, putAll } from "../putLoad.ts";
+import { newAllowance, StoreQuota, sizeText, storedBytes } from "../storeQuota.ts";
 
 const commonFlags = {
   "auto-compact": { kind: "bool", help: "compact the history after the check" },
@@ -52,18 +61,15 @@ const scaleBytes = { key: 512, value: 512 };
 export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
   const { rate, clients } = perfLoads[loadOf(flags.load)];
   const { cluster, client } = await open(call, flags.prefix);
-  const progress = new ProgressLine(io, "check");
   const total = rate * Math.max(1, flags.seconds);
-  const measured = await putAll(client, {
+  const measured = await runLoad({ cluster, client }, io, {
     rate,
     clients,
     total,
     prefix: flags.prefix,
     keyBytes: perfBytes.key,
-    signal: io.interrupted(),
     value: new Uint8Array(perfBytes.value),
-    onPut: (done) => progress.show(`${done} of ${total} puts`),
-  }).finally(() => progress.end());
+  });
   await cleanUp({ cluster, client, flags });
   if (io.interrupted().aborted) throw new Failure("interrupted", ExitCode.interrupted);
   const lines = perfLines(measured, rate);
@@ -79,16 +85,13 @@ export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
   io.write(
     `Start data scale check for work load [${total} key-value pairs, ${size} bytes per key-value, ${clients} concurrent clients].\n`,
   );
-  const progress = new ProgressLine(io, "check");
-  const { errors } = await putAll(client, {
+  const { errors } = await runLoad({ cluster, client }, io, {
     clients,
     total,
     prefix: flags.prefix,
     keyBytes: scaleBytes.key,
-    signal: io.interrupted(),
     value: new Uint8Array(scaleBytes.value),
-    onPut: (done) => progress.show(`${done} of ${total} puts`),
-  }).finally(() => progress.end());
+  });
   const after = await memoryOf(cluster, "after").finally(() => cleanUp({ cluster, client, flags }));
   if (io.interrupted().aborted) throw new Failure("interrupted", ExitCode.interrupted);
   const failures = errorLines(errors);
@@ -124,6 +127,38 @@ async function open(call: Pick<Call, "cluster" | "client">, prefix: string): Pro
     `prefix ${quoted(prefix)} has keys. Delete with etcdctl del --prefix ${prefix} first`,
     ExitCode.invalidInput,
   );
+}
+
+/** @throws {Failure} before the first write if the load does not fit the cluster's quota. */
+async function runLoad(
+  { cluster, client }: Opened,
+  io: CommandIo,
+  load: Omit<PutLoad, "signal" | "allowance" | "onPut">,
+): Promise<Measured> {
+  const { total, prefix, keyBytes, value } = load;
+  const members = cluster.endpoints.map((endpoint) => cluster.at(endpoint));
+  const sources = members.map((member) => ({
+    status: async () => (await callMethod(member, "/etcdserverpb.Maintenance/Status")).message,
+    metrics: async () => (await member.page("/metrics"))?.text,
+  }));
+  const allowance = newAllowance();
+  const quota = new StoreQuota(sources, allowance);
+  const progress = new ProgressLine(io, "check");
+  try {
+    const bytes = total * storedBytes(prefix.length + keyBytes + value.length);
+    const { fits, available } = await quota.admit(bytes);
+    if (!fits)
+      throw new Failure(
+        `the check would write about ${sizeText(bytes)}, but only ${available}; use a smaller --load, or compact the history`,
+      );
+    io.writeError(`The check writes about ${sizeText(bytes)}; ${available}.`);
+    const onPut = (done: number): void => progress.show(`${done} of ${total} puts`);
+    return await putAll(client, { ...load, signal: io.interrupted(), allowance, onPut });
+  } finally {
+    progress.end();
+    quota[Symbol.dispose]();
+    for (const member of members) member.close();
+  }
 }
 
 async function cleanUp({
