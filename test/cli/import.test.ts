@@ -64,6 +64,7 @@ test("an error in a later batch is reported with its line", async () => {
   const json = JSON.stringify(map, null, 2);
   await assert.rejects(read(json.replace('"k/400": ""', '"k/400": []')), /line 402: key "k\/400"/);
   await assert.rejects(read(json.replace('"k/400": "",', '"k/400": ""')), /line 40[23]: /);
+  await assert.rejects(read(`\`\`\`json\n${json}`), /Markdown code fence/);
   await assert.rejects(read(json.slice(0, -1)), /line 50\d: /);
   await assert.rejects(read(json.replace("k/400", "k/1")), /"k\/1" must appear only once/);
 });

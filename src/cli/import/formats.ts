@@ -30,6 +30,7 @@ const repeatable = (pairs: () => Iterator<FilePair>): Iterable<FilePair> => ({
 export function parseFile(file: TextFile): ParsedFile {
   if (isExport(linesOf(file))) return { pairs: repeatable(() => exportedPairs(linesOf(file))) };
   const text = wholeText(file);
+  if (/^\s*```/.test(text)) throw new SyntaxError("remove the Markdown code fence (```)");
   return (
     parseDump(text) ?? {
       pairs: repeatable(() => mapPairs(text)),
@@ -76,11 +77,14 @@ function parseDump(text: string): ParsedFile | undefined {
   if (!/^\s*\{\s*"(header"\s*:\s*\{|kvs"\s*:\s*\[|count"\s*:|more"\s*:)/.test(text))
     return undefined;
   if (!/"header"\s*:\s*\{|"kvs"\s*:\s*\[/.test(text)) return undefined;
-  const { header, kvs = [], count = 0, more, ...others } = jsonFields(text);
+  const requirement = "the file must contain one complete response of etcdctl get -w json";
+  const response: Readonly<Record<string, unknown>> = located(
+    () => requirement,
+    () => JSON.parse(text),
+  );
+  const { header, kvs = [], count = 0, more, ...others } = response;
   if (!("revision" in Object(header)) || !Array.isArray(kvs) || Object.keys(others).length > 0)
-    throw new SyntaxError(
-      "the file must contain one complete response of etcdctl get -w json, and nothing else",
-    );
+    throw new SyntaxError(`${requirement}, or a map without nested values`);
   const pairs = repeatable(function* () {
     for (const [i, kv] of kvs.entries())
       yield located(
