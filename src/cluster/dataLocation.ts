@@ -4,14 +4,10 @@ import { randomBytes } from "node:crypto";
 import type { MemberId } from "../base/brand.ts";
 import { StartError } from "../base/startError.ts";
 import type { MemberFolders } from "../server/host/control.ts";
-import {
-  type ClaimedDataDir,
-  type ClaimOptions,
-  claimDataDir,
-  type DataFormat,
-  type DataMarker,
-  inspectDataDir,
-} from "../storage/directory/dataDir.ts";
+import { type ClaimOptions, claimDataDir } from "../storage/directory/claim.ts";
+import type { ClaimedDataDir } from "../storage/directory/claimedDataDir.ts";
+import { inspectDataDir } from "../storage/directory/dataDir.ts";
+import type { DataFormat, DataMarker } from "../storage/directory/markerFile.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import type { EngineName, StoreEngine } from "../storage/engineNames.ts";
 import { chooseAddon } from "../storage/lmdb/engineChoice.ts";

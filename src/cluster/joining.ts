@@ -7,7 +7,8 @@ import { linkUrl } from "../server/host/address.ts";
 import type { PeerTls } from "../server/tls/peerTls.ts";
 import { askForMembers } from "../server/transport/fetchMembers.ts";
 import { outgoingHint } from "../server/transport/setupHints.ts";
-import { type DataMarker, inspectDataDir } from "../storage/directory/dataDir.ts";
+import { inspectDataDir } from "../storage/directory/dataDir.ts";
+import type { DataMarker } from "../storage/directory/markerFile.ts";
 import { type ClusterSeed, type MemberSeed, seedMembers, tokenFor } from "./identity.ts";
 
 export interface WantedMember {

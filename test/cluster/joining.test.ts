@@ -10,7 +10,8 @@ import { tempDir } from "../../bench/harness/tempDir.ts";
 import { StartError } from "../../src/base/startError.ts";
 import { type MemberSeed, seedCluster, seedMembers } from "../../src/cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../src/cluster/joining.ts";
-import { claimDataDir, type DataMarker } from "../../src/storage/directory/dataDir.ts";
+import { claimDataDir } from "../../src/storage/directory/claim.ts";
+import type { DataMarker } from "../../src/storage/directory/markerFile.ts";
 
 const newcomer = "http://127.0.0.1:9";
 const member = (id: string, peerUrl: string, name = "") => ({

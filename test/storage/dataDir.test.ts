@@ -8,13 +8,11 @@ import path from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
-import {
-  claimDataDir,
-  type DataMarker,
-  inspectDataDir,
-} from "../../src/storage/directory/dataDir.ts";
+import { claimDataDir } from "../../src/storage/directory/claim.ts";
+import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
 import { DataDirError } from "../../src/storage/directory/dataDirError.ts";
 import { type LockKind, lockDirectory } from "../../src/storage/directory/dataDirLock.ts";
+import type { DataMarker } from "../../src/storage/directory/markerFile.ts";
 import { nodeArgs } from "../support/paths.ts";
 
 const folder = tempDir();

@@ -8,7 +8,7 @@ import { suite, test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
-import { claimDataDir } from "../../src/storage/directory/dataDir.ts";
+import { claimDataDir } from "../../src/storage/directory/claim.ts";
 import { DataDirError } from "../../src/storage/directory/dataDirError.ts";
 import { lockDirectory } from "../../src/storage/directory/dataDirLock.ts";
 import { nodeArgs } from "../support/paths.ts";

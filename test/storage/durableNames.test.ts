@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { defragmentDataDir } from "../../src/cluster/restore/defragment.ts";
-import { claimDataDir } from "../../src/storage/directory/dataDir.ts";
+import { claimDataDir } from "../../src/storage/directory/claim.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";

@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
-import { claimDataDir } from "../../src/storage/directory/dataDir.ts";
+import { claimDataDir } from "../../src/storage/directory/claim.ts";
 import { IncarnationGuard } from "../../src/storage/directory/incarnationGuard.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 

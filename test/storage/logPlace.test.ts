@@ -5,12 +5,10 @@ import path from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
-import {
-  type ClaimedDataDir,
-  claimDataDir,
-  type DataMarker,
-} from "../../src/storage/directory/dataDir.ts";
+import { claimDataDir } from "../../src/storage/directory/claim.ts";
+import type { ClaimedDataDir } from "../../src/storage/directory/claimedDataDir.ts";
 import { DataDirError } from "../../src/storage/directory/dataDirError.ts";
+import type { DataMarker } from "../../src/storage/directory/markerFile.ts";
 
 const root = tempDir();
 let folders = 0;

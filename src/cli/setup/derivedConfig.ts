@@ -4,7 +4,7 @@ import { StartError } from "../../base/startError.ts";
 import type { Address } from "../../server/host/address.ts";
 import { backdateMs } from "../../server/tls/issue.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
-import type { DataMarker } from "../../storage/directory/dataDir.ts";
+import type { DataMarker } from "../../storage/directory/markerFile.ts";
 import { parseServerUrl } from "../serve/urls.ts";
 import { isHttpsUrl } from "./joinToken.ts";
 import type { LocalMember, MemberConfig } from "./localMember.ts";

@@ -1,5 +1,5 @@
 // The member in a data directory on this host: its setup record, and requests to it.
-import { mkdir } from "node:fs/promises";
+
 import path from "node:path";
 import { silentLog } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
@@ -18,6 +18,7 @@ import { pkiName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { lockWithRetry } from "../../storage/directory/dataDirWait.ts";
 import { readJson, writeJsonFile } from "../../storage/jsonFile.ts";
+import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { fingerprintOf, formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
 import { send } from "./request.ts";
 
@@ -86,7 +87,7 @@ export class LocalMember {
   async lock(wait?: LockWait): Promise<void> {
     const directory = this.pki.path;
     if (locked.has(directory)) return;
-    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await makeDirectoryDurably(directory);
     await lockWithRetry(directory, {
       who: "",
       isOpen: async () => false,

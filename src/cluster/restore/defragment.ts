@@ -2,12 +2,8 @@
 import { statSync } from "node:fs";
 import path from "node:path";
 import { type OnProgress, silentLog } from "../../base/ports.ts";
-import {
-  claimDataDir,
-  inspectDataDir,
-  memberDirectory,
-  storeIn,
-} from "../../storage/directory/dataDir.ts";
+import { claimDataDir } from "../../storage/directory/claim.ts";
+import { inspectDataDir, memberDirectory, storeIn } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { chooseAddon } from "../../storage/lmdb/engineChoice.ts";
 import { dataName } from "../../storage/lmdb/lmdbBoot.ts";

@@ -13,14 +13,10 @@ import { type OnProgress, silentLog } from "../../base/ports.ts";
 import type { MemberFolders } from "../../server/host/control.ts";
 import { EtcdRows, firstApplied, type NewCluster } from "../../state/apply/etcdRows.ts";
 import { BoltFile } from "../../storage/bolt/fileReader.ts";
-import {
-  inspectDataDir,
-  markerName,
-  nestedName,
-  restoringName,
-} from "../../storage/directory/dataDir.ts";
+import { inspectDataDir, nestedName, restoringName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { lockDirectory, lockName } from "../../storage/directory/dataDirLock.ts";
+import { markerName } from "../../storage/directory/markerFile.ts";
 import type { TableRow } from "../../storage/engine.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
 import { giveToOwner } from "../../storage/fileOwner.ts";

@@ -4,8 +4,8 @@
 // this process must neither write nor answer.
 import fs from "node:fs";
 import path from "node:path";
-import { identityName } from "./dataDir.ts";
 import { DataDirError } from "./dataDirError.ts";
+import { identityName } from "./identityFile.ts";
 
 export class IncarnationGuard {
   readonly #directory: string;

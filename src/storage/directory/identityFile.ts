@@ -1,0 +1,59 @@
+// identity.json: what one member must remember between its starts.
+import fs from "node:fs/promises";
+import path from "node:path";
+import { readJson, writeJsonFile } from "../jsonFile.ts";
+import { syncDirectoryAside } from "../syncDirectory.ts";
+import { DataDirError } from "./dataDirError.ts";
+
+export const identityName = "identity.json";
+
+export interface Identity {
+  /** Of the last start; 0 before the first. */
+  readonly incarnation: number;
+  /** 0 before the first start. */
+  readonly birth: number;
+  readonly started: boolean;
+  /** The last start held a lock that all processes see. Earlier releases do not write this. */
+  readonly locked: boolean;
+  /**
+   * Folder of the log, if it is not the default one; relative to the data directory if inside it.
+   */
+  readonly log?: string | undefined;
+}
+
+export const initialIdentity: Identity = {
+  incarnation: 0,
+  birth: 0,
+  started: false,
+  locked: false,
+};
+
+export async function readIdentity(directory: string): Promise<Identity> {
+  const file = path.join(directory, identityName);
+  const json = await readJson(file);
+  // Earlier releases write neither birth nor lock.
+  const { incarnation, birth = 0, started, locked = false, log } = json ?? {};
+  if (!isIncarnation(incarnation) || !isIncarnation(birth) || typeof started !== "boolean") {
+    throw new DataDirError({ kind: "damaged", file });
+  }
+  return {
+    incarnation,
+    birth,
+    started,
+    locked: locked === true,
+    ...(typeof log === "string" && { log }),
+  };
+}
+
+const isIncarnation = (value: unknown): value is number =>
+  typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+
+export async function createMemberDirectory(directory: string): Promise<void> {
+  await fs.mkdir(directory, { recursive: true, mode: 0o700 });
+  await writeIdentity(directory, initialIdentity);
+  await syncDirectoryAside(path.dirname(directory));
+}
+
+export async function writeIdentity(directory: string, identity: Identity): Promise<void> {
+  await writeJsonFile(path.join(directory, identityName), { ...identity });
+}
