@@ -210,8 +210,8 @@ const replication: readonly Mutant[] = [
     name: "a heartbeat tells a commit that the follower may not have",
     trap: "own",
     file: "src/raft/leader.ts",
-    find: `    const commit = LogIndex(Math.min(core.log.commit, match));`,
-    replace: `    const { commit } = core.log;`,
+    find: `  const commit = LogIndex(Math.min(core.log.commit, match));`,
+    replace: `  const { commit } = core.log;`,
     focus: ownTails,
   },
   {
