@@ -12,7 +12,7 @@ const data = workerData as MemberThreadData;
 const host = new MemberHost(data, {
   post: (message) => {
     main.postMessage(message);
-    if (message.kind === "started" && data.warmUp === true) void warmUp(host);
+    if (message.kind === "started" && data.settings.warmUp) void warmUp(host);
   },
   exit: (code) => process.exit(code),
 });

@@ -3,9 +3,11 @@
 /** Any subset of the settings. A group of settings, such as `timing`, may also be incomplete. */
 export type Overrides<Settings> = {
   readonly [Name in keyof Settings]?:
-    | (undefined extends Settings[Name] ? Settings[Name] : Partial<Settings[Name]>)
+    | (undefined extends Settings[Name] ? Settings[Name] : Incomplete<Settings[Name]>)
     | undefined;
 };
+
+type Incomplete<Group> = { readonly [Name in keyof Group]?: Group[Name] | undefined };
 
 /**
  * @returns a value for each name in `defaults`. Other names in `overrides` are left out, so it may be a
@@ -17,16 +19,13 @@ export function withDefaults<Settings extends object>(
 ): Settings {
   const entries = Object.entries(defaults).map(([name, fallback]) => {
     const given: unknown = Reflect.get(overrides, name);
-    return [
-      name,
-      isGroup(fallback) && isGroup(given) ? merge(fallback, given) : (given ?? fallback),
-    ];
+    if (!isGroup(fallback)) return [name, given ?? fallback];
+    return [name, isGroup(given) ? merge(fallback, given) : fallback];
   });
   return Object.fromEntries(entries);
 }
 
-const isGroup = (value: unknown): value is object =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
+const isGroup = (value: unknown): value is object => typeof value === "object" && value !== null;
 
 /** A complete group is returned unchanged. */
 function merge(defaults: object, given: object): object {

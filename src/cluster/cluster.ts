@@ -2,7 +2,6 @@
 
 import { MemberId } from "../base/brand.ts";
 import type { Log } from "../base/ports.ts";
-import { requestLimitsOf } from "../base/requestLimits.ts";
 import { StartError } from "../base/startError.ts";
 import { systemLog } from "../base/system.ts";
 import { Client } from "../client/client.ts";
@@ -12,7 +11,6 @@ import type { Channel, ClientOptions } from "../client/connection/channel.ts";
 import { retryTransient, type WaitOptions, within } from "../client/connection/retry.ts";
 import { clientOptions, waitOptions } from "../client/options.ts";
 import { warnUnknownOptions } from "../client/unknownOptions.ts";
-import { defaultTiming } from "../member/events.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import type { ClientListeners } from "../server/host/control.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
@@ -23,9 +21,9 @@ import {
   checkOptions,
   type MemberHandle,
   type MemberNotice,
+  settingsOf,
 } from "./clusterOptions.ts";
 import { clientTlsOf } from "./clusterTls.ts";
-import { compactionOf } from "./compaction.ts";
 import { runDashboardAction } from "./dashboardActions.ts";
 import { type DataLocation, openDataLocation, planCluster } from "./dataLocation.ts";
 import { EmbeddedClients } from "./embeddedClients.ts";
@@ -355,27 +353,14 @@ export class Cluster implements AsyncDisposable {
   }
 
   #newSupervisor({ name, id }: MemberSeed, port: number): Supervisor {
-    const { host = "127.0.0.1", timing = defaultTiming, logLevel = "silent" } = this.#options;
-    const { logFormat = "json" } = this.#options;
-    const { autoCompaction, watchProgressMs, changePolicy, leaseReads = false } = this.#options;
+    const { host = "127.0.0.1" } = this.#options;
     const data = {
       name,
       id,
       clusterId: this.#seed.clusterId,
       listen: { host, port },
-      timing,
-      leaseReads,
-      warmUp: this.#options.warmUp ?? false,
-      logLevel,
-      logFormat,
-      ...(watchProgressMs && { watchProgressMs }),
-      ...(changePolicy && { changePolicy }),
-      compaction: compactionOf(this.#options),
-      ...(autoCompaction && { autoCompaction }),
-      ...(this.#options.quota && { quota: this.#options.quota }),
       door: this.#listeners,
-      requests: requestLimitsOf(this.#options.requests ?? {}),
-      ...(this.#options.auth && { auth: this.#options.auth }),
+      settings: settingsOf(this.#options),
     };
     const { onLog } = this.#options;
     const newLogFeed = onLog && (() => feedTo(onLog));

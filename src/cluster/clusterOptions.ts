@@ -1,13 +1,15 @@
 // The options of `Cluster.start`, their validation, and the public view of a member.
 
 import type { RequestLimits } from "../base/requestLimits.ts";
+import { requestLimitsOf } from "../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../base/system.ts";
 import { type UiMode, uiModes } from "../base/uiMode.ts";
 import { describe } from "../client/numbers.ts";
 import { type OptionsOf, warnUnknownOptions } from "../client/unknownOptions.ts";
 import type { MemberTiming } from "../member/events.ts";
 import type { AutoCompaction, ChangePolicy, QuotaSettings } from "../member/settings.ts";
-import type { AuthSettings } from "../server/host/authSettings.ts";
+import type { AuthSettings } from "../server/host/settings.ts";
+import { type ServerSettings, serverSettings } from "../server/host/settings.ts";
 import { type StoreEngine, storeEngineOf, storeEngines } from "../storage/engineNames.ts";
 import type { ClusterTls } from "./clusterTls.ts";
 import type { MemberState } from "./memberState.ts";
@@ -185,4 +187,19 @@ export function checkOptions(options: ClusterOptions): void {
   if (options.walDir !== undefined && options.dataDir === undefined) {
     throw new RangeError("walDir requires dataDir");
   }
+}
+
+/**
+ * An option sets the server setting of the same name.
+ * @internal
+ */
+export function settingsOf(options: ClusterOptions): ServerSettings {
+  const { snapshotEntries, catchUpEntries } = options;
+  return serverSettings({
+    ...options,
+    watchProgressMs: options.watchProgressMs || undefined,
+    autoCompaction: options.autoCompaction || undefined,
+    requests: requestLimitsOf(options.requests ?? {}),
+    compaction: { snapshotEntries, catchUpEntries },
+  });
 }

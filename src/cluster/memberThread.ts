@@ -28,7 +28,7 @@ export class MemberThread {
   #error: Error | undefined;
 
   constructor(data: Omit<MemberThreadData, "gate" | "files">, hooks: MemberThreadHooks) {
-    this.#drainMs = handOverMsMax + drainMsMax(data.timing);
+    this.#drainMs = handOverMsMax + drainMsMax(data.settings.timing);
     const files = reserveFiles();
     try {
       this.#worker = new Worker(threadFile(import.meta.url), {

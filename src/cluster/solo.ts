@@ -1,32 +1,21 @@
 // One member in this process, while the others run in their own: used by `quorlet --name …`.
 
 import type { Log } from "../base/ports.ts";
-import type { RequestLimits } from "../base/requestLimits.ts";
 import { StartError } from "../base/startError.ts";
-import { type LogFormat, type LogLevel, systemLog } from "../base/system.ts";
-import { defaultTiming, type MemberTiming, type SlowMs } from "../member/events.ts";
+import { systemLog } from "../base/system.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
-import type {
-  AutoCompaction,
-  ChangePolicy,
-  DataCheckSettings,
-  Placement,
-  QuotaSettings,
-} from "../member/settings.ts";
 import type { Address } from "../server/host/address.ts";
-import type { AuthSettings } from "../server/host/authSettings.ts";
 import type {
-  AccessLogSettings,
   ClientListeners,
   MemberThreadData,
   MeshAddress,
   MeshEndpoint,
 } from "../server/host/control.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
+import type { ServerSettings } from "../server/host/settings.ts";
 import { feedWriter, type LogFeed } from "../server/logging/outputs.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
 import type { MemberNotice } from "./clusterOptions.ts";
-import { compactionOf } from "./compaction.ts";
 import { type DataLocation, openDataLocation } from "./dataLocation.ts";
 import { type ClusterSeed, isWhole, type MemberSeed } from "./identity.ts";
 import type { MemberState } from "./memberState.ts";
@@ -52,18 +41,7 @@ export interface SoloOptions {
    * URLs at which clients reach this member. Default: http:// and the address on which it listens.
    */
   readonly clientUrls?: readonly string[];
-  /** "extensive" also measures the duration of calls. */
-  readonly metrics?: "basic" | "extensive";
-  readonly timing?: MemberTiming;
-  /** When this member, as leader, refuses membership changes. Defaults are etcd's. */
-  readonly changePolicy?: Partial<ChangePolicy>;
-  readonly placement?: Partial<Placement>;
-  /**
-   * Leaders answer reads under their lease (src/docs/internals/consensus.md says when that is safe). Default
-   * false.
-   */
-  readonly leaseReads?: boolean;
-  readonly warmUp?: boolean;
+  readonly settings: ServerSettings;
   /**
    * Package that opens the stores in `dataDir`; stores of another one are converted. Default
    * "auto".
@@ -74,35 +52,6 @@ export interface SoloOptions {
    * (--force-new-cluster).
    */
   readonly forceAlone?: boolean;
-  /** Automatic compaction of history. Default: off. */
-  readonly autoCompaction?: AutoCompaction;
-  /** Comparison of data with other members. Default: none. */
-  readonly dataChecks?: DataCheckSettings;
-  /** Longer requests are told of in the log; etcd's defaults when left out. */
-  readonly slowMs?: SlowMs;
-  /** Size limit of the store. Default: none. */
-  readonly quota?: QuotaSettings;
-  /** Limits for requests. Defaults are etcd's. */
-  readonly requests?: RequestLimits;
-  /** How users log in. Defaults are etcd's. */
-  readonly auth?: AuthSettings;
-  /** Default: none. */
-  readonly accessLog?: AccessLogSettings | undefined;
-  /** Interval of progress messages to an idle watcher. Default 10 minutes. */
-  readonly watchProgressMs?: number;
-  /**
-   * Entries that a log may hold beyond `catchUpEntries` before it is compacted. Default 100,000.
-   */
-  readonly snapshotEntries?: number;
-  /**
-   * Entries that always stay in the log, for members that lag; a member that lags more gets a
-   * snapshot. Default 10,000.
-   */
-  readonly catchUpEntries?: number;
-  /** Default "silent". */
-  readonly logLevel?: LogLevel;
-  /** Default "json". */
-  readonly logFormat?: LogFormat;
   /** Creates a feed for each thread, to the thread that writes the log. Default: stderr. */
   readonly newLogFeed?: () => LogFeed;
   /** Called when the member goes down after it has served, serves again or fails permanently. */
@@ -112,7 +61,7 @@ export interface SoloOptions {
 }
 
 /** The data that the member's thread gets at its start. */
-export function threadDataOf(
+function threadDataOf(
   options: SoloOptions,
 ): Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed"> {
   const { seed, self, listenPeers, peerTls, listenClient } = options;
@@ -122,7 +71,6 @@ export function threadDataOf(
     clusterId: seed.clusterId,
     listen: listenClient,
     ...(options.door && { door: options.door }),
-    ...(options.metrics && { metrics: options.metrics }),
     mesh: {
       listen: listenPeers,
       urls: self.peerUrls,
@@ -130,22 +78,7 @@ export function threadDataOf(
       ...(peerTls === undefined ? {} : { tls: peerTls }),
       reusePort: options.door?.reusePort === true,
     },
-    timing: options.timing ?? defaultTiming,
-    leaseReads: options.leaseReads ?? false,
-    warmUp: options.warmUp ?? false,
-    ...(options.placement && { placement: options.placement }),
-    ...(options.changePolicy && { changePolicy: options.changePolicy }),
-    ...(options.autoCompaction && { autoCompaction: options.autoCompaction }),
-    ...(options.dataChecks && { dataChecks: options.dataChecks }),
-    ...(options.slowMs && { slowMs: options.slowMs }),
-    ...(options.quota && { quota: options.quota }),
-    ...(options.requests && { requests: options.requests }),
-    ...(options.auth && { auth: options.auth }),
-    ...(options.accessLog && { accessLog: options.accessLog }),
-    ...(options.watchProgressMs && { watchProgressMs: options.watchProgressMs }),
-    compaction: compactionOf(options),
-    logLevel: options.logLevel ?? "silent",
-    ...(options.logFormat && { logFormat: options.logFormat }),
+    settings: options.settings,
   };
 }
 
@@ -172,7 +105,8 @@ export class SoloMember {
   readonly #leaving = new AbortController();
 
   constructor(options: SoloOptions) {
-    const { self, logLevel: level = "silent", logFormat: format, newLogFeed } = options;
+    const { self, settings, newLogFeed } = options;
+    const { logLevel: level, logFormat: format } = settings;
     this.#options = options;
     const write = newLogFeed && feedWriter(newLogFeed());
     this.#log = systemLog({ level, caller: "cluster", format, write });

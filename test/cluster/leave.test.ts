@@ -1,11 +1,12 @@
 // A member's thread ends, whatever goes wrong on its way out.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { ThreadGate } from "../../src/base/threadGate.ts";
-import { defaultTiming } from "../../src/member/events.ts";
 import type { MemberThreadData } from "../../src/server/host/control.ts";
+import { serverSettings } from "../../src/server/host/settings.ts";
 import { runnable } from "../support/paths.ts";
 
 test("a door that cannot be closed does not keep the thread of a member that crashed", async () => {
@@ -14,9 +15,7 @@ test("a door that cannot be closed does not keep the thread of a member that cra
     id: 1n,
     clusterId: 9n,
     listen: { host: "127.0.0.1", port: 0 },
-    timing: defaultTiming,
-    leaseReads: false,
-    logLevel: "silent",
+    settings: serverSettings(),
     sharedFiles: new Map(),
     gate: new ThreadGate().cell,
   };

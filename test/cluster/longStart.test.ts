@@ -1,5 +1,6 @@
 // A start takes as long as it needs while it comes further, says how far it is, and names what it waited for when
 // it stands still. Seconds pass when the test says so.
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -10,9 +11,9 @@ import { type LogFields, silentLog } from "../../src/base/ports.ts";
 import { openDataLocation, planCluster } from "../../src/cluster/dataLocation.ts";
 import { Supervisor, type SupervisorHooks } from "../../src/cluster/supervisor.ts";
 import { standstillSec, Waiters, waitingLineSec } from "../../src/cluster/waiters.ts";
-import { defaultTiming } from "../../src/member/events.ts";
 import { Cluster, StartError } from "../../src/quorlet.ts";
 import { openStore } from "../../src/server/host/openStore.ts";
+import { serverSettings } from "../../src/server/host/settings.ts";
 import { progressText } from "../../src/server/host/startProgress.ts";
 import { StartReports } from "../../src/server/host/startReports.ts";
 import { Store } from "../../src/state/mvcc/store.ts";
@@ -143,9 +144,7 @@ test("a member that comes back tells how far it is", async () => {
     id,
     clusterId: seed.clusterId,
     listen: { host: "127.0.0.1", port: 0 },
-    timing: defaultTiming,
-    leaseReads: false,
-    logLevel: "silent",
+    settings: serverSettings(),
   } as const;
   const supervisor = await new Promise<Supervisor>((resolve, reject) => {
     const fail = (_: Supervisor, why: string): void => reject(new Error(why));

@@ -1,4 +1,6 @@
 // What a server flag has in addition to other flags, and the shorthands that define one.
+import type { Overrides } from "../../base/withDefaults.ts";
+import type { ServerSettings } from "../../server/host/settings.ts";
 import type { Flag } from "./flag.ts";
 
 export interface ServerFlag extends Flag {
@@ -8,6 +10,8 @@ export interface ServerFlag extends Flag {
   readonly status?: "ignored" | "unsupported";
   /** The prefix `experimental-`, which the flag has in etcd 3.5, is also accepted. */
   readonly experimental?: true;
+  /** Converts the value to a server setting. Other flags are read by code in cli/serve. */
+  readonly sets?: (value: never) => Overrides<ServerSettings>;
 }
 
 export type ServerFlagTable = Readonly<Record<string, ServerFlag>>;
@@ -20,6 +24,16 @@ export function flag(value: Default, help: string, range?: ServerFlag["range"]):
   if (typeof value === "boolean") return { ...common, kind: "bool" };
   if (typeof value === "number") return { ...common, kind: "integer" };
   return { ...common, kind: /^\d+(ms|s|m|h)$/.test(value) ? "duration" : "text" };
+}
+
+/** A flag that sets one server setting. A duration is passed in milliseconds. */
+export function setting<Value extends Default>(
+  value: Value,
+  help: string,
+  sets: (value: Value extends boolean ? boolean : number) => Overrides<ServerSettings>,
+  range?: ServerFlag["range"],
+): ServerFlag {
+  return { ...flag(value, help, range), sets };
 }
 
 export const list = (fallback: string, help: string): ServerFlag => ({

@@ -2,7 +2,7 @@
 
 import { parseDuration } from "../../base/duration.ts";
 import { type JwtMethod, jwtMethods } from "../../base/jwtMethods.ts";
-import type { AuthSettings, JwtSettings } from "../../server/host/authSettings.ts";
+import type { AuthSettings, JwtSettings } from "../../server/host/settings.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 

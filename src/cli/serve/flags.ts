@@ -2,7 +2,7 @@
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { uiModes } from "../../base/uiMode.ts";
 import { storeEngines } from "../../storage/engineNames.ts";
-import { choice, flag, list, marked, type ServerFlagTable } from "../flags/serverFlag.ts";
+import { choice, flag, list, marked, type ServerFlagTable, setting } from "../flags/serverFlag.ts";
 
 const experimental = { experimental: true } as const;
 const uint64 = [0, 2 ** 64] as const;
@@ -32,9 +32,21 @@ const clustering = {
   "initial-cluster-token": flag("etcd-cluster", "distinguishes clusters that use the same URLs"),
   "heartbeat-interval": flag(100, "milliseconds between leader heartbeats", [1, electionMsMax]),
   "election-timeout": flag(1000, "milliseconds without a leader before an election", [1, 2 ** 53]),
-  "strict-reconfig-check": flag(true, "reject membership changes that could cause quorum loss"),
+  "strict-reconfig-check": setting(
+    true,
+    "reject membership changes that could cause quorum loss",
+    (strict) => ({ changePolicy: { strict } }),
+  ),
   "force-new-cluster": flag(false, "remove all other members; only for disaster recovery"),
-  "max-learners": { ...flag(1, "maximum number of learners", [1, 64]), ...experimental },
+  "max-learners": {
+    ...setting(
+      1,
+      "maximum number of learners",
+      (learnersMax) => ({ changePolicy: { learnersMax } }),
+      [1, 64],
+    ),
+    ...experimental,
+  },
 };
 
 const discovery = {
@@ -133,8 +145,16 @@ const monitoring = {
     "log rotation settings; maxsize is in megabytes and maxage in days",
   ),
   ...marked(experimental, {
-    "warning-apply-duration": flag("100ms", "log requests that take longer than this to apply"),
-    "warning-unary-request-duration": flag("300ms", "log unary requests slower than this"),
+    "warning-apply-duration": setting(
+      "100ms",
+      "log requests that take longer than this to apply",
+      (apply) => ({ slowMs: { apply } }),
+    ),
+    "warning-unary-request-duration": setting(
+      "300ms",
+      "log unary requests slower than this",
+      (request) => ({ slowMs: { request } }),
+    ),
   }),
 };
 
@@ -144,9 +164,22 @@ const extensions = {
   "access-log": flag("", "log every change and its user to this file, or to stdout"),
   "access-log-reads": flag(false, "include reads in the access log"),
   "max-client-connections": flag(10_000, "maximum client connections per member", [1, 2 ** 31 - 1]),
-  "promote-learners": flag(false, "promote learners automatically once they have caught up"),
-  "leader-priority": flag(0, "the healthy voter with the highest priority leads", [0, 1000]),
-  "read-replica": flag(false, "as a learner, serve all requests and skip automatic promotion"),
+  "promote-learners": setting(
+    false,
+    "promote learners automatically once they have caught up",
+    (promoteLearners) => ({ changePolicy: { promoteLearners } }),
+  ),
+  "leader-priority": setting(
+    0,
+    "the healthy voter with the highest priority leads",
+    (leaderPriority) => ({ placement: { leaderPriority } }),
+    [0, 1000],
+  ),
+  "read-replica": setting(
+    false,
+    "as a learner, serve all requests and skip automatic promotion",
+    (readReplica) => ({ placement: { readReplica } }),
+  ),
   "lease-reads": flag(false, "serve reads without a quorum round; needs bounded clock drift"),
   "quota-alarm": choice(
     ["auto", "manual"],

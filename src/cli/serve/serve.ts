@@ -3,7 +3,9 @@
 import type { SoloOptions } from "../../cluster/solo.ts";
 import type { MemberTiming } from "../../member/events.ts";
 import type { DataCheckSettings, QuotaSettings } from "../../member/settings.ts";
+import { type AccessLogSettings, serverSettings } from "../../server/host/settings.ts";
 import type { LogOutputs } from "../../server/logging/outputs.ts";
+import type { StoreEngine } from "../../storage/engineNames.ts";
 import { authSettings } from "./auth.ts";
 import { type ClientSettings, clientListeners } from "./clientListeners.ts";
 import { ConfigError } from "./configError.ts";
@@ -14,14 +16,15 @@ import { type InitialMember, initialMembers } from "./initialMembers.ts";
 import { logOutputs } from "./logging.ts";
 import { peerTlsOf } from "./peerTls.ts";
 import { gatherSettings, type SettingSources, type Settings } from "./settings.ts";
-import { type SharedOptions, sharedOptions } from "./sharedOptions.ts";
+import { sharedOptions } from "./sharedOptions.ts";
 import { isWildcardUrl, parseServerUrl, type ServerUrl } from "./urls.ts";
 
 /** Options that are passed to the member unchanged. */
 type MemberOptions = Omit<SoloOptions, "seed" | "self" | "listenPeers" | "listenClient">;
 
-export interface ServeConfig extends SharedOptions, Omit<MemberOptions, keyof SharedOptions> {
+export interface ServeConfig extends MemberOptions {
   readonly name: string;
+  readonly storeEngine: StoreEngine;
   readonly listenPeers: readonly ServerUrl[];
   readonly clients: ClientSettings;
   readonly advertisePeerUrls: readonly ServerUrl[];
@@ -40,7 +43,6 @@ export interface ServeConfig extends SharedOptions, Omit<MemberOptions, keyof Sh
   /** Quorlet extension: the etcd snapshot or data directory that a new member imports. */
   readonly fromEtcd: string | undefined;
   readonly token: string;
-  readonly timing: MemberTiming;
   readonly log: LogOutputs;
   /** One line each, for the log. */
   readonly warnings: readonly string[];
@@ -60,10 +62,13 @@ export function serveConfig(
   const advertisePeerUrls = advertisedPeers(settings);
   const dataDir = dataDirOf(settings);
   const bootstrap = sources.isInUse?.(dataDir) === true ? laterStart : firstStart;
+  const { walDir, storeEngine, ...shared } = sharedOptions(settings);
+  const log = logOutputs(settings);
   return Object.freeze({
     name,
     dataDir,
-    ...sharedOptions(settings),
+    ...(walDir && { walDir }),
+    storeEngine,
     listenPeers,
     clients,
     peerTls: peerTlsOf(settings, listenPeers),
@@ -73,34 +78,26 @@ export function serveConfig(
     initialState: settings.choice("initial-cluster-state"),
     fromEtcd: fromEtcd(settings),
     token: settings.text("initial-cluster-token"),
-    changePolicy: {
-      strict: settings.bool("strict-reconfig-check"),
-      learnersMax: settings.integer("max-learners"),
-      promoteLearners: settings.bool("promote-learners"),
-    },
-    placement: {
-      leaderPriority: settings.integer("leader-priority"),
-      readReplica: settings.bool("read-replica"),
-    },
     forceAlone: settings.bool("force-new-cluster"),
-    timing: timingOf(settings),
-    snapshotEntries: settings.integerOrDefault("snapshot-count"),
-    catchUpEntries: settings.integerOrDefault("snapshot-catchup-entries"),
-    dataChecks: dataChecksOf(settings),
-    slowMs: {
-      apply: settings.durationMs("warning-apply-duration"),
-      request: settings.durationMs("warning-unary-request-duration"),
-    },
-    quota: quotaOf(settings),
-    auth: authSettings(settings),
-    accessLog: accessLog(settings),
-    metrics: settings.text("metrics") === "extensive" ? "extensive" : "basic",
-    log: logOutputs(settings),
+    settings: serverSettings(...settings.declared(), shared, {
+      timing: timingOf(settings),
+      compaction: {
+        snapshotEntries: settings.integerOrDefault("snapshot-count"),
+        catchUpEntries: settings.integerOrDefault("snapshot-catchup-entries"),
+      },
+      dataChecks: dataChecksOf(settings),
+      quota: quotaOf(settings),
+      auth: authSettings(settings),
+      accessLog: accessLog(settings),
+      metrics: settings.text("metrics") === "extensive" ? "extensive" : "basic",
+      logFormat: log.format,
+    }),
+    log,
     warnings: settings.warnings,
   });
 }
 
-function accessLog(settings: Settings): SoloOptions["accessLog"] {
+function accessLog(settings: Settings): AccessLogSettings | undefined {
   const [to, hasReads] = [settings.text("access-log"), settings.bool("access-log-reads")];
   if (to !== "") return { to, hasReads };
   if (hasReads) throw new ConfigError("--access-log-reads needs --access-log");

@@ -95,7 +95,6 @@ async function runServe({ printNextSteps, ...command }: ServerCommand): Promise<
       ...config,
       ...planned,
       ...logFeeds(config),
-      logFormat: config.log.format,
       clientUrls: config.advertiseClientUrls,
       listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
       listenClient: config.clients.listen,
@@ -193,8 +192,8 @@ async function firstMembers(
 }
 
 /** @throws {StartError} if a log file cannot be written. */
-function logFeeds({ log, logLevel }: ServeConfig): Pick<SoloOptions, "newLogFeed"> {
-  if (logLevel === "silent") return {};
+function logFeeds({ log, settings }: ServeConfig): Pick<SoloOptions, "newLogFeed"> {
+  if (settings.logLevel === "silent") return {};
   for (const target of log.targets) {
     if (!("path" in target)) continue;
     try {

@@ -3,6 +3,8 @@
 // missing.
 
 import { parseDuration } from "../../base/duration.ts";
+import type { Overrides } from "../../base/withDefaults.ts";
+import type { ServerSettings } from "../../server/host/settings.ts";
 import { resolveFlag, type ServerFlag, type ServerFlagTable } from "../flags/serverFlag.ts";
 import { parseLine, usageError } from "../flags/serverSyntax.ts";
 import { meansDefault, parseBool, parseInteger, partsOf } from "../flags/values.ts";
@@ -90,6 +92,19 @@ export class Settings {
     const value = parseDuration(this.text(name));
     if (value === undefined) throw this.invalid(name, "a duration such as 500ms, 10s or 1h30m");
     return value;
+  }
+
+  /** The server settings of the flags that declare one in their table. */
+  declared(): readonly Overrides<ServerSettings>[] {
+    return Object.entries(this.#flags).flatMap(([name, { kind, sets }]) => {
+      if (sets === undefined) return [];
+      const read = (): boolean | number => {
+        if (kind === "bool") return this.bool(name);
+        return kind === "duration" ? this.durationMs(name) : this.integer(name);
+      };
+      // `setting` has matched the type of the value to the kind of the flag.
+      return [sets(read() as never)];
+    });
   }
 
   /** Values separated by commas, without empty and repeated ones. */

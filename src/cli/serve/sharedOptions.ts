@@ -2,14 +2,14 @@
 import { parseDuration } from "../../base/duration.ts";
 import { type RequestLimits, requestBytesCeiling } from "../../base/requestLimits.ts";
 import type { LogLevel } from "../../base/system.ts";
-import type { SoloOptions } from "../../cluster/solo.ts";
+import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import type { AutoCompaction } from "../../member/settings.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
 type AlwaysSet = "requests" | "watchProgressMs" | "leaseReads" | "warmUp" | "storeEngine";
-export type SharedOptions = Required<Pick<SoloOptions, AlwaysSet | "logLevel">> &
-  Pick<SoloOptions, "walDir" | "autoCompaction">;
+type SharedOptions = Required<Pick<ClusterOptions, AlwaysSet | "logLevel">> &
+  Pick<ClusterOptions, "walDir" | "autoCompaction">;
 
 export function sharedOptions(settings: Settings): SharedOptions {
   const autoCompaction = autoCompactionOf(settings);

@@ -1,5 +1,6 @@
 // What the server does for a directory of `init` or `join`: it reads the stored configuration,
 // renews the certificates, and records the member's first start and its removal.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { MemberId } from "../../base/brand.ts";
 import { StartError } from "../../base/startError.ts";
@@ -8,6 +9,7 @@ import { markSecured } from "../../cluster/securedDirectory.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { addressText } from "../../server/host/address.ts";
+import { serverSettings } from "../../server/host/settings.ts";
 import { inspectDataDir } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { printError, printWarning } from "../serve/print.ts";
@@ -68,7 +70,7 @@ export class SecuredMember {
   async prepare(
     config: ServeConfig,
     signal: AbortSignal,
-  ): Promise<Pick<SoloOptions, "enrollment" | "changePolicy">> {
+  ): Promise<Pick<SoloOptions, "enrollment" | "settings">> {
     const local = this.#local;
     await local.lock({ signal, onWaiting: printWarning });
     try {
@@ -79,10 +81,12 @@ export class SecuredMember {
     } catch (error) {
       throw error instanceof StartError ? error : DataDirError.from(local.pki.path, error);
     }
-    this.#becomesVoter = config.placement?.readReplica !== true;
+    this.#becomesVoter = !config.settings.placement.readReplica;
     return {
       enrollment: { directory: local.pki.path, becomesVoter: this.#becomesVoter },
-      changePolicy: { ...config.changePolicy, addsLearnersWhileDegraded: true, requiresTls: true },
+      settings: serverSettings(config.settings, {
+        changePolicy: { addsLearnersWhileDegraded: true, requiresTls: true },
+      }),
     };
   }
 

@@ -11,7 +11,7 @@ import { factsMax, keyText } from "../api/accessFields.ts";
 import type { AccessLog } from "../api/accessLog.ts";
 import { RotatedFile } from "../logging/logFile.ts";
 import { onLogReopen } from "../logging/reopen.ts";
-import type { AccessLogSettings } from "./control.ts";
+import type { AccessLogSettings } from "./settings.ts";
 
 /**
  * Most characters that wait for the disk or for the reader of a pipe. Further lines are dropped and

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { JwtTokens } from "../api/jwtTokens.ts";
 import type { AuthOptions } from "../api/methods.ts";
 import { SimpleTokens } from "../api/simpleTokens.ts";
-import type { AuthSettings, JwtSettings } from "./authSettings.ts";
 import { bcryptCostDefault, PasswordPool } from "./passwordPool.ts";
+import type { AuthSettings, JwtSettings } from "./settings.ts";
 
 /** @throws {AuthKeyError} for unusable key files. */
 export function authOptionsOf(

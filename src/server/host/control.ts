@@ -2,19 +2,8 @@
 // them.
 
 import type { MessagePort } from "node:worker_threads";
-import type { RequestLimits } from "../../base/requestLimits.ts";
-import type { LogFormat, LogLevel } from "../../base/system.ts";
 import type { UiMode } from "../../base/uiMode.ts";
-import type { MemberTiming, SlowMs } from "../../member/events.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
-import type {
-  AutoCompaction,
-  ChangePolicy,
-  CompactionBounds,
-  DataCheckSettings,
-  Placement,
-  QuotaSettings,
-} from "../../member/settings.ts";
 import type { RaftRole } from "../../raft/types.ts";
 import type { EngineName } from "../../storage/engineNames.ts";
 import type { SharedFiles } from "../../storage/wal/sharedDisk.ts";
@@ -24,9 +13,9 @@ import type { PeerTlsSettings } from "../tls/peerTls.ts";
 import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
 import type { LinkConditions } from "../transport/slowLink.ts";
 import type { Address } from "./address.ts";
-import type { AuthSettings } from "./authSettings.ts";
 import type { DiskFault } from "./diskFaults.ts";
 import type { FileCounters } from "./openFiles.ts";
+import type { ServerSettings } from "./settings.ts";
 import type { StartProgress } from "./startProgress.ts";
 
 export interface MeshAddress extends Address {
@@ -93,14 +82,6 @@ export interface ListenerMode {
 /** The owner of a cluster needs no user for its own calls, but the clients that it hands out do. */
 export type ClientKind = "owner" | "guest";
 
-/** Settings of the log that records the client and method of each request. */
-export interface AccessLogSettings {
-  /** A path, or "stdout". */
-  readonly to: string;
-  /** Whether reads are logged as well as changes. */
-  readonly hasReads: boolean;
-}
-
 /**
  * Passed to the thread at its start. Ids are plain bigints, since branded types do not apply across
  * threads.
@@ -114,34 +95,7 @@ export interface MemberThreadData {
   readonly door?: ClientListeners;
   /** Missing if all members are in this process. */
   readonly mesh?: MeshEndpoint;
-  readonly timing: MemberTiming;
-  /** Answer reads under the leader's lease, without a quorum round. */
-  readonly leaseReads: boolean;
-  /** Compile the hot paths while no client calls yet. Default: false. */
-  readonly warmUp?: boolean;
-  /** When to refuse membership changes. Defaults are etcd's. */
-  readonly changePolicy?: Partial<ChangePolicy>;
-  readonly placement?: Partial<Placement>;
-  /** Interval of progress messages to an idle watcher. Default 10 minutes, as in etcd. */
-  readonly watchProgressMs?: number;
-  /** When to compact the log. Defaults are the member's own. */
-  readonly compaction?: Partial<CompactionBounds>;
-  /** Automatic compaction of history. Default: off. */
-  readonly autoCompaction?: AutoCompaction;
-  /** Comparison of data with other members. Default: none. */
-  readonly dataChecks?: DataCheckSettings;
-  /** Longer requests are told of in the log; etcd's defaults when left out. */
-  readonly slowMs?: SlowMs;
-  /** Size limit of the store. Default: none. */
-  readonly quota?: QuotaSettings;
-  /** Limits for requests. Defaults are etcd's. */
-  readonly requests?: RequestLimits;
-  readonly auth?: AuthSettings;
-  readonly accessLog?: AccessLogSettings;
-  /** "extensive" also measures the duration of calls. */
-  readonly metrics?: "basic" | "extensive";
-  readonly logLevel: LogLevel;
-  readonly logFormat?: LogFormat;
+  readonly settings: ServerSettings;
   /** Missing: the thread writes its log to stderr itself. */
   readonly logFeed?: LogFeed;
   /**

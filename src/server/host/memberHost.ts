@@ -1,14 +1,18 @@
+// Runs one member in a thread: it starts the member, performs the main thread's control messages, and ends
+// the thread after a stop or a failure.
+
 import type { Duplex } from "node:stream";
-import { MemberId } from "../../base/brand.ts";
+import { MemberId, Term } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
 import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
 import { DiskFaults } from "./diskFaults.ts";
-import { EventLoop } from "./eventLoop.ts";
+import { isEnvironmentError, messageOf } from "./failure.ts";
 import { blockOn } from "./pauseGate.ts";
+import { isPermanent } from "./permanent.ts";
 import { HostResources } from "./resources.ts";
-import { Shutdown } from "./shutdown.ts";
-import { type StartMessage, Startup } from "./startup.ts";
+import { graceMs, Shutdown } from "./shutdown.ts";
+import { type Lifecycle, type RunningMember, type StartMessage, startMember } from "./startup.ts";
 
 /** What a host needs of its thread. */
 export interface HostThread {
@@ -18,23 +22,24 @@ export interface HostThread {
   exit(code: number): void;
 }
 
-export class MemberHost {
+export class MemberHost implements Lifecycle {
   readonly #host: HostResources;
-  readonly #startup: Startup;
-  readonly #shutdown: Shutdown;
-  /** Messages that wait until startup has finished. */
+  readonly #exit: HostThread["exit"];
+  readonly #closers: (() => unknown)[] = [];
+  /** Set once the member has started. */
+  #running: RunningMember | undefined;
+  #shutdown: Shutdown | undefined;
+  /** Messages that wait until the start has finished. */
   #held: ToMember[] | undefined;
   #diskFaults: DiskFaults | undefined;
+  #isStopping = false;
+  #isRemoved = false;
+  #isClosed = false;
 
   constructor(data: MemberThreadData, { post, exit }: HostThread) {
-    const loop = new EventLoop(() => {
-      this.#host.member?.turn();
-      this.#host.flush();
-    });
-    const onMistake = (error: unknown): void => this.crash(error);
-    this.#host = new HostResources(data, { post, requestFlush: loop.requestTurn, onMistake });
-    this.#shutdown = new Shutdown(this.#host, loop, exit);
-    this.#startup = new Startup(this.#host, loop, this.#shutdown);
+    const turn = (): void => this.#running?.member.turn();
+    this.#host = new HostResources(data, { post, turn, onMistake: this.crash });
+    this.#exit = exit;
   }
 
   get log(): Log {
@@ -42,16 +47,17 @@ export class MemberHost {
   }
 
   get revision(): number {
-    return this.#host.member?.internals.applier.revision ?? 0;
+    return this.#running?.member.internals.applier.revision ?? 0;
+  }
+
+  get isEnding(): boolean {
+    return this.#isStopping || this.#isClosed;
   }
 
   /** Whether this member has had a request or has a typed client, or is ending. */
   get isInUse(): boolean {
-    return (
-      this.#host.pages.stats.receivedBytes > 0 ||
-      this.#host.embedded.clientCount > 0 ||
-      this.#shutdown.hasBegun
-    );
+    const { pages, embedded } = this.#host;
+    return pages.stats.receivedBytes > 0 || embedded.clientCount > 0 || this.isEnding;
   }
 
   /** Serves a client of this thread. */
@@ -59,82 +65,152 @@ export class MemberHost {
     this.#host.listener.acceptHttp2(stream);
   }
 
-  /** Binds the ports for clients and peers. Everything else waits for `start`. */
+  /** Binds the ports for clients and peers. Everything else waits for the message "start". */
   bind(): void {
-    this.#startup.bind().then(
+    this.#host.bind().then(
       (port) => this.#host.post({ kind: "bound", port }),
-      (error: unknown) => this.#shutdown.fail(error, { permanent: true }),
+      (error: unknown) => this.fail(error, { permanent: true }),
     );
   }
 
   onMessage(message: ToMember): void {
-    if (this.#shutdown.isClosed) return;
+    if (this.#isClosed) return;
     if (this.#held !== undefined && message.kind !== "stop" && message.kind !== "die") {
       this.#held.push(message);
       return;
     }
+    const { peers, embedded, clock, post } = this.#host;
+    const running = this.#running;
     switch (message.kind) {
       case "start":
         // A slow disk may have delayed the start message of an earlier thread until this one was
         // running.
-        if (this.#host.raftLog === undefined)
-          this.#start(message).catch((error) => this.crash(error));
+        if (running === undefined && !this.isEnding) this.#start(message).catch(this.crash);
         break;
       case "peer":
-        this.#host.peers.attach(MemberId(message.peer), message.port);
+        peers.attach(MemberId(message.peer), message.port);
         break;
       case "client":
-        this.#host.embedded.attach(overMessagePort(message.port, message.who === "owner"));
+        embedded.attach(overMessagePort(message.port, message.who === "owner"));
         break;
       case "campaign":
-        this.#host.member?.handle({ kind: "campaign" });
+        running?.member.handle({ kind: "campaign" });
         break;
       case "pause":
         blockOn(message.gate, message.ms);
         break;
       case "advance":
-        this.#host.clock.advance(message.ms);
-        this.#host.member?.handle({ kind: "timePassed" });
-        this.#host.post({
-          kind: "advanced",
-          isBehind: this.#host.member?.internals.isBehindClock === true,
-        });
+        clock.advance(message.ms);
+        running?.member.handle({ kind: "timePassed" });
+        post({ kind: "advanced", isBehind: running?.member.internals.isBehindClock === true });
         break;
       case "slowLinks":
-        this.#host.peers.slow(message.peers);
+        peers.slow(message.peers);
         break;
       case "diskFault":
-        this.#diskFaults ??= this.#host.raftLog && new DiskFaults(this.#host.raftLog);
+        this.#diskFaults ??= running && new DiskFaults(running.raftLog);
         this.#diskFaults?.set(message.fault);
         break;
       case "mute":
-        this.#host.peers.mute(new Set(message.peers.map(MemberId)));
+        peers.mute(new Set(message.peers.map(MemberId)));
         break;
       case "ordered":
-        this.#host.dashboard?.onOutcome(message.ticket, message.outcome);
+        running?.dashboard?.onOutcome(message.ticket, message.outcome);
         break;
       case "drain":
-        void this.#shutdown.drain().then(() => this.#host.post({ kind: "drained" }));
+        void Promise.resolve(this.#shutdown?.drain()).then(() => post({ kind: "drained" }));
         break;
       case "stop":
-        void this.#shutdown.stop(message);
+        void this.#stop(message);
         break;
       case "die":
-        this.#shutdown.close(1);
+        this.#close(1);
         break;
     }
   }
 
-  /** Stops the member after an unexpected error, since its state can no longer be trusted. */
-  crash(error: unknown): void {
-    this.#shutdown.crash(error);
+  onClose(close: () => unknown): void {
+    this.#closers.push(close);
+  }
+
+  readonly crash = (error: unknown): void => {
+    this.fail(error, { permanent: isPermanent(error, "run") });
+  };
+
+  /** Lets open calls finish, including the one that removed this member. */
+  readonly onRemoved = (): void => {
+    if (this.#isClosed || this.#isRemoved) return;
+    this.#isRemoved = true;
+    const message = `${this.#host.data.name} was removed from the cluster`;
+    this.#host.log.warn("member is stopping permanently", {
+      why: message,
+      // Entry scripts for etcd match this text.
+      error: "the member has been permanently removed from the cluster",
+    });
+    this.#host.post({ kind: "fault", message, permanent: true, removed: true });
+    void this.#stop({ handOver: false });
+  };
+
+  fail(error: unknown, options: { permanent: boolean }): void {
+    if (this.#isClosed) return;
+    const message = messageOf(error, this.#host.data);
+    // The main thread prints errors that the user has to fix outside of the server.
+    const level = isEnvironmentError(error) ? "debug" : "error";
+    this.#host.log[level]("member is stopping", { why: message });
+    this.#host.post({ kind: "fault", message, permanent: options.permanent });
+    this.#close(1);
   }
 
   async #start(message: StartMessage): Promise<void> {
     const held: ToMember[] = [];
     this.#held = held;
-    await this.#startup.start(message);
+    const running = await startMember(this.#host, message, this).catch((error: unknown) =>
+      this.fail(error, { permanent: isPermanent(error, "start") }),
+    );
+    if (running && !this.#isClosed) this.#onStarted(running);
     this.#held = undefined;
     for (const each of held) this.onMessage(each);
+  }
+
+  #onStarted(running: RunningMember): void {
+    this.#running = running;
+    this.#shutdown = new Shutdown(this.#host, running);
+    const lastIndex = running.raftLog.lastIndex();
+    const lastTerm = running.raftLog.term(lastIndex) ?? Term(0);
+    this.#host.post({ kind: "started", lastIndex, lastTerm });
+    this.#host.loop.requestTurn();
+  }
+
+  async #stop(options: { readonly handOver: boolean }): Promise<void> {
+    if (this.#isStopping) return;
+    this.#isStopping = true;
+    await (this.#shutdown?.stop(options) ?? this.#host.listener.close({ graceMs }));
+    this.#close(0);
+  }
+
+  /** Ends like a crash, except that an LMDB batch in progress must finish before the thread may end. */
+  #close(code: number): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    const { gate, loop, peers, sockets, embedded, pages } = this.#host;
+    // From now on the thread ends itself. Terminating it while it closes could end the whole process.
+    gate.enter();
+    loop.stop();
+    // Connections are closed before the data that they use. One failure does not prevent the rest.
+    for (const part of [peers, sockets, this.#running?.dashboard, embedded, pages])
+      this.#attempt(() => part?.close());
+    const closed = this.#closers.map((close) => this.#attempt(close));
+    Promise.allSettled(closed).then(() => this.#exit(code));
+  }
+
+  #attempt<T>(close: () => T): T | undefined {
+    try {
+      return close();
+    } catch (error) {
+      this.#host.log.error("failed to close a resource during shutdown", {
+        why: messageOf(error, this.#host.data),
+      });
+      return undefined;
+    }
   }
 }

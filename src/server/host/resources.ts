@@ -1,34 +1,31 @@
+// What a member's thread has before its data is opened: its log, its listeners and its event loop.
+
 import { MovableClock } from "../../base/movableClock.ts";
 import type { Log } from "../../base/ports.ts";
-import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import { systemClock, systemLog } from "../../base/system.ts";
 import { ThreadGate } from "../../base/threadGate.ts";
-import type { Member } from "../../member/member.ts";
-import type { StoreBackend } from "../../storage/storeBackend.ts";
-import type { FsLogDisk } from "../../storage/wal/diskFs.ts";
-import type { RaftLog } from "../../storage/wal/log.ts";
 import { BatchServer } from "../listener/batchServer.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { type ServerLimits, serverLimitsFor } from "../listener/limits.ts";
 import { Listener } from "../listener/listener.ts";
 import { feedWriter } from "../logging/outputs.ts";
-import type { AccessFile } from "./accessFile.ts";
-import { http2LimitsOf } from "./clientListeners.ts";
+import { bindClientListeners, http2LimitsOf } from "./clientListeners.ts";
 import type { FromMember, MemberThreadData } from "./control.ts";
-import type { DashboardRoutes } from "./dashboardRoutes.ts";
+import { EventLoop } from "./eventLoop.ts";
 import { MemberPages } from "./memberPages.ts";
 import { FileBudget } from "./openFiles.ts";
 import { PeerNetwork } from "./peerNetwork.ts";
 
 interface ResourceHooks {
   readonly post: (message: FromMember) => void;
-  readonly requestFlush: () => void;
+  /** Runs the member's turn, once there is a member. */
+  readonly turn: () => void;
   readonly onMistake: (error: unknown) => void;
 }
 
 export class HostResources {
   readonly data: MemberThreadData;
-  readonly requests: RequestLimits;
+  readonly loop: EventLoop;
   readonly limits: ServerLimits;
   readonly gate: ThreadGate;
   /** Sends a message to the main thread. */
@@ -41,31 +38,28 @@ export class HostResources {
   readonly pages: MemberPages;
   /** Clock for leases, compactions and the member's own measurements. */
   readonly clock = new MovableClock(systemClock);
-  // The rest is undefined until startup has opened it.
-  accessLog: AccessFile | undefined;
-  logDisk: FsLogDisk | undefined;
-  raftLog: RaftLog | undefined;
-  backend: StoreBackend | undefined;
-  member: Member | undefined;
-  dashboard: DashboardRoutes | undefined;
-  stopIdleMemory: (() => void) | undefined;
 
-  constructor(data: MemberThreadData, { post, requestFlush, onMistake }: ResourceHooks) {
+  constructor(data: MemberThreadData, { post, turn, onMistake }: ResourceHooks) {
+    const { settings } = data;
+    this.loop = new EventLoop(() => {
+      turn();
+      this.flush();
+    });
+    const requestFlush = this.loop.requestTurn;
     this.gate = new ThreadGate(data.gate);
     this.data = data;
-    this.requests = data.requests ?? defaultRequestLimits;
-    this.limits = serverLimitsFor(this.requests);
+    this.limits = serverLimitsFor(settings.requests);
     this.post = post;
     this.log = systemLog({
-      level: data.logLevel,
+      level: settings.logLevel,
       caller: data.name,
-      format: data.logFormat,
+      format: settings.logFormat,
       write: data.logFeed && feedWriter(data.logFeed),
     });
     const files = fileBudgetOf(data, this.log);
     this.peers = new PeerNetwork(this.log, files?.shares.peers);
     this.pages = new MemberPages(this.log, {
-      isTimed: data.metrics === "extensive",
+      isTimed: settings.metrics === "extensive",
       peerTls: data.mesh?.tls,
     });
     const { stats } = this.pages;
@@ -92,6 +86,17 @@ export class HostResources {
       origins: data.door?.cors ?? [],
       limits: sockets,
     });
+  }
+
+  /**
+   * Binds the ports for clients and peers.
+   * @returns the client port.
+   */
+  async bind(): Promise<number> {
+    const { listen, mesh, door } = this.data;
+    const port = await bindClientListeners(this.listener, listen, door);
+    if (mesh !== undefined) await this.peers.listen(mesh);
+    return port;
   }
 
   /** Sends the responses that are waiting. */

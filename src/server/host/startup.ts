@@ -1,16 +1,18 @@
-// Starts a member: binds its ports, opens its log and store, connects it to its peers and serves it.
+// Starts a member: opens its log and store, connects it to its peers and serves it.
 
 import { randomBytes } from "node:crypto";
 import path from "node:path";
-import { MemberId, Term } from "../../base/brand.ts";
+import { MemberId } from "../../base/brand.ts";
 import { systemClock, systemRandom } from "../../base/system.ts";
 import { bootMember } from "../../member/boot.ts";
+import type { MemberPorts } from "../../member/context.ts";
 import type { Member } from "../../member/member.ts";
 import type { LinkInfo } from "../../member/membership/memberInfo.ts";
-import { memberSettings } from "../../member/settings.ts";
+import type { MemberSettings } from "../../member/settings.ts";
 import type { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
 import { IncarnationGuard } from "../../storage/directory/incarnationGuard.ts";
 import { LogIdsFile } from "../../storage/directory/logIdsFile.ts";
+import type { StoreBackend } from "../../storage/storeBackend.ts";
 import { FsLogDisk } from "../../storage/wal/diskFs.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 import type { LogDisk } from "../../storage/wal/logDisk.ts";
@@ -21,20 +23,16 @@ import { EnrollmentService } from "../enrollment/service.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { openHttpFrontend } from "../listener/httpFrontend.ts";
-import type { Exclusion } from "../transport/handshake.ts";
 import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
-import { accessOf, bindClientListeners } from "./clientListeners.ts";
+import { accessOf } from "./clientListeners.ts";
 import type { ToMember } from "./control.ts";
 import { DashboardRoutes } from "./dashboardRoutes.ts";
-import type { EventLoop } from "./eventLoop.ts";
 import { LostDataError } from "./failure.ts";
 import { IdleMemory } from "./idleMemory.ts";
 import { MembershipLog } from "./membershipLog.ts";
 import { largeStoreFile, openStore } from "./openStore.ts";
-import { isPermanent } from "./permanent.ts";
 import type { HostResources } from "./resources.ts";
-import type { Shutdown } from "./shutdown.ts";
 import { StartReports } from "./startReports.ts";
 import { surveyStore } from "./storeSurvey.ts";
 
@@ -46,261 +44,269 @@ const memorySegmentBytesMax = 8 << 20;
 
 export type StartMessage = Extract<ToMember, { kind: "start" }>;
 
-export class Startup {
-  readonly #host: HostResources;
-  readonly #loop: EventLoop;
-  readonly #shutdown: Shutdown;
-  readonly #membershipLog: MembershipLog;
-  readonly #reports: StartReports;
+export interface RunningMember {
+  readonly member: Member;
+  readonly raftLog: RaftLog;
+  /** Undefined if the dashboard is disabled. */
+  readonly dashboard: DashboardRoutes | undefined;
+}
 
-  constructor(host: HostResources, loop: EventLoop, shutdown: Shutdown) {
-    this.#host = host;
-    this.#loop = loop;
-    this.#shutdown = shutdown;
-    this.#membershipLog = new MembershipLog(host.log, host.data.id);
-    this.#reports = new StartReports(systemClock, (progress) =>
-      host.post({ kind: "progress", ...progress }),
-    );
-  }
+/** How a member that is starting or running ends its thread. */
+export interface Lifecycle {
+  readonly isEnding: boolean;
+  /** Registers what must be closed before the thread exits. */
+  onClose(close: () => unknown): void;
+  /** Ends the thread after an error. A restart cannot fix a permanent one. */
+  fail(error: unknown, options: { readonly permanent: boolean }): void;
+  /** Ends the thread after an unexpected error, since the member's state can no longer be trusted. */
+  readonly crash: (error: unknown) => void;
+  readonly onRemoved: () => void;
+}
 
-  /** @returns the client port. */
-  async bind(): Promise<number> {
-    const { listen, mesh, door } = this.#host.data;
-    const port = await bindClientListeners(this.#host.listener, listen, door);
-    if (mesh !== undefined) await this.#host.peers.listen(mesh);
-    return port;
-  }
+interface Start {
+  readonly host: HostResources;
+  readonly message: StartMessage;
+  readonly lifecycle: Lifecycle;
+  readonly reports: StartReports;
+}
 
-  async start(message: StartMessage): Promise<void> {
-    const { folders, incarnation } = message;
-    try {
-      const { accessLog: wanted } = this.#host.data;
-      this.#host.accessLog =
-        wanted && new AccessFile(wanted, { log: this.#host.log, clock: systemClock });
-      const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
-      const raftLog = this.#openLog(message, guard);
-      this.#host.raftLog = raftLog;
-      const file = folders && largeStoreFile(folders.store, raftLog);
-      const builder = file
-        ? await surveyStore(file, this.#host.log, this.#reports.of("check"))
-        : undefined;
-      if (this.#shutdown.hasBegun) return;
-      const member = this.#openMember(message, raftLog, builder);
-      this.#serve(member);
-      this.#run(member, raftLog, guard);
-    } catch (error) {
-      this.#shutdown.fail(error, { permanent: isPermanent(error, "start") });
-    }
-  }
+interface OpenData {
+  readonly raftLog: RaftLog;
+  /** Undefined for a member in memory. */
+  readonly logDisk: FsLogDisk | undefined;
+  readonly backend: StoreBackend;
+  /** The index of a large store, built while the store was checked. */
+  readonly builder: IndexBuilder | undefined;
+  readonly accessLog: AccessFile | undefined;
+}
 
-  #openMember(message: StartMessage, raftLog: RaftLog, builder: IndexBuilder | undefined): Member {
-    const { id, clusterId, timing } = this.#host.data;
-    const accessLog = this.#host.accessLog;
-    const isAlone = message.folders === undefined && message.members.length === 1;
-    const owner = { clusterId, memberId: id };
-    this.#host.backend = openStore({
-      directory: message.folders?.store,
-      ...(message.folders && { engine: message.folders.engine }),
-      raftLog,
-      owner,
-      log: this.#host.log,
-      gate: this.#host.gate,
-      reports: this.#reports,
-      isIntact: builder !== undefined,
-    });
-    this.#openMesh(message);
-    const link = this.#host.pages.watchLink(this.#host.peers.link);
-    const member = bootMember(
-      {
-        identity: {
-          clusterId,
-          id: MemberId(id),
-          incarnation: message.incarnation,
-          members: message.members,
-          forceAlone: message.forceAlone === true,
-          attributes: {
-            birth: message.birth,
-            name: this.#host.data.name,
-            clientUrls: message.clientUrls,
-          },
-        },
-        settings: memberSettings({
-          ...this.#host.data,
-          // Without a disk, a lone member rebuilds its state from the log alone, so keep all of it.
-          ...(isAlone && { compaction: { snapshotEntries: Infinity, snapshotBytes: Infinity } }),
-        }),
-      },
-      {
-        clock: this.#host.clock,
-        random: systemRandom,
-        log: this.#host.log,
-        link,
-        raftLog,
-        home: this.#host.backend,
-        ...(message.folders && { births: new LogIdsFile(path.dirname(message.folders.store)) }),
-        requestTurn: this.#loop.requestTurn,
-        requestTurnIn: this.#loop.requestTurnIn,
-        onRowsRead: this.#reports.of("rows"),
-        fail: (error) => this.#shutdown.crash(error),
-        onLeader: ({ leader, role, term }) => {
-          this.#host.pages.onRole(role === "leader");
-          this.#host.log.info("leader changed", { leader, role, term });
-          this.#host.post({ kind: "leader", leader, role, term });
-          this.#host.embedded.tellLeader(leader, term);
-        },
-        ...(accessLog && { onLeaseExpired: (lease, keys) => accessLog.tellExpired(lease, keys) }),
-        onLinks: (members) => this.#onLinks(members),
-        onRemoved: () => this.#shutdown.onRemoved(),
-      },
-      builder,
-    );
-    this.#host.member = member;
-    link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
-    this.#host.peers.onEvent = (event) => member.handle(event);
-    const { data, peers, log } = this.#host;
-    if (data.mesh?.enrollment !== undefined) {
-      const electionMs = timing.tickMs * timing.electionTicks;
-      peers.enrollment = new EnrollmentService(data.mesh.enrollment, {
-        member,
-        link,
-        log,
-        electionMs,
-      });
-    }
-    return member;
-  }
+/** @returns undefined if the thread began to end during the start. */
+export async function startMember(
+  host: HostResources,
+  message: StartMessage,
+  lifecycle: Lifecycle,
+): Promise<RunningMember | undefined> {
+  const { folders, incarnation } = message;
+  const reports = new StartReports(systemClock, (progress) =>
+    host.post({ kind: "progress", ...progress }),
+  );
+  const start = { host, message, lifecycle, reports };
+  const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
+  const accessLog = openAccessLog(start);
+  const { raftLog, logDisk } = openLog(start, guard);
+  const file = folders && largeStoreFile(folders.store, raftLog);
+  const builder = file ? await surveyStore(file, host.log, reports.of("check")) : undefined;
+  if (lifecycle.isEnding) return undefined;
+  const backend = openBackend(start, raftLog, builder !== undefined);
+  const member = openMember(start, { raftLog, logDisk, backend, builder, accessLog });
+  const dashboard = serve(start, member, accessLog);
+  host.loop.startTicks(host.data.settings.timing.tickMs, () => {
+    // Check regularly: a member that writes nothing would otherwise continue to answer reads.
+    guard?.check();
+    host.peers.tick();
+    member.handle({ kind: "tick" });
+  });
+  lifecycle.onClose(IdleMemory.watch(host.log, () => backend.engine.trim?.() === true));
+  return { member, raftLog, dashboard };
+}
 
-  #serve(member: Member): void {
-    const { accessLog } = this.#host;
-    const auth = authOptionsOf(this.#host.data.auth, (error) => this.#shutdown.crash(error));
-    const options = { ...auth, accessLog };
-    const bound = bindMethods(member.service, this.#host.requests, options);
-    const methods = withReflection(bound);
-    this.#host.dashboard = this.#openDashboard(member, bound);
-    const onMistake = (error: unknown): void => this.#shutdown.crash(error);
-    const pages = this.#host.pages.open(member, member.id, this.#host.data.dataChecks);
-    const { stats } = this.#host.pages;
-    const { upgrades } = this.#host.sockets;
-    const access = accessOf(this.#host.data.door);
-    const http = openHttpFrontend({
-      methods,
-      json: this.#host.data.door?.json !== false,
-      pages: new Map([...pages, ...(this.#host.dashboard?.pages ?? [])]),
-      stats,
-      upgrades: new Map([...upgrades, ...(this.#host.dashboard?.upgrades ?? [])]),
-      access,
-      onMistake,
-      limits: this.#host.limits.gateway,
-    });
-    this.#host.listener.serve(methods, http);
-    this.#host.embedded.serve(methods);
-  }
+function openAccessLog({ host, lifecycle }: Start): AccessFile | undefined {
+  const { accessLog } = host.data.settings;
+  if (accessLog === undefined) return undefined;
+  const file = new AccessFile(accessLog, { log: host.log, clock: systemClock });
+  lifecycle.onClose(() => file.close());
+  return file;
+}
 
-  #run(member: Member, raftLog: RaftLog, guard: IncarnationGuard | undefined): void {
-    this.#loop.startTicks(this.#host.data.timing.tickMs, () => {
-      // Check regularly: a member that writes nothing would otherwise continue to answer reads.
-      guard?.check();
-      this.#host.peers.tick();
-      member.handle({ kind: "tick" });
-    });
-    this.#host.stopIdleMemory = IdleMemory.watch(
-      this.#host.log,
-      () => this.#host.backend?.engine.trim?.() === true,
-    );
-    const lastIndex = raftLog.lastIndex();
-    const lastTerm = raftLog.term(lastIndex) ?? Term(0);
-    this.#host.post({ kind: "started", lastIndex, lastTerm });
-    this.#loop.requestTurn();
-  }
+function openLog(
+  { host, message, lifecycle, reports }: Start,
+  guard: IncarnationGuard | undefined,
+): Pick<OpenData, "raftLog" | "logDisk"> {
+  const { id, clusterId } = host.data;
+  const { folders, members, begunWith, mayCreate } = message;
+  const logDisk = folders && new FsLogDisk(folders.log, () => guard?.check());
+  const raftLog = openRaftLog({
+    disk: host.pages.watchDisk(logDisk ?? sharedDisk(host)),
+    clock: systemClock,
+    log: host.log,
+    owner: { clusterId, memberId: id },
+    salt: () => randomBytes(8).readBigUInt64LE(),
+    defer: (run) => void setImmediate(run),
+    segmentBytesMax: folders === undefined ? memorySegmentBytesMax : segmentBytesMax,
+    sync: folders === undefined ? "inline" : "auto",
+    membership: { voters: begunWith.map(MemberId), outgoing: [], learners: [] },
+    mayCreate,
+    mayRepair:
+      begunWith.length === 0 || members.some((member) => member.id !== id && !member.isLearner),
+    recentBytesMax: recentLogBytesMax,
+    onRead: reports.of("log"),
+  });
+  lifecycle.onClose(() => raftLog.close());
+  lifecycle.onClose(() => logDisk?.settled());
+  return { raftLog, logDisk };
+}
 
-  #openDashboard(member: Member, methods: BoundMethods): DashboardRoutes | undefined {
-    const { ui = "off", hostWhitelist = [] } = this.#host.data.door ?? {};
-    if (ui === "off") return undefined;
-    return new DashboardRoutes({
-      member,
-      methods,
-      hostWhitelist,
-      mayWrite: ui === "write",
-      clock: systemClock,
-      log: this.#host.log,
-      syncSec: this.#host.pages.syncSec,
-      link: this.#host.peers.link,
-      post: this.#host.data.mesh === undefined ? this.#host.post : undefined,
-      onMistake: (error) => this.#shutdown.crash(error),
-      openSockets: (offered) =>
-        new ClientSocketServer({
-          attach: (port, limits) => this.#host.embedded.attach(port, limits, offered),
-          origins: ["*"],
-          limits: this.#host.limits.sockets,
-        }),
-    });
-  }
+function sharedDisk({ data, post }: HostResources): LogDisk {
+  return new SharedDisk(data.sharedFiles, {
+    onCreate: (name, buffer) => post({ kind: "fileCreated", name, buffer }),
+    onRemove: (name) => post({ kind: "fileRemoved", name }),
+    defer: (run) => void setImmediate(run),
+  });
+}
 
-  #openMesh({ birth }: StartMessage): void {
-    const { id, clusterId, mesh } = this.#host.data;
-    if (mesh === undefined) return;
-    this.#host.peers.open({
-      self: { clusterId, id: MemberId(id), birth, peerUrls: mesh.urls },
-      electionTicks: this.#host.data.timing.electionTicks,
-      standingOf: (peer, told) =>
-        this.#host.member?.internals.roster.standingOf(peer, told) ?? "stranger",
-      onExcluded: (why, peer) => this.#onExcluded(why, peer),
-      // Include members whose addition is not applied yet: one of them may be the voter that the
-      // cluster needs to elect a leader.
-      members: () => membersJson(clusterId, this.#host.member?.internals.roster.links() ?? []),
-    });
-  }
+function openBackend(start: Start, raftLog: RaftLog, isIntact: boolean): StoreBackend {
+  const { host, message, lifecycle, reports } = start;
+  const backend = openStore({
+    directory: message.folders?.store,
+    ...(message.folders && { engine: message.folders.engine }),
+    raftLog,
+    owner: { clusterId: host.data.clusterId, memberId: host.data.id },
+    log: host.log,
+    gate: host.gate,
+    reports,
+    isIntact,
+  });
+  lifecycle.onClose(() => backend.close());
+  return backend;
+}
 
-  #onLinks(members: readonly LinkInfo[]): void {
-    this.#membershipLog.note(members);
-    this.#host.peers.follow(members);
-    // Blocking I/O is cheaper, but a member whose clients could use a peer with a different disk
-    // must stay responsive when its own disk hangs.
-    const { data, logDisk, log } = this.#host;
-    if (data.mesh !== undefined && members.length > 1) logDisk?.runInBackground(log);
-    const ids = this.#host.member?.internals.roster.removedIds() ?? [];
-    if (ids.length > 0) this.#host.post({ kind: "removed", ids });
+function openMember(start: Start, opened: OpenData): Member {
+  const { host, message, lifecycle, reports } = start;
+  const { data, log, peers, pages, loop, post } = host;
+  const { raftLog, logDisk, backend, builder, accessLog } = opened;
+  const { folders, incarnation, members, birth, clientUrls } = message;
+  const membershipLog = new MembershipLog(log, data.id);
+  openMesh(start, () => member);
+  const link = pages.watchLink(peers.link);
+  const identity = {
+    clusterId: data.clusterId,
+    id: MemberId(data.id),
+    incarnation,
+    members,
+    forceAlone: message.forceAlone === true,
+    attributes: { birth, name: data.name, clientUrls },
+  };
+  const ports: MemberPorts = {
+    clock: host.clock,
+    random: systemRandom,
+    log,
+    link,
+    raftLog,
+    home: backend,
+    ...(folders && { births: new LogIdsFile(path.dirname(folders.store)) }),
+    requestTurn: loop.requestTurn,
+    requestTurnIn: loop.requestTurnIn,
+    onRowsRead: reports.of("rows"),
+    fail: lifecycle.crash,
+    onLeader: ({ leader, role, term }) => {
+      pages.onRole(role === "leader");
+      log.info("leader changed", { leader, role, term });
+      post({ kind: "leader", leader, role, term });
+      host.embedded.tellLeader(leader, term);
+    },
+    ...(accessLog && { onLeaseExpired: (lease, keys) => accessLog.tellExpired(lease, keys) }),
+    onLinks: (links) => {
+      membershipLog.note(links);
+      peers.follow(links);
+      // Blocking I/O is cheaper, but a member whose clients could use a peer with a different disk
+      // must stay responsive when its own disk hangs.
+      if (data.mesh !== undefined && links.length > 1) logDisk?.runInBackground(log);
+      const ids = member.internals.roster.removedIds();
+      if (ids.length > 0) post({ kind: "removed", ids });
+    },
+    onRemoved: lifecycle.onRemoved,
+  };
+  const member: Member = bootMember({ identity, settings: settingsOf(start) }, ports, builder);
+  link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
+  peers.onEvent = (event) => member.handle(event);
+  if (data.mesh?.enrollment !== undefined) {
+    const electionMs = data.settings.timing.tickMs * data.settings.timing.electionTicks;
+    const parts = { member, link, log, electionMs };
+    peers.enrollment = new EnrollmentService(data.mesh.enrollment, parts);
   }
+  return member;
+}
 
-  #onExcluded(why: Exclusion, peer: MemberId): void {
-    if (why === "removed") this.#shutdown.onRemoved();
-    else {
-      const message = `member ${peer.toString(16)} knows this member with a different data directory, so entries that it acknowledged are lost: remove this member from the cluster and add it again`;
-      this.#shutdown.fail(new LostDataError(message), { permanent: true });
-    }
-  }
+function settingsOf({ host, message }: Start): MemberSettings {
+  const { settings } = host.data;
+  if (message.folders !== undefined || message.members.length > 1) return settings;
+  // Without a disk, a lone member rebuilds its state from the log alone, so it keeps all of it.
+  const compaction = { ...settings.compaction, snapshotEntries: Infinity, snapshotBytes: Infinity };
+  return { ...settings, compaction };
+}
 
-  #openLog(
-    { folders, members, begunWith, mayCreate }: StartMessage,
-    guard: IncarnationGuard | undefined,
-  ): RaftLog {
-    const { id, clusterId } = this.#host.data;
-    this.#host.logDisk = folders && new FsLogDisk(folders.log, () => guard?.check());
-    return openRaftLog({
-      disk: this.#host.pages.watchDisk(this.#host.logDisk ?? this.#sharedDisk()),
-      clock: systemClock,
-      log: this.#host.log,
-      owner: { clusterId, memberId: id },
-      salt: () => randomBytes(8).readBigUInt64LE(),
-      defer: (run) => void setImmediate(run),
-      segmentBytesMax: folders === undefined ? memorySegmentBytesMax : segmentBytesMax,
-      sync: folders === undefined ? "inline" : "auto",
-      membership: { voters: begunWith.map(MemberId), outgoing: [], learners: [] },
-      mayCreate,
-      mayRepair:
-        begunWith.length === 0 || members.some((member) => member.id !== id && !member.isLearner),
-      recentBytesMax: recentLogBytesMax,
-      onRead: this.#reports.of("log"),
-    });
-  }
+/** @param member is called only when a peer connects, after the start. */
+function openMesh({ host, message, lifecycle }: Start, member: () => Member): void {
+  const { id, clusterId, mesh, settings } = host.data;
+  if (mesh === undefined) return;
+  host.peers.open({
+    self: { clusterId, id: MemberId(id), birth: message.birth, peerUrls: mesh.urls },
+    electionTicks: settings.timing.electionTicks,
+    standingOf: (peer, logId) => member().internals.roster.standingOf(peer, logId),
+    onExcluded: (why, peer) => {
+      if (why === "removed") return lifecycle.onRemoved();
+      const reason = `member ${peer.toString(16)} knows this member with a different data directory, so entries that it acknowledged are lost: remove this member from the cluster and add it again`;
+      lifecycle.fail(new LostDataError(reason), { permanent: true });
+    },
+    // Include members whose addition is not applied yet: one of them may be the voter that the
+    // cluster needs to elect a leader.
+    members: () => membersJson(clusterId, member().internals.roster.links()),
+  });
+}
 
-  #sharedDisk(): LogDisk {
-    return new SharedDisk(this.#host.data.sharedFiles, {
-      onCreate: (name, buffer) => this.#host.post({ kind: "fileCreated", name, buffer }),
-      onRemove: (name) => this.#host.post({ kind: "fileRemoved", name }),
-      defer: (run) => void setImmediate(run),
-    });
-  }
+/** Lets the listeners serve the member. */
+function serve(
+  start: Start,
+  member: Member,
+  accessLog: AccessFile | undefined,
+): DashboardRoutes | undefined {
+  const { host, lifecycle } = start;
+  const { settings, door } = host.data;
+  const auth = authOptionsOf(settings.auth, lifecycle.crash);
+  const bound = bindMethods(member.service, settings.requests, { ...auth, accessLog });
+  const methods = withReflection(bound);
+  const dashboard = openDashboard(start, member, bound);
+  const pages = host.pages.open(member, member.id, settings.dataChecks);
+  const http = openHttpFrontend({
+    methods,
+    json: door?.json !== false,
+    pages: new Map([...pages, ...(dashboard?.pages ?? [])]),
+    stats: host.pages.stats,
+    upgrades: new Map([...host.sockets.upgrades, ...(dashboard?.upgrades ?? [])]),
+    access: accessOf(door),
+    onMistake: lifecycle.crash,
+    limits: host.limits.gateway,
+  });
+  host.listener.serve(methods, http);
+  host.embedded.serve(methods);
+  return dashboard;
+}
+
+function openDashboard(
+  { host, lifecycle }: Start,
+  member: Member,
+  methods: BoundMethods,
+): DashboardRoutes | undefined {
+  const { ui = "off", hostWhitelist = [] } = host.data.door ?? {};
+  if (ui === "off") return undefined;
+  return new DashboardRoutes({
+    member,
+    methods,
+    hostWhitelist,
+    mayWrite: ui === "write",
+    clock: systemClock,
+    log: host.log,
+    syncSec: host.pages.syncSec,
+    link: host.peers.link,
+    post: host.data.mesh === undefined ? host.post : undefined,
+    onMistake: lifecycle.crash,
+    openSockets: (offered) =>
+      new ClientSocketServer({
+        attach: (port, limits) => host.embedded.attach(port, limits, offered),
+        origins: ["*"],
+        limits: host.limits.sockets,
+      }),
+  });
 }
 
 /** The format that cluster/joining.ts reads. */

@@ -60,7 +60,13 @@ test("quorlet member takes all its options, and those of the server", () => {
   assert.deepEqual(told.clients.listen, { host: "0.0.0.0", port: 8 });
   assert.deepEqual(told.advertiseClientUrls, ["http://b:9"]);
   assert.deepEqual(
-    [told.token, told.initialState, told.watchProgressMs, told.logLevel, told.timing.tickMs],
+    [
+      told.token,
+      told.initialState,
+      told.settings.watchProgressMs,
+      told.settings.logLevel,
+      told.settings.timing.tickMs,
+    ],
     ["t", "existing", 2000, "silent", 50],
   );
 });
@@ -194,6 +200,7 @@ test("every flag that dev shares with the server produces the same option", () =
   const args = Object.entries(samples).map(([name, [value]]) => `--${name}=${value}`);
   const served: Readonly<Record<string, unknown>> = {
     ...server(args),
+    ...server(args)?.settings,
     ...server(args)?.clients.door,
     clientConnectionsMax: server(args)?.clients.door.connectionsMax,
   };

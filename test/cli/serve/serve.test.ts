@@ -69,7 +69,7 @@ test("without any flag it is etcd's single member", () => {
     found.initialCluster.map(({ name, peerUrls }) => [name, texts(peerUrls)]),
     [["default", ["http://localhost:2380"]]],
   );
-  assert.deepEqual(found.timing, { tickMs: 100, electionTicks: 10, heartbeatTicks: 1 });
+  assert.deepEqual(found.settings.timing, { tickMs: 100, electionTicks: 10, heartbeatTicks: 1 });
   assert.equal(found.initialState, "new");
   assert.deepEqual(found.warnings, []);
 });
@@ -94,7 +94,7 @@ test("the command line wins over variables, variables over defaults", () => {
   const environment = { ETCD_NAME: "env", ETCD_HEARTBEAT_INTERVAL: "50", PATH: "/bin" };
   const found = config({ args: ["--name=line"], environment });
   assert.equal(found.name, "line");
-  assert.equal(found.timing.tickMs, 50);
+  assert.equal(found.settings.timing.tickMs, 50);
   assert.deepEqual(found.warnings, ["--name shadows the variable ETCD_NAME"]);
 });
 
@@ -109,17 +109,20 @@ test("a file stands alone; its durations are nanoseconds, its keys the flags", (
   const args = ["--config-file", "f.yaml", "--name", "other"];
   const found = config({ args, environment: { ETCD_NAME: "env" }, file });
   assert.equal(found.name, "m1");
-  assert.equal(found.timing.tickMs, 20);
-  assert.equal(found.watchProgressMs, 2000);
+  assert.equal(found.settings.timing.tickMs, 20);
+  assert.equal(found.settings.watchProgressMs, 2000);
   assert.deepEqual(found.warnings, [
     "with a configuration file, these are ignored: --name, ETCD_NAME",
   ]);
 });
 
 test("reads by lease are asked for, never a default", () => {
-  assert.equal(config({ args: [] }).leaseReads, false);
-  assert.equal(config({ args: ["--lease-reads"] }).leaseReads, true);
-  assert.equal(config({ args: [], environment: { ETCD_LEASE_READS: "true" } }).leaseReads, true);
+  assert.equal(config({ args: [] }).settings.leaseReads, false);
+  assert.equal(config({ args: ["--lease-reads"] }).settings.leaseReads, true);
+  assert.equal(
+    config({ args: [], environment: { ETCD_LEASE_READS: "true" } }).settings.leaseReads,
+    true,
+  );
 });
 
 test("a folder for the log", () => {
@@ -133,7 +136,7 @@ test("a folder for the log", () => {
 });
 
 test("history that goes by itself", () => {
-  const rule = (...args: string[]) => config({ args }).autoCompaction;
+  const rule = (...args: string[]) => config({ args }).settings.autoCompaction;
   const retention = "--auto-compaction-retention";
   const minuteMs = 60_000;
   const rows = [
@@ -157,9 +160,12 @@ test("history that goes by itself", () => {
     ETCD_AUTO_COMPACTION_MODE: "revision",
     ETCD_AUTO_COMPACTION_RETENTION: "1000",
   };
-  assert.deepEqual(config({ environment }).autoCompaction, { mode: "revision", revisions: 1_000 });
+  assert.deepEqual(config({ environment }).settings.autoCompaction, {
+    mode: "revision",
+    revisions: 1_000,
+  });
   const file = "auto-compaction-mode: periodic\nauto-compaction-retention: 1s";
-  const { autoCompaction } = config({ args: ["--config-file=f"], file });
+  const { autoCompaction } = config({ args: ["--config-file=f"], file }).settings;
   assert.deepEqual(autoCompaction, { mode: "periodic", periodMs: 1_000 });
   for (const text of ["abc", "-5", "1.5", "-1h"]) {
     assert.throws(() => rule(`${retention}=${text}`), /invalid value .* a number of hours/, text);
@@ -168,17 +174,17 @@ test("history that goes by itself", () => {
 });
 
 test("how large requests may be", () => {
-  assert.deepEqual(config({}).requests, { txnOpsMax: 128, requestBytesMax: 1_572_864 });
+  assert.deepEqual(config({}).settings.requests, { txnOpsMax: 128, requestBytesMax: 1_572_864 });
   const told = { txnOpsMax: 1024, requestBytesMax: 10_485_760 };
   const args = ["--max-txn-ops=1024", "--max-request-bytes=10485760"];
-  assert.deepEqual(config({ args }).requests, told);
+  assert.deepEqual(config({ args }).settings.requests, told);
   const environment = { ETCD_MAX_TXN_OPS: "1024", ETCD_MAX_REQUEST_BYTES: "10485760" };
-  assert.deepEqual(config({ environment }).requests, told);
+  assert.deepEqual(config({ environment }).settings.requests, told);
   const file = "max-txn-ops: 1024\nmax-request-bytes: 10485760";
-  assert.deepEqual(config({ args: ["--config-file=f"], file }).requests, told);
+  assert.deepEqual(config({ args: ["--config-file=f"], file }).settings.requests, told);
   // Some say a number that stands for no limit.
   const all = config({ args: ["--max-request-bytes=18446744073709551615"] });
-  assert.equal(all.requests.requestBytesMax, requestBytesCeiling);
+  assert.equal(all.settings.requests.requestBytesMax, requestBytesCeiling);
   assert.match(
     all.warnings.join(),
     /max-request-bytes: requests above 134217728 bytes are rejected/,
@@ -341,7 +347,7 @@ test("values that etcd mends are mended here", () => {
   ];
   for (const [args, same] of rows) assert.deepEqual(config({ args }), config({ args: same }));
   const quick = config({ args: ["--watch-progress-notify-interval=1ms"] });
-  assert.equal(quick.watchProgressMs, 100);
+  assert.equal(quick.settings.watchProgressMs, 100);
   assert.deepEqual(quick.warnings, [
     "--watch-progress-notify-interval is below 100ms, which is used instead",
   ]);
@@ -465,8 +471,8 @@ test("what clients are told and asked, and what counts as slow", () => {
     /from 0 to 4294967295$/,
   );
   const slow = ["--experimental-warning-apply-duration=1s", "--warning-unary-request-duration=2s"];
-  assert.deepEqual(config({ args: slow }).slowMs, { apply: 1_000, request: 2_000 });
-  assert.equal(config({ args: ["--debug"] }).logLevel, "debug");
+  assert.deepEqual(config({ args: slow }).settings.slowMs, { apply: 1_000, request: 2_000 });
+  assert.equal(config({ args: ["--debug"] }).settings.logLevel, "debug");
 });
 
 test("data are compared where a flag or a feature gate asks for it", () => {
@@ -480,7 +486,8 @@ test("data are compared where a flag or a feature gate asks for it", () => {
     [["--feature-gates=CompactHashCheck=true"], { ...never, compactedEveryMs: 60_000 }],
     [["--feature-gates=AllAlpha=true,CompactHashCheck=false"], { ...never, atStart: true }],
   ];
-  for (const [args, want] of rows) assert.deepEqual(config({ args }).dataChecks, want, `${args}`);
+  for (const [args, want] of rows)
+    assert.deepEqual(config({ args }).settings.dataChecks, want, `${args}`);
   const { warnings } = config({ args: ["--feature-gates=LeaseCheckpoint=true"] });
   assert.deepEqual(warnings, ["--feature-gates: LeaseCheckpoint is ignored: it is always on"]);
   const refused = (gates: string): string =>
@@ -501,7 +508,7 @@ test("a quota is one that is said, and above 0", () => {
       want: { bytes: 8_589_934_592, isManual: true },
     },
   ];
-  for (const { args, want } of rows) assert.deepEqual(config({ args }).quota, want);
+  for (const { args, want } of rows) assert.deepEqual(config({ args }).settings.quota, want);
   assert.match(refusal({ args: ["--quota-alarm=off"] }).message, /must be auto or manual$/);
 });
 

@@ -60,9 +60,9 @@ function copy(...without: readonly string[]): string {
 test("the flags and variables of init are stored, and a later start can override tuning", async () => {
   const stored = await configOf("");
   assert.equal(stored.name, "one");
-  assert.equal(stored.requests?.txnOpsMax, 7);
-  assert.equal(stored.accessLog?.to, resolve(host.dataDir, "access.log"));
-  assert.equal((await configOf("--max-txn-ops 9")).requests?.txnOpsMax, 9);
+  assert.equal(stored.settings.requests?.txnOpsMax, 7);
+  assert.equal(stored.settings.accessLog?.to, resolve(host.dataDir, "access.log"));
+  assert.equal((await configOf("--max-txn-ops 9")).settings.requests?.txnOpsMax, 9);
   const ca = join(host.dataDir, "quorlet-pki/client-ca.crt");
   const repeated = await configOf(`--name one --client-cert-auth --trusted-ca-file ${ca}`);
   assert.deepEqual(repeated.clients, stored.clients);

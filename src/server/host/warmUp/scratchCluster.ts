@@ -1,11 +1,12 @@
 // Two members in memory, within the present thread: a leader and a follower. They have no port, no
 // file and no log, and share nothing with the real member but compiled code.
+
 import { MessageChannel } from "node:worker_threads";
 import { MemberId } from "../../../base/brand.ts";
 import { ThreadGate } from "../../../base/threadGate.ts";
-import { defaultTiming } from "../../../member/events.ts";
 import type { FromMember } from "../control.ts";
 import { MemberHost } from "../memberHost.ts";
+import { serverSettings } from "../settings.ts";
 import { ScratchCaller } from "./scratchCaller.ts";
 
 /** As wide as real ids, since V8 compiles other code for narrow ones. */
@@ -54,10 +55,7 @@ function startMember(id: MemberId, post: (message: FromMember) => void): MemberH
       id,
       clusterId: leaderId,
       listen: { host: "never bound", port: 0 },
-      timing: defaultTiming,
-      leaseReads: false,
-      logLevel: "silent",
-      logFormat: "text",
+      settings: serverSettings(),
       sharedFiles: new Map(),
       gate: new ThreadGate().cell,
     },
