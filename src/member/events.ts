@@ -1,6 +1,5 @@
 // Events that a member receives from outside. Clients' requests come through MemberService instead.
 import type { MemberId } from "../base/brand.ts";
-import type { Message } from "../raft/message.ts";
 
 export type MemberEvent =
   /** One tick of time has passed. */
@@ -42,13 +41,4 @@ export interface SlowMs {
  */
 export function requestTicksMax(timing: MemberTiming): number {
   return Math.ceil(5_000 / timing.tickMs) + 2 * timing.electionTicks;
-}
-
-/** Called within the member's turn, a few times for each batch and never for each command. */
-export interface MemberObserver {
-  onMessages(messages: readonly Message[]): void;
-  /** A batch of this member's callers is closed. */
-  onBatch(sequence: number, commands: number): void;
-  /** Its callers are answered. */
-  onOutcome(sequence: number): void;
 }

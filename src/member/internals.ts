@@ -4,10 +4,10 @@ import type { Applier } from "../state/apply/applier.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 import type { Components } from "./components.ts";
-import type { MemberObserver } from "./events.ts";
 import type { Leases } from "./leases/leases.ts";
 import type { MemberDirectory } from "./membership/memberDirectory.ts";
 import { type MemberNumbers, numbersOf } from "./numbers.ts";
+import type { MemberObserver } from "./observer.ts";
 import type { MemberService } from "./service.ts";
 
 export class MemberInternals {

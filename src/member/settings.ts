@@ -30,6 +30,7 @@ export interface MemberSettings {
   readonly leaseCheckpointSec: number;
   /** Durations above which a request is logged as slow. */
   readonly slowMs: SlowMs;
+  /** @internal */
   readonly thresholds: Thresholds;
 }
 
@@ -121,6 +122,7 @@ export interface DataCheckSettings {
 /**
  * Replacements for the components' own limits. With low values, the small data of a test or of the
  * simulator takes the paths of large data.
+ * @internal
  */
 export interface Thresholds {
   /** Rows per step of a compaction, hash, backup, snapshot or defragmentation. */

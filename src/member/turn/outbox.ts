@@ -2,7 +2,7 @@
 // go into a second frame, so that no heartbeat waits behind megabytes.
 import type { MemberId } from "../../base/brand.ts";
 import type { Message } from "../../raft/message.ts";
-import type { MemberObserver } from "../events.ts";
+import type { MemberObserver } from "../observer.ts";
 import { FrameWriter } from "../peer/frame.ts";
 import type { PeerLink } from "../peer/link.ts";
 

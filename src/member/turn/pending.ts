@@ -16,7 +16,7 @@ import {
   restampBatch,
 } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
-import type { MemberObserver } from "../events.ts";
+import type { MemberObserver } from "../observer.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
 

@@ -1,8 +1,8 @@
 // Observes one member: counts its messages by peer and kind, and times its batches.
 import { LogIndex, type MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { MemberObserver } from "../../member/events.ts";
 import type { Member } from "../../member/member.ts";
+import type { MemberObserver } from "../../member/observer.ts";
 import type { Message } from "../../raft/message.ts";
 import type { Work } from "./protocol.ts";
 import { type Flight, type RaftView, tailEntriesMax } from "./scene.ts";
