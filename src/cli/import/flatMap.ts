@@ -21,7 +21,35 @@ const multipleDocuments = "the file must contain one YAML document";
 const jsonMistakes =
   "JSON must not contain comments, curly or unmatched quotes, or non-breaking spaces outside strings";
 
+/** The limit on escapes bounds the stack of the regular expression. */
+const jsonString = /"[^"\\]*(?:\\.[^"\\]*){0,100000}"/.source;
+const jsonEntry = `[ \\t\\n]*(${jsonString}) *: *(?:(${jsonString})|(-?\\d[\\d.eE+-]*|true|false|null))[ \\t\\n]*(?:,|(\\}[ \\t\\n]*$))`;
+
+/** Ordinary JSON is matched directly, which is several times faster. The YAML parser does the rest. */
 export function* mapPairs(text: string): Generator<FilePair, void> {
+  const entry = new RegExp(jsonEntry, "y");
+  entry.lastIndex = /^[ \n]*\{/.exec(text)?.[0].length ?? text.length;
+  let matched = 0;
+  for (let found = entry.exec(text); found !== null; found = entry.exec(text)) {
+    const pair = jsonPair(found);
+    if (pair === undefined) break;
+    yield pair;
+    if (found[4] !== undefined) return;
+    matched++;
+  }
+  for (const pair of yamlPairs(text)) if (matched-- <= 0) yield pair;
+}
+
+/** @returns undefined for an invalid entry, which the YAML parser reports with its line. */
+function jsonPair([, key = "", quoted, plain]: RegExpExecArray): FilePair | undefined {
+  try {
+    return pairOf({ key: JSON.parse(key), value: quoted ? JSON.parse(quoted) : plain });
+  } catch {
+    return undefined;
+  }
+}
+
+function* yamlPairs(text: string): Generator<FilePair, void> {
   const { Composer, isAlias, isMap, isNode, isScalar } = loadYaml();
   const anchors = new Map<string, unknown>();
   let aliasedCharacters = 0;
