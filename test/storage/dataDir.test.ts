@@ -215,6 +215,18 @@ test("a life in a directory made anew is above those in the one that was lost", 
   assert.ok(lives.every((life) => life < 2 ** 48));
 });
 
+test("directories created at the same clock time get different log IDs, and keep them", async () => {
+  const logIds: number[] = [];
+  for (let i = 0; i < 2; i++) {
+    const claimed = await claimDataDir(freshPath(), marker, { epochMs: atZero });
+    const { birth } = await claimed.boot(firstId);
+    assert.equal((await claimed.boot(firstId)).birth, birth);
+    logIds.push(birth);
+    await claimed.release();
+  }
+  assert.notEqual(logIds[0], logIds[1]);
+});
+
 test("no boot is counted twice by a life that marks its start late", async () => {
   const claimed = await claimDataDir(freshPath(), marker, { epochMs: atZero });
   const first = await claimed.boot(firstId);

@@ -1,4 +1,5 @@
 // A data directory that this process has locked: starts of its members, and changes of its marker.
+import { randomInt } from "node:crypto";
 import fs from "node:fs/promises";
 import path from "node:path";
 import type { MemberId } from "../../base/brand.ts";
@@ -90,7 +91,9 @@ export class ClaimedDataDir {
       lastIncarnation = before.incarnation;
       const next = Math.max(before.incarnation + 1, nowMs);
       const locked = this.#lock.isSeenByAll;
-      return { ...before, incarnation: next, birth: before.birth || next, locked };
+      // The member record stores a log ID in 48 bits, and 0 means none.
+      const birth = before.birth || randomInt(1, 2 ** 48);
+      return { ...before, incarnation: next, birth, locked };
     });
     const { incarnation, birth, started } = identity;
     return {
