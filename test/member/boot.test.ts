@@ -73,6 +73,12 @@ test("a member without others leads at once, not after an election timeout", () 
   assert.equal(member.service.status().role, "leader");
 });
 
+test("a member that joined and knows no voters yet restarts during a log repair", () => {
+  const log = new MemoryLog({ membership: { ...membership, voters: [] } });
+  log.save({ entries: [], repair: { index: LogIndex(3), term: Term(1) } }, true, () => {});
+  assert.equal(boot(log, storeAt(0)).internals.writeObstacle, "log repair");
+});
+
 const rows = [
   { compacted: 0, last: 9, applied: 0, why: "the store is new: all of it comes from the log" },
   { compacted: 4, last: 9, applied: 4, why: "the log begins right behind the store" },

@@ -2,7 +2,8 @@
 // next start still knows how far the member may have promised, and for whom it voted.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemberId } from "../../src/base/brand.ts";
+import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
+import { silentLog } from "../../src/base/ports.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
@@ -74,4 +75,15 @@ test("the power is cut again and again", () => {
     }
     judge(open(disk), `seed ${seed}, run ${run}, cut after ${cuts}`);
   }
+});
+
+test("a repair that starts at run time logs its start once, and its end", () => {
+  const lines: string[] = [];
+  const record = (text: string): void => void lines.push(text);
+  const logger = { ...silentLog, warn: record, info: record };
+  const log = openRaftLog(options(new FaultyDisk(), { log: logger }));
+  for (const index of [3, 5])
+    log.save({ entries: [], repair: { index: LogIndex(index), term: Term(1) } }, true, never);
+  log.save({ entries: entries(1, 6), refilled: true }, true, never);
+  assert.match(lines.join("\n"), /^the log has lost acknowledged entries.*\nthe log is repaired$/);
 });
