@@ -181,12 +181,12 @@ async function fill(
 async function putAgain(caller: GrpcConnection, messageOf: () => Uint8Array): Promise<void> {
   const endMs = performance.now() + waitMsMax;
   for (;;) {
-    const why = await new Promise<string>((resolve) => {
+    const reason = await new Promise<string>((resolve) => {
       caller.call(putPath, messageOf(), (reply, reason) => resolve(reply ? "" : reason));
       caller.flush();
     });
-    if (why === "") return;
-    if (performance.now() > endMs || !why.includes("too many requests")) throw new Error(why);
+    if (reason === "") return;
+    if (performance.now() > endMs || !reason.includes("too many requests")) throw new Error(reason);
     await pause(retryMs);
   }
 }

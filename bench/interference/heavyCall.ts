@@ -45,8 +45,8 @@ async function timed(call: () => Promise<number>): Promise<HeavyResult> {
 
 function callOnce(caller: Caller, { path, message }: HeavyCall): Promise<number> {
   return new Promise((resolve, reject) => {
-    caller.call(path, message, (reply, why) => {
-      if (reply === undefined) reject(new Error(`${path}: ${why}`));
+    caller.call(path, message, (reply, reason) => {
+      if (reply === undefined) reject(new Error(`${path}: ${reason}`));
       else resolve(reply.length);
     });
     caller.flush();
@@ -61,7 +61,7 @@ function callWatched(caller: Caller, task: HeavyCall, watch: Uint8Array): Promis
         if (call === undefined) call = callOnce(caller, task).catch(reject);
         else resolve(call.then(() => length));
       },
-      onEnd: (why) => reject(new Error(`the watch ended: ${why}`)),
+      onEnd: (reason) => reject(new Error(`the watch ended: ${reason}`)),
     });
     stream.send(watch);
     caller.flush();

@@ -1,13 +1,13 @@
 // A transport for requests: a connection, or message ports to the members.
 
 /** `reply` is valid only within the call; undefined: refused, reset or cut off, as `why` says. */
-export type OnReply = (reply: Uint8Array | undefined, why: string) => void;
+export type OnReply = (reply: Uint8Array | undefined, reason: string) => void;
 
 export interface StreamEvents {
   /** `message` is valid only within the call. */
   onMessage(message: Uint8Array): void;
   /** Nothing follows. */
-  onEnd(why: string): void;
+  onEnd(reason: string): void;
 }
 
 /** A call with many messages both ways. */

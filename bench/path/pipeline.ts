@@ -63,7 +63,7 @@ class MemberOfPipeline {
       workerData: data,
     });
     this.#worker.on("message", (message: FromPipelineThread) => this.#hear(message));
-    this.#worker.on("error", (error) => this.#hear({ kind: "failed", why: `${error.stack}` }));
+    this.#worker.on("error", (error) => this.#hear({ kind: "failed", reason: `${error.stack}` }));
     this.#worker.on("exit", () => {
       this.#ended = true;
       this.#wake();
@@ -80,7 +80,7 @@ class MemberOfPipeline {
     for (;;) {
       const message = this.#heard.shift();
       if (message?.kind === kind) return message;
-      if (message?.kind === "failed") throw new Error(message.why);
+      if (message?.kind === "failed") throw new Error(message.reason);
       if (message !== undefined) continue;
       if (this.#ended) throw new Error(`member ${this.id} ended`);
       await new Promise<void>((resolve) => {
@@ -149,7 +149,7 @@ function summary(
     clients,
     row: `pipeline ${members} members${memory ? " in memory" : ""} × ${clients}`,
     conns: 0,
-    errors: found.refused > 0 ? { refused: found.refused } : {},
+    errors: found.rejected > 0 ? { rejected: found.rejected } : {},
     elapsedSec: found.elapsedMs / 1000,
     perSec: (done * 1000) / found.elapsedMs,
     latencyMs: latencyMs(found.latencies),

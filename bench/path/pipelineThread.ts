@@ -51,14 +51,14 @@ export type ToPipelineThread =
 
 export type FromPipelineThread =
   | { readonly kind: "started" | "leader" | "stopped" }
-  | { readonly kind: "failed"; readonly why: string }
+  | { readonly kind: "failed"; readonly reason: string }
   | { readonly kind: "done"; readonly result: PipelineResult };
 
 export interface PipelineResult {
   readonly latencies: Latencies;
   readonly timeline: readonly number[];
   readonly elapsedMs: number;
-  readonly refused: number;
+  readonly rejected: number;
   readonly entries: number;
 }
 
@@ -69,7 +69,7 @@ class PipelineThread {
   readonly #post: (message: FromPipelineThread) => void;
   readonly #link = new PortLink();
   readonly #log: RaftLog;
-  readonly #home: StoreBackend;
+  readonly #backend: StoreBackend;
   readonly #member: Member;
   readonly #ticker: NodeJS.Timeout;
   #turnRequested = false;
@@ -82,7 +82,7 @@ class PipelineThread {
       folder === undefined
         ? new MemoryLog({ membership })
         : openLog(join(folder, "log"), self, membership);
-    this.#home = openStore({
+    this.#backend = openStore({
       directory: folder && join(folder, "store"),
       raftLog: this.#log,
       owner: { clusterId: 1n, memberId: self },
@@ -97,9 +97,9 @@ class PipelineThread {
         log: silentLog,
         link: this.#link,
         raftLog: this.#log,
-        home: this.#home,
+        backend: this.#backend,
         requestTurn: () => this.#requestTurn(),
-        fail: (error) => post({ kind: "failed", why: error.message }),
+        fail: (error) => post({ kind: "failed", reason: error.message }),
         onLeader: ({ role }) => role === "leader" && post({ kind: "leader" }),
       },
     );
@@ -132,7 +132,7 @@ class PipelineThread {
     clearInterval(this.#ticker);
     this.#link.close();
     this.#log.close();
-    await this.#home.close();
+    await this.#backend.close();
     this.#post({ kind: "stopped" });
     process.exit(0);
   }
@@ -181,7 +181,7 @@ class Callers {
   #startedMs = 0;
   #started = 0;
   #active: number;
-  #refused = 0;
+  #rejected = 0;
 
   constructor(member: Member, load: PipelineLoad, onDone: (result: PipelineResult) => void) {
     this.#member = member;
@@ -209,8 +209,8 @@ class Callers {
         this.#timeline[slot] = (this.#timeline[slot] ?? 0) + 1;
         this.#call(caller);
       },
-      onRefused: () => {
-        this.#refused++;
+      onRejected: () => {
+        this.#rejected++;
         // Later: an error may come within the call.
         setImmediate(() => this.#call(caller));
       },
@@ -233,7 +233,7 @@ class Callers {
       latencies: this.#latencies,
       timeline: Array.from(this.#timeline, (count) => count ?? 0),
       elapsedMs: performance.now() - this.#startedMs,
-      refused: this.#refused,
+      rejected: this.#rejected,
       entries: this.#member.service.status().applied - this.#firstEntry,
     });
   }

@@ -31,11 +31,11 @@ export async function callAll(
         if (next >= count && open === 0) resolve();
         while (open < openMax && next < count) {
           open++;
-          caller.call(path, messageOf(next++), (reply, why) => {
+          caller.call(path, messageOf(next++), (reply, reason) => {
             open--;
             if (reply !== undefined) return fill();
             next = count;
-            reject(new Error(`${path}: ${why}`));
+            reject(new Error(`${path}: ${reason}`));
           });
         }
       };

@@ -143,8 +143,8 @@ async function load(side: Side, kind: "put" | "get", options: Options): Promise<
     const next = (caller: GrpcConnection): void => {
       if (begun++ >= total) return;
       const sentMs = performance.now();
-      caller.call(path, message(), (reply, why) => {
-        if (reply === undefined) reject(new Error(`${kind}: ${why}`));
+      caller.call(path, message(), (reply, reason) => {
+        if (reply === undefined) reject(new Error(`${kind}: ${reason}`));
         latencies.push(performance.now() - sentMs);
         if (latencies.length === total) resolve();
         else next(caller);

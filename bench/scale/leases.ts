@@ -105,7 +105,7 @@ function renewAll(caller: Caller, firstId: LeaseId, count: number): Promise<void
         if (renewed === count) resolve();
         else ask();
       },
-      onEnd: (why) => reject(new Error(`keep-alive: ${why}`)),
+      onEnd: (reason) => reject(new Error(`keep-alive: ${reason}`)),
     });
     ask();
     caller.flush();
@@ -128,7 +128,7 @@ function watchExpiry(caller: Caller, keyPrefix: string, count: number): Expiry {
   const stream = caller.stream("/etcdserverpb.Watch/Watch", {
     onMessage: (message) => {
       const response = decodeWatchResponse(message);
-      if (response instanceof Malformed) throw new Error(response.why);
+      if (response instanceof Malformed) throw new Error(response.reason);
       if (response.created) created.resolve();
       if (response.events.length === 0) return;
       deleted += response.events.length;

@@ -138,8 +138,8 @@ async function slowestPut(
 
 function rangeBytes(caller: Caller, message: Uint8Array): Promise<number> {
   return new Promise((resolve, reject) => {
-    caller.call("/etcdserverpb.KV/Range", message, (reply, why) => {
-      if (reply === undefined) reject(new Error(`range: ${why}`));
+    caller.call("/etcdserverpb.KV/Range", message, (reply, reason) => {
+      if (reply === undefined) reject(new Error(`range: ${reason}`));
       else resolve(reply.length);
     });
     caller.flush();

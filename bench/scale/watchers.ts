@@ -77,7 +77,7 @@ async function watchKeys(
       caller.stream("/etcdserverpb.Watch/Watch", {
         onMessage: (message) => {
           const response = decodeWatchResponse(message);
-          if (response instanceof Malformed) throw new Error(response.why);
+          if (response instanceof Malformed) throw new Error(response.reason);
           if (response.created && ++created === count) all.resolve();
         },
         onEnd: () => {},

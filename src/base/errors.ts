@@ -149,21 +149,21 @@ export const errTimeoutLeaderTransfer = statusError(
 /**
  * INVALID_ARGUMENT for an impossible change of several members; the text is ours, etcd has none.
  */
-export const errImpossibleChange = (why: string): EtcdError =>
-  statusError(invalidArgument, `etcdserver: impossible change of membership: ${why}`);
+export const errImpossibleChange = (reason: string): EtcdError =>
+  statusError(invalidArgument, `etcdserver: impossible change of membership: ${reason}`);
 
 /** UNKNOWN, as etcd returns errors of its disk. */
-export const errDefragmentFailed = (why: string): EtcdError =>
-  statusError(unknown, `etcdserver: cannot defragment: ${why}`);
+export const errDefragmentFailed = (reason: string): EtcdError =>
+  statusError(unknown, `etcdserver: cannot defragment: ${reason}`);
 
 // Availability.
 /** UNAVAILABLE as in etcd 3.5, so that its clients try another member; FAILED_PRECONDITION since 3.6. */
-export const errLearnerRefuses = statusError(
+export const errLearnerRejects = statusError(
   unavailable,
   "etcdserver: rpc not supported for learner",
 );
 /** The error of a method that is new in 3.7. It has only the newer code. */
-export const errLearnerRefusesStream = statusError(
+export const errLearnerRejectsStream = statusError(
   failedPrecondition,
   "etcdserver: rpc not supported for learner",
 );
@@ -344,5 +344,5 @@ export const errResponseTooLarge = (size: number, sizeMax: number): EtcdError =>
     `grpc: trying to send message larger than max (${size} vs. ${sizeMax})`,
   );
 /** INTERNAL: the request bytes are not a message of the expected type. */
-export const errMalformed = (why: string): EtcdError =>
-  statusError(StatusCode.internal, `grpc: error unmarshalling request: ${why}`);
+export const errMalformed = (reason: string): EtcdError =>
+  statusError(StatusCode.internal, `grpc: error unmarshalling request: ${reason}`);

@@ -4,9 +4,9 @@
 import type { Clock, Log, LogFields } from "./ports.ts";
 
 /** Interval between two warnings of one kind. */
-export const seldomMs = 600_000;
+export const repeatIntervalMs = 600_000;
 /** Kinds of warnings within one interval; one line reports that the limit is reached. */
-export const seldomKindsMax = 256;
+export const trackedKindsMax = 256;
 
 export class RateLimitedLog {
   readonly #log: Log;
@@ -40,19 +40,19 @@ export class RateLimitedLog {
       this.#quietUntilMs.delete(known);
     }
     if (this.#quietUntilMs.has(kind)) return false;
-    if (this.#quietUntilMs.size >= seldomKindsMax) {
+    if (this.#quietUntilMs.size >= trackedKindsMax) {
       this.#sayFull(nowMs);
       return false;
     }
-    this.#quietUntilMs.set(kind, nowMs + seldomMs);
+    this.#quietUntilMs.set(kind, nowMs + repeatIntervalMs);
     return true;
   }
 
   #sayFull(nowMs: number): void {
     if (nowMs < this.#fullUntilMs) return;
-    this.#fullUntilMs = nowMs + seldomMs;
+    this.#fullUntilMs = nowMs + repeatIntervalMs;
     this.#log.warn("too many kinds of warnings: further ones are logged at level debug", {
-      kinds: seldomKindsMax,
+      kinds: trackedKindsMax,
     });
   }
 }

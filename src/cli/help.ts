@@ -43,10 +43,10 @@ export async function helpFor(
     near.length === 0
       ? ""
       : `\n\nDid you mean this?\n${near.map((word) => `\t${word}\n`).join("")}`;
-  const why = `Error: unknown command ${quoted(unknown)} for ${quoted(typedBefore)}${hint}`;
+  const reason = `Error: unknown command ${quoted(unknown)} for ${quoted(typedBefore)}${hint}`;
   const more = `Run '${typedBefore} --help' for usage.`;
   // etcdctl prints the error twice.
-  io.writeError(tool === "quorlet" ? `${why}\n${more}` : `${why}\n${more}\n${why}`);
+  io.writeError(tool === "quorlet" ? `${reason}\n${more}` : `${reason}\n${more}\n${reason}`);
   return ExitCode.error;
 }
 

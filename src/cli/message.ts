@@ -35,7 +35,7 @@ export class Message {
   static decode(name: string, bytes: Uint8Array): Message {
     const type = findMessage(name);
     const values = codecOf(type).decode(bytes);
-    if (values instanceof Malformed) throw errMalformed(values.why);
+    if (values instanceof Malformed) throw errMalformed(values.reason);
     return new Message(type, values);
   }
 

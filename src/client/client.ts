@@ -84,7 +84,7 @@ import {
   type DeleteResult,
   type Header,
   type KeyValue,
-  ownAnswer,
+  ownResponse,
   type PutResult,
   parsed,
   type RangeResult,
@@ -174,7 +174,7 @@ export class Client implements KeyStore, Disposable {
     );
     const info = { path: "/etcdserverpb.KV/Range", name: "get", keys: range };
     const response = await ask(this.#channel, info, request, options);
-    return toRangeResult(parsed(decodeRangeResponse(ownAnswer(response))), this.#scope);
+    return toRangeResult(parsed(decodeRangeResponse(ownResponse(response))), this.#scope);
   }
 
   /**
@@ -197,7 +197,7 @@ export class Client implements KeyStore, Disposable {
     );
     const info = { path: "/etcdserverpb.KV/Put", name: "put", keys: key, isWrite: true };
     const response = await ask(this.#channel, info, request, options);
-    const kept = options.previous === true ? ownAnswer(response) : response;
+    const kept = options.previous === true ? ownResponse(response) : response;
     return toPutResult(parsed(decodePutResponse(kept)), this.#scope);
   }
 
@@ -215,7 +215,7 @@ export class Client implements KeyStore, Disposable {
     const path = "/etcdserverpb.KV/DeleteRange";
     const info = { path, name: "delete", keys: range, isWrite: true };
     const response = await ask(this.#channel, info, request, options);
-    const kept = options.previous === true ? ownAnswer(response) : response;
+    const kept = options.previous === true ? ownResponse(response) : response;
     return toDeleteResult(parsed(decodeDeleteRangeResponse(kept)), this.#scope);
   }
 
@@ -350,7 +350,7 @@ export class Client implements KeyStore, Disposable {
       const bytes = encodeTxnRequest(this.#writer, this.#scope.txn(request));
       const info = { path: "/etcdserverpb.KV/Txn", name: "txn", isWrite: true };
       const response = await ask(this.#channel, info, bytes, options);
-      return toTxnResult(parsed(decodeTxnResponse(ownAnswer(response))), this.#scope);
+      return toTxnResult(parsed(decodeTxnResponse(ownResponse(response))), this.#scope);
     });
   }
 

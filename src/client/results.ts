@@ -164,13 +164,13 @@ export interface TxnResult {
  * Copies a response that is a small part of a larger array, so that it can be kept without that
  * array.
  */
-export function ownAnswer(response: Uint8Array): Uint8Array {
+export function ownResponse(response: Uint8Array): Uint8Array {
   return response.length * 2 < response.buffer.byteLength ? copyBytes(response) : response;
 }
 
 /** @throws {EtcdError} INTERNAL if the response is invalid. */
 export function parsed<T>(response: T | Malformed): T {
-  if (response instanceof Malformed) throw errMalformed(response.why);
+  if (response instanceof Malformed) throw errMalformed(response.reason);
   return response;
 }
 

@@ -59,10 +59,13 @@ export async function* importPairs(
       const outcome = (await isWritten(key, value)) ? "written" : "kept";
       counts[outcome]++;
     } catch (cause) {
-      const why = cause instanceof Error ? cause.message : String(cause);
-      throw new Error(`The import stopped at ${quoteKey(key).replace(/^"(.*)"$/, "$1")}: ${why}`, {
-        cause,
-      });
+      const reason = cause instanceof Error ? cause.message : String(cause);
+      throw new Error(
+        `The import stopped at ${quoteKey(key).replace(/^"(.*)"$/, "$1")}: ${reason}`,
+        {
+          cause,
+        },
+      );
     }
   }
   for (const group of groupsOf(pairs)) {

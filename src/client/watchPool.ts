@@ -21,7 +21,7 @@ import type { KeyScope } from "./keyScope.ts";
 import { realTime } from "./platform.ts";
 import type { KeyRange } from "./requests.ts";
 import { rangeRequest } from "./requests.ts";
-import { ownAnswer } from "./results.ts";
+import { ownResponse } from "./results.ts";
 import { ask } from "./unaryCall.ts";
 import { Watch, type WatchHost, type WatchOptions } from "./watch.ts";
 import { CompactedError } from "./watchEvent.ts";
@@ -131,11 +131,11 @@ export class WatchPool implements WatchHost {
   }
 
   #onMessage(message: Uint8Array): void {
-    const response = decodeWatchResponse(ownAnswer(message));
+    const response = decodeWatchResponse(ownResponse(message));
     if (response instanceof Malformed) {
       this.#stream?.cancel();
       this.#stream = undefined;
-      this.#failAll(errMalformed(response.why));
+      this.#failAll(errMalformed(response.reason));
       return;
     }
     this.#backoff.succeeded();

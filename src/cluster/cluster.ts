@@ -359,7 +359,7 @@ export class Cluster implements AsyncDisposable {
       id,
       clusterId: this.#seed.clusterId,
       listen: { host, port },
-      door: this.#listeners,
+      listeners: this.#listeners,
       settings: settingsOf(this.#options),
     };
     const { onLog } = this.#options;
@@ -390,8 +390,8 @@ export class Cluster implements AsyncDisposable {
     this.#ready = true;
     // Report members that cannot serve, although the others do not wait for them.
     for (const supervisor of this.#supervisors) {
-      const why = this.#failures.get(supervisor.id);
-      if (why !== undefined) this.#notify(supervisor, "failed", why);
+      const reason = this.#failures.get(supervisor.id);
+      if (reason !== undefined) this.#notify(supervisor, "failed", reason);
     }
   }
 
@@ -403,8 +403,8 @@ export class Cluster implements AsyncDisposable {
       noSupervisors,
     );
     if (2 * serving() > this.#supervisors.length) return;
-    const [why = "a majority of the members failed to start"] = this.#failures.values();
-    throw new StartError(why);
+    const [reason = "a majority of the members failed to start"] = this.#failures.values();
+    throw new StartError(reason);
   }
 
   async #close(): Promise<void> {
@@ -491,16 +491,16 @@ export class Cluster implements AsyncDisposable {
         this.#notify(supervisor, "serving", "");
       },
       onLeader: () => this.#waiters.wake(),
-      onDown: (supervisor, why) => {
+      onDown: (supervisor, reason) => {
         // During the first start, report an error at once instead of retrying: a person is waiting.
-        if (!this.#ready) this.#failures.set(supervisor.id, why);
+        if (!this.#ready) this.#failures.set(supervisor.id, reason);
         this.#detach(supervisor.id);
-        this.#notify(supervisor, "down", why);
+        this.#notify(supervisor, "down", reason);
       },
-      onFailed: (supervisor, why) => {
-        this.#failures.set(supervisor.id, why);
+      onFailed: (supervisor, reason) => {
+        this.#failures.set(supervisor.id, reason);
         this.#detach(supervisor.id);
-        this.#notify(supervisor, "failed", why);
+        this.#notify(supervisor, "failed", reason);
       },
       onRemoved: (supervisor) => this.#dismissLater(supervisor.id),
       onOrder: (order) => runDashboardAction(this, order),
@@ -523,10 +523,10 @@ export class Cluster implements AsyncDisposable {
     this.#clients.attach(supervisor);
   }
 
-  #notify(supervisor: Supervisor, kind: MemberNotice["kind"], why: string): void {
+  #notify(supervisor: Supervisor, kind: MemberNotice["kind"], reason: string): void {
     this.#waiters.wake();
     if (this.#ready && this.#closing === undefined) {
-      this.#options.onMember?.({ name: supervisor.name, kind, reason: why, why });
+      this.#options.onMember?.({ name: supervisor.name, kind, reason, why: reason });
     }
   }
 
@@ -576,7 +576,7 @@ export class Cluster implements AsyncDisposable {
     return this.#waiters.untilStarted(
       () => {
         if (reached()) return true;
-        const failure = needed.map(({ id }) => this.#failures.get(id)).find((why) => why);
+        const failure = needed.map(({ id }) => this.#failures.get(id)).find((reason) => reason);
         if (failure !== undefined) throw new StartError(failure);
         this.#throwIfGone(needed);
         return false;

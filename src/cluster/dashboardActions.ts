@@ -29,7 +29,7 @@ export async function runDashboardAction(
     }
     return { kind: "done", harm: cluster.faults.inForce() };
   } catch (error) {
-    return { kind: "refused", why: error instanceof Error ? error.message : String(error) };
+    return { kind: "refused", reason: error instanceof Error ? error.message : String(error) };
   }
 }
 

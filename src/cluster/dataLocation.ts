@@ -18,7 +18,7 @@ import { isSecured } from "./securedDirectory.ts";
 export interface Boot {
   readonly incarnation: number;
   /** Random number of the log with which the member began. */
-  readonly birth: number;
+  readonly logId: number;
   /** Undefined: in memory. */
   readonly folders: MemberFolders | undefined;
   /** Whether the log may be missing. */
@@ -132,7 +132,7 @@ class DiskLocation implements DataLocation {
     const boot = await this.#directory.boot(id, { logDirectory: this.#logDirectoryOf?.(id) });
     return {
       incarnation: boot.incarnation,
-      birth: boot.birth,
+      logId: boot.logId,
       folders: { log: boot.logDirectory, store: boot.storeDirectory, engine: this.#engine },
       mayCreate: boot.mayCreate,
       started: () => {
@@ -174,7 +174,7 @@ class MemoryLocation implements DataLocation {
     this.#boots.set(id, incarnation);
     return {
       incarnation,
-      birth: 1,
+      logId: 1,
       folders: undefined,
       mayCreate: incarnation === 1,
       started: () => Promise.resolve(),

@@ -110,16 +110,16 @@ async function askAll(
   urls: readonly string[],
   { tls, isBest }: { tls: PeerTls | undefined; isBest: (seed: ClusterSeed) => boolean },
 ): Promise<ClusterSeed> {
-  const answers = urls.map(async (url) => {
+  const responses = urls.map(async (url) => {
     const members = parseMembers(JSON.parse(await askForMembers(url, tls)));
     return members ?? Promise.reject(new Error(`${url} returned no member list`));
   });
-  const best = answers.map(async (answer) => {
+  const best = responses.map(async (answer) => {
     const seed = await answer;
     return isBest(seed) ? seed : Promise.reject(new Error("the member list may be outdated"));
   });
   return Promise.any(best)
-    .catch(() => Promise.any(answers))
+    .catch(() => Promise.any(responses))
     .catch(({ errors }: AggregateError) => {
       const reasons = urls.map((url, at) => {
         const reason = `${errors[at].message || errors[at].code}`.trim();

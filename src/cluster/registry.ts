@@ -69,13 +69,13 @@ async function register(
   const read = () => retryTransient(() => registry.getAll(members, { signal }), signal);
 
   const before = await read();
-  if (isFullWithout(ownKey, { pairs: before.pairs, size })) throw refusal("cluster is full");
+  if (isFullWithout(ownKey, { pairs: before.pairs, size })) throw rejection("cluster is full");
   const own = `${self.name}=${self.peerUrls.join(`,${self.name}=`)}`;
   await retryTransient(() => registry.put(ownKey, own, { signal }), signal);
 
   for (;;) {
     const { pairs, header } = await read();
-    if (isFullWithout(ownKey, { pairs, size })) throw refusal("cluster is full");
+    if (isFullWithout(ownKey, { pairs, size })) throw rejection("cluster is full");
     if (pairs.length >= size) return inOrder(pairs).slice(0, size).map(memberOf);
     question.onWaiting(`${pairs.length} of ${size} members are in the registry`);
     const watch = registry.watch(members, { from: header.revision + 1, signal });
@@ -95,8 +95,8 @@ function tlsOf({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptio
     try {
       return readFileSync(path);
     } catch (error) {
-      const why = error instanceof Error ? error.message : `${error}`;
-      throw new StartError(`cannot load the certificate for the discovery service: ${why}`, {
+      const reason = error instanceof Error ? error.message : `${error}`;
+      throw new StartError(`cannot load the certificate for the discovery service: ${reason}`, {
         cause: error,
       });
     }
@@ -111,10 +111,10 @@ function tlsOf({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptio
 
 async function sizeOf(registry: Client, key: string, signal: AbortSignal): Promise<number> {
   const pair = await retryTransient(() => registry.get(key, { signal }), signal);
-  if (pair === undefined) throw refusal("size key not found");
+  if (pair === undefined) throw rejection("size key not found");
   const text = pair.text();
   const size = /^\d{1,9}$/.test(text) ? Number(text) : 0;
-  if (size === 0) throw refusal("size key is bad");
+  if (size === 0) throw rejection("size key is bad");
   return size;
 }
 
@@ -139,10 +139,10 @@ function memberOf(pair: Pair): FoundMember {
   const [name = "", ...url] = first.split("=");
   const peerUrls = [url.join("="), ...rest.map((text) => text.replace(`${name}=`, ""))];
   if (name === "" || !peerUrls.every((text) => URL.canParse(text))) {
-    throw refusal("invalid peer URL");
+    throw rejection("invalid peer URL");
   }
   return { name, peerUrls };
 }
 
-const refusal = (why: string): StartError =>
-  new StartError(`failed to join discovery cluster (discovery: ${why})`);
+const rejection = (reason: string): StartError =>
+  new StartError(`failed to join discovery cluster (discovery: ${reason})`);

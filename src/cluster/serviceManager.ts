@@ -117,10 +117,10 @@ export class ServiceManager {
     while (this.#facts.size > 0) {
       const lines = [...this.#facts].map(([name, value]) => `${name}=${value}`);
       this.#facts.clear();
-      const why = await this.#sendLines(lines);
-      if (why === undefined || this.#hasComplained) continue;
+      const reason = await this.#sendLines(lines);
+      if (reason === undefined || this.#hasComplained) continue;
       this.#hasComplained = true;
-      this.#complain(why);
+      this.#complain(reason);
     }
     this.#sending = undefined;
   }

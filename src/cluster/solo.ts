@@ -36,7 +36,7 @@ export interface SoloOptions {
   readonly enrollment?: MeshEndpoint["enrollment"];
   readonly listenClient: Address;
   /** TLS, additional addresses and access rules for clients. Default: open to all, without TLS. */
-  readonly door?: ClientListeners;
+  readonly listeners?: ClientListeners;
   /**
    * URLs at which clients reach this member. Default: http:// and the address on which it listens.
    */
@@ -70,13 +70,13 @@ function threadDataOf(
     id: self.id,
     clusterId: seed.clusterId,
     listen: listenClient,
-    ...(options.door && { door: options.door }),
+    ...(options.listeners && { listeners: options.listeners }),
     mesh: {
       listen: listenPeers,
       urls: self.peerUrls,
       ...(options.enrollment && { enrollment: options.enrollment }),
       ...(peerTls === undefined ? {} : { tls: peerTls }),
-      reusePort: options.door?.reusePort === true,
+      reusePort: options.listeners?.reusePort === true,
     },
     settings: options.settings,
   };
@@ -94,7 +94,7 @@ export class SoloMember {
   readonly #log: Log;
   readonly #supervisor: Supervisor;
   readonly #waiters: Waiters;
-  #home: Promise<DataLocation> | undefined;
+  #location: Promise<DataLocation> | undefined;
   /** Whether ports and directory were acquired, so that later starts happen automatically. */
   #started = false;
   /** Whether the member has ever served. */
@@ -193,28 +193,28 @@ export class SoloMember {
     this.#leaving.abort();
     await this.#supervisor.stop({ handOver: true });
     this.#waiters.wake();
-    const home = await this.#home?.catch(() => undefined);
-    await home?.release();
+    const location = await this.#location?.catch(() => undefined);
+    await location?.release();
   }
 
   async #claim(): Promise<void> {
     const { seed, self, dataDir, walDir, storeEngine } = this.#options;
     const { clusterId, members: peers } = seed;
-    this.#home = openDataLocation({ clusterId, members: [self], peers }, dataDir, {
+    this.#location = openDataLocation({ clusterId, members: [self], peers }, dataDir, {
       ...(storeEngine && { storeEngine }),
       ...(walDir && { logDirectoryOf: () => walDir }),
       layout: "nested",
       patience: { ms: directoryWaitMsMax, signal: this.#leaving.signal },
       log: this.#log,
     });
-    await this.#home;
+    await this.#location;
   }
 
   async #boot(): Promise<void> {
-    const home = await this.#home;
-    if (home === undefined) return;
+    const location = await this.#location;
+    if (location === undefined) return;
     const { seed, self } = this.#options;
-    await this.#supervisor.boot(home, () => ({
+    await this.#supervisor.boot(location, () => ({
       clientUrls: this.clientUrls,
       members: this.#memberInfos(),
       // The member can only begin a cluster if it knows all initial members.
@@ -243,26 +243,26 @@ export class SoloMember {
         this.#waiters.wake();
       },
       onLeader: () => this.#waiters.wake(),
-      onDown: (_supervisor, why) => {
+      onDown: (_supervisor, reason) => {
         // During the first start, report an error at once instead of retrying: a person is waiting.
-        if (!this.#served) this.#failure ??= why;
-        this.#notify("down", why);
+        if (!this.#served) this.#failure ??= reason;
+        this.#notify("down", reason);
         this.#waiters.wake();
       },
-      onFailed: (_supervisor, why) => this.#fail("failed", why),
-      onRemoved: (_supervisor, why) => this.#fail("removed", why),
+      onFailed: (_supervisor, reason) => this.#fail("failed", reason),
+      onRemoved: (_supervisor, reason) => this.#fail("removed", reason),
     };
   }
 
-  #fail(kind: "failed" | "removed", why: string): void {
-    this.#failure = why;
-    this.#notify(kind, why);
+  #fail(kind: "failed" | "removed", reason: string): void {
+    this.#failure = reason;
+    this.#notify(kind, reason);
     this.#waiters.wake();
   }
 
-  #notify(kind: MemberNotice["kind"], why: string): void {
+  #notify(kind: MemberNotice["kind"], reason: string): void {
     if (!this.#served || this.#closing !== undefined) return;
-    this.#options.onMember?.({ name: this.#options.self.name, kind, reason: why, why });
+    this.#options.onMember?.({ name: this.#options.self.name, kind, reason, why: reason });
   }
 
   #untilStarted(reached: () => boolean): Promise<void> {

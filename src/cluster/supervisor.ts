@@ -32,11 +32,11 @@ export interface SupervisorHooks {
   onBound(supervisor: Supervisor): void;
   onServing(supervisor: Supervisor, log: { lastIndex: number; lastTerm: number }): void;
   onLeader(supervisor: Supervisor): void;
-  onDown(supervisor: Supervisor, why: string): void;
+  onDown(supervisor: Supervisor, reason: string): void;
   /** A restart cannot help. */
-  onFailed(supervisor: Supervisor, why: string): void;
+  onFailed(supervisor: Supervisor, reason: string): void;
   /** The member was removed from the cluster. */
-  onRemoved(supervisor: Supervisor, why: string): void;
+  onRemoved(supervisor: Supervisor, reason: string): void;
   /** Ids of all removed members that this one knows. */
   onOthersRemoved?(ids: readonly bigint[]): void;
   /** The dashboard asks through this member. Never rejects. */
@@ -167,8 +167,8 @@ export class Supervisor {
     if (boot === undefined || !isCurrent()) return false;
     this.#boot = boot;
     this.#doing = "is opening its data";
-    const { incarnation, birth, folders, mayCreate } = boot;
-    this.post({ kind: "start", incarnation, birth, folders, mayCreate, ...parameters() });
+    const { incarnation, logId, folders, mayCreate } = boot;
+    this.post({ kind: "start", incarnation, logId, folders, mayCreate, ...parameters() });
     return true;
   }
 
@@ -280,17 +280,17 @@ export class Supervisor {
     this.role = "follower";
     this.leader = 0n;
     this.#state = "down";
-    const why = this.#fault?.message ?? error?.stack ?? "its thread was stopped";
+    const reason = this.#fault?.message ?? error?.stack ?? "its thread was stopped";
     if (this.#fault?.removed === true) {
       this.#state = "removed";
-      this.#hooks.onRemoved(this, why);
+      this.#hooks.onRemoved(this, reason);
     } else if (!this.#wanted) {
-      this.#hooks.onDown(this, why);
+      this.#hooks.onDown(this, reason);
     } else if (this.#fault?.permanent === true) {
       this.#state = "failed";
-      this.#hooks.onFailed(this, why);
+      this.#hooks.onFailed(this, reason);
     } else {
-      this.#hooks.onDown(this, why);
+      this.#hooks.onDown(this, reason);
       this.#scheduleRestart(lived);
     }
   }

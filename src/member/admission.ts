@@ -54,7 +54,7 @@ export class Admission {
       raft,
       link: ports.link,
       log: ports.log,
-      onBegin: () => parts.reads.refuseAsking(errNoLeader),
+      onBegin: () => parts.reads.rejectUnconfirmed(errNoLeader),
     });
   }
 
@@ -83,7 +83,7 @@ export class Admission {
     completion: ProposalCompletion,
   ): void => {
     const error = this.proposalError;
-    if (error !== undefined) completion.onRefused(error);
+    if (error !== undefined) completion.onRejected(error);
     else {
       this.#parts.pending.add(kind, body, completion);
       this.#context.ports.requestTurn();
@@ -92,9 +92,9 @@ export class Admission {
 
   /** Adds a read to the quorum round of this turn, or rejects it within the call. */
   readIndex(completion: ReadCompletion): void {
-    const mayWait = completion.isPatient === true && !this.#context.raft.isRepairing;
-    if (this.#isStopped) completion.onRefused(errStopped);
-    else if (this.#hasNoLeader && !mayWait) completion.onRefused(errNoLeader);
+    const mayWait = completion.waitsForLeader === true && !this.#context.raft.isRepairing;
+    if (this.#isStopped) completion.onRejected(errStopped);
+    else if (this.#hasNoLeader && !mayWait) completion.onRejected(errNoLeader);
     else {
       this.#parts.reads.add(completion);
       this.#context.ports.requestTurn();
@@ -118,8 +118,8 @@ export class Admission {
   /** Rejects the waiting requests and all later ones. */
   stop(): void {
     this.#isStopped = true;
-    this.#parts.pending.refuseAll(errStopped);
-    this.#parts.reads.refuseAll(errStopped);
+    this.#parts.pending.rejectAll(errStopped);
+    this.#parts.reads.rejectAll(errStopped);
   }
 
   /** Whether no leader can be elected, or this member cannot follow one. */
@@ -145,8 +145,8 @@ export class Admission {
         // Raft itself observes only the log.
         if (file === "store" && raft.role === "leader") raft.resign();
         // Other members may still commit these writes.
-        pending.refuseAll(errTimeout);
-        reads.refuseAll(errNoLeader);
+        pending.rejectAll(errTimeout);
+        reads.rejectAll(errNoLeader);
       },
     });
   }

@@ -5,7 +5,7 @@ import type { EtcdError } from "../base/errors.ts";
 import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
 import { AlarmAction, AlarmKind, encodeAlarmRequest } from "../protocol/proto/maintenanceCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { CalledWriter } from "../state/apply/calledCommand.ts";
+import { AuthenticatedCommandWriter } from "../state/apply/calledCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import { memberItself } from "../state/auth/access.ts";
 import type { Admission } from "./admission.ts";
@@ -26,7 +26,7 @@ interface AutoMaintenanceParts {
 
 export class AutoMaintenance {
   readonly #context: MemberContext;
-  readonly #commandWriter = new CalledWriter(memberItself);
+  readonly #commandWriter = new AuthenticatedCommandWriter(memberItself);
   readonly #parts: AutoMaintenanceParts;
   readonly compactor: AutoCompactor | undefined;
   readonly quota: Quota;
@@ -64,13 +64,13 @@ export class AutoMaintenance {
 
   #newQuota(): Quota {
     const { identity, settings, ports, raft, state } = this.#context;
-    const { home, clock, log } = ports;
+    const { backend, clock, log } = ports;
     const kind = AlarmKind.noSpace;
     return new Quota(settings.quota, {
       self: identity.id,
       clock,
       log,
-      storeBytes: () => home.engine.size().inUseBytes,
+      storeBytes: () => backend.engine.size().inUseBytes,
       unflushedBytes: () => state.current.unflushedBytes,
       raised: () => state.current.alarms.list(kind).map(({ memberId }) => MemberId(memberId)),
       isLeftBehind: (member) => raft.role === "leader" && state.current.members.isRemoved(member),
@@ -86,7 +86,8 @@ export class AutoMaintenance {
       clock,
       log,
       self: identity.id,
-      peers: () => membership.roster.list().flatMap(({ id }) => (id === identity.id ? [] : [id])),
+      peers: () =>
+        membership.directory.list().flatMap(({ id }) => (id === identity.id ? [] : [id])),
       isConnected: (peer) => link.connected(peer),
       isLeader: () => raft.role === "leader",
       compactedRevision: () => state.current.store.compactedRevision,
@@ -117,7 +118,7 @@ export class AutoMaintenance {
     const { propose } = this.#parts.admission;
     const completion: ProposalCompletion = {
       onOutcome: (outcome) => done(outcome.kind === "refused" ? outcome.error : undefined),
-      onRefused: done,
+      onRejected: done,
     };
     if (!auth.isEnabled) propose(kind, body, completion);
     else

@@ -40,14 +40,14 @@ export function bootMember(
   const { recentBytesMax, readBounds, longDeletes, chunkKeys, stepRows } = settings.thresholds;
   const counters = new MemberCounters(settings.slowMs.request);
   const times = new RequestTimes(ports, counters, settings.slowMs.apply);
-  const state = new AppliedState(ports.home, {
+  const state = new AppliedState(ports.backend, {
     builder,
     recentBytesMax,
     readBounds,
     longDeletes,
     chunkKeys,
     hashSeed: drawHashSeed(ports.random),
-    tally: counters.apply,
+    counters: counters.apply,
     times,
     onProgress: ports.onRowsRead,
   });

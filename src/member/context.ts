@@ -55,9 +55,9 @@ export interface MemberPorts {
   readonly log: Log;
   readonly link: PeerLink;
   readonly raftLog: RaftLog;
-  readonly home: StoreBackend;
+  readonly backend: StoreBackend;
   /** The first log that each peer reported. Without it, they are kept in memory. */
-  readonly births?: PeerLogIds;
+  readonly peerLogIds?: PeerLogIds;
   /** Asks the owner to call `turn()` soon. Several requests lead to one turn. */
   readonly requestTurn: () => void;
   /**

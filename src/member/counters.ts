@@ -38,7 +38,7 @@ export class MemberCounters {
    * Duration by command kind, for applied and refused commands. The time for a group of entries is
    * measured once and divided equally among its commands.
    */
-  readonly applySec = new Map<number, { readonly done: Histogram; readonly refused: Histogram }>();
+  readonly applySec = new Map<number, { readonly done: Histogram; readonly rejected: Histogram }>();
   readonly requests = new RequestCounters();
   readonly hashSec = new Histogram(hashBoundsSec);
   /** Duration of each defragmentation. */
@@ -63,7 +63,7 @@ export class MemberCounters {
   readonly badFrames = new Map<MemberId, number>();
   #seenSlowReads = 0;
   #seenDone = new Float64Array(this.apply.done.length);
-  #seenRefused = new Float64Array(this.apply.done.length);
+  #seenRejected = new Float64Array(this.apply.done.length);
 
   constructor(slowMs: number) {
     this.#slowRequestMs = slowMs;
@@ -121,29 +121,29 @@ export class MemberCounters {
   }
 
   #shareOut(tookSec: number): void {
-    const { done, refused } = this.apply;
+    const { done, rejected } = this.apply;
     let commands = 0;
     for (let kind = 0; kind < done.length; kind++) {
-      commands += newOf(done, this.#seenDone, kind) + newOf(refused, this.#seenRefused, kind);
+      commands += newOf(done, this.#seenDone, kind) + newOf(rejected, this.#seenRejected, kind);
     }
     if (commands === 0) return;
     const shareSec = tookSec / commands;
     for (let kind = 0; kind < done.length; kind++) {
       const doneNow = newOf(done, this.#seenDone, kind);
-      const refusedNow = newOf(refused, this.#seenRefused, kind);
-      if (doneNow + refusedNow === 0) continue;
-      const { done: well, refused: badly } = this.#applySecOf(kind);
+      const rejectedNow = newOf(rejected, this.#seenRejected, kind);
+      if (doneNow + rejectedNow === 0) continue;
+      const { done: well, rejected: badly } = this.#applySecOf(kind);
       if (doneNow > 0) well.observe(shareSec, doneNow);
-      if (refusedNow > 0) badly.observe(shareSec, refusedNow);
+      if (rejectedNow > 0) badly.observe(shareSec, rejectedNow);
     }
     this.#seenDone.set(done);
-    this.#seenRefused.set(refused);
+    this.#seenRejected.set(rejected);
   }
 
-  #applySecOf(kind: number): { readonly done: Histogram; readonly refused: Histogram } {
+  #applySecOf(kind: number): { readonly done: Histogram; readonly rejected: Histogram } {
     let both = this.applySec.get(kind);
     if (both === undefined) {
-      both = { done: new Histogram(applyBoundsSec), refused: new Histogram(applyBoundsSec) };
+      both = { done: new Histogram(applyBoundsSec), rejected: new Histogram(applyBoundsSec) };
       this.applySec.set(kind, both);
     }
     return both;

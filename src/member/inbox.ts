@@ -36,9 +36,9 @@ function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Ar
   const frame = decodeFrame({ from, to: identity.id, bytes });
   if (frame.kind === "bad") {
     counters.onBadFrame(from);
-    rateLimitedLog.warn(`${from} ${frame.why}`, "dropped a frame that cannot be decoded", {
+    rateLimitedLog.warn(`${from} ${frame.reason}`, "dropped a frame that cannot be decoded", {
       from,
-      why: frame.why,
+      why: frame.reason,
     });
     return false;
   }

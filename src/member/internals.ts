@@ -14,7 +14,7 @@ export class MemberInternals {
   readonly hub: WatchHub;
   readonly raftLog: RaftLog;
   /** The members of the cluster, and whether to accept a connecting peer. */
-  readonly roster: MemberDirectory;
+  readonly directory: MemberDirectory;
   readonly leases: Leases;
   readonly #components: Components;
   readonly #service: MemberService;
@@ -25,7 +25,7 @@ export class MemberInternals {
     this.hub = components.watches.hub;
     this.leases = components.leases;
     this.raftLog = components.ports.raftLog;
-    this.roster = components.membership.roster;
+    this.directory = components.membership.directory;
   }
 
   /** Valid within one turn, since a snapshot replaces it. */

@@ -14,7 +14,7 @@ import { MemberInternals } from "./internals.ts";
 import { RequestService } from "./requestService.ts";
 import type { Job } from "./scheduler.ts";
 import type { MemberService } from "./service.ts";
-import { answerAll } from "./turn/pending.ts";
+import { completeAll } from "./turn/pending.ts";
 
 /** Time for Raft and committed entries in one turn. The rest of a backlog waits for the next turn. */
 const raftBudgetMs = 20;
@@ -67,7 +67,7 @@ export class Member {
         raft.reportUnreachable(event.peer);
         break;
       case "peerGone":
-        raft.reportGone(event.peer);
+        raft.reportExited(event.peer);
         break;
       case "campaign":
         raft.campaign();
@@ -112,7 +112,7 @@ export class Member {
     if (settings.leaseReads) raft.timeIs(ports.clock.nowMs() / settings.timing.tickMs);
     // 2. Add the proposals and confirmation requests of all components, so that they share one round.
     leases.turn();
-    reads.askTurn();
+    reads.startRound();
     membership.turn();
   }
 
@@ -177,7 +177,7 @@ export class Member {
     const isAwaited = pending.awaits(entry.data);
     const outcomes = state.current.apply(entry, isAwaited);
     if (!isAwaited) return;
-    if (outcomes !== undefined) answerAll(pending.take(entry.data) ?? [], outcomes);
+    if (outcomes !== undefined) completeAll(pending.take(entry.data) ?? [], outcomes);
     else {
       // The batch was skipped because a later one overtook it. Propose it under a new number.
       pending.renew(entry.data);
@@ -237,10 +237,10 @@ export class Member {
   /** Reports a changed list of members to the owner, which connects to them. */
   #updateLinks(): void {
     const { ports, membership } = this.#components;
-    const { roster } = membership;
-    if (!roster.takeNews()) return;
-    ports.onLinks?.(roster.links());
-    if (!roster.isOut) return;
+    const { directory } = membership;
+    if (!directory.takeChanged()) return;
+    ports.onLinks?.(directory.links());
+    if (!directory.isOut) return;
     this.#stop();
     ports.onRemoved?.();
   }
@@ -285,9 +285,9 @@ export class Member {
     admission.stop();
     leases.stop();
     scheduler.stop();
-    maintenance.quota.refuseAll();
+    maintenance.quota.rejectAll();
     store.stop();
-    membership.refuseAll(errStopped);
+    membership.rejectAll(errStopped);
     watches.hub.stop();
   }
 }

@@ -9,7 +9,7 @@ import type { QuotaNumbers } from "./store/quota.ts";
 /** Values of a member at one moment. Counts start at zero with the member or with its store. */
 export interface MemberNumbers {
   readonly status: MemberStatus;
-  readonly tally: MemberCounters;
+  readonly counters: MemberCounters;
   readonly pendingCommands: number;
   readonly failedCommands: number;
   readonly pendingReads: number;
@@ -55,7 +55,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
   const applier = state.current;
   return {
     status,
-    tally: counters,
+    counters: counters,
     pendingCommands: pending.commands,
     failedCommands: pending.failedCount,
     pendingReads: reads.count,

@@ -3,7 +3,7 @@
 import type { MemberId, Term } from "../base/brand.ts";
 import { errDefragmentFailed, errStopped } from "../base/errors.ts";
 import { type AlarmRecord, wouldTakeSpace } from "../state/apply/alarms.ts";
-import { CalledWriter } from "../state/apply/calledCommand.ts";
+import { AuthenticatedCommandWriter } from "../state/apply/calledCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import { Access, anonymous, type Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
@@ -22,7 +22,7 @@ import type {
   StateReader,
 } from "./service.ts";
 import type { BackupRequests } from "./snapshots/backupRequests.ts";
-import { guarded, refusing } from "./stateReaders.ts";
+import { guarded, rejecting } from "./stateReaders.ts";
 import type { Watches } from "./watches.ts";
 
 export class RequestService implements MemberService {
@@ -36,7 +36,7 @@ export class RequestService implements MemberService {
   readonly #components: Components;
   readonly #guardedState: StateReader;
   /** Adds the caller to its commands; undefined for an unidentified caller. */
-  readonly #commandWriter: CalledWriter | undefined;
+  readonly #commandWriter: AuthenticatedCommandWriter | undefined;
 
   constructor(components: Components, caller?: Caller) {
     const { identity, state, times, leases, store, watches } = components;
@@ -54,7 +54,7 @@ export class RequestService implements MemberService {
     const guard = this.access.guard();
     this.watches = { open: (sink) => watches.hub.open(sink, guard) };
     this.#guardedState = guarded(() => this.#uncheckedState, this.access);
-    this.#commandWriter = caller && new CalledWriter(caller);
+    this.#commandWriter = caller && new AuthenticatedCommandWriter(caller);
   }
 
   get term(): Term {
@@ -63,7 +63,7 @@ export class RequestService implements MemberService {
 
   get rejectsClients(): boolean {
     const { membership, settings } = this.#components;
-    return membership.roster.isLearner && !settings.placement.readReplica;
+    return membership.directory.isLearner && !settings.placement.readReplica;
   }
 
   get auth(): AuthState {
@@ -87,8 +87,8 @@ export class RequestService implements MemberService {
       this.#proposeWithinQuota(kind, body, completion);
       return;
     }
-    const { refusal } = this.access;
-    if (refusal !== undefined) completion.onRefused(refusal);
+    const { rejection } = this.access;
+    if (rejection !== undefined) completion.onRejected(rejection);
     else {
       const command = this.#commandWriter.write(kind, body, auth.revision);
       this.#proposeWithinQuota(CommandKind.called, command, completion);
@@ -112,7 +112,7 @@ export class RequestService implements MemberService {
     if (!this.#accepts(completion)) return;
     // Creating the new store would block the thread.
     if (admission.stalls.isDiskStalled)
-      completion.onRefused(errDefragmentFailed("the disk is stalled"));
+      completion.onRejected(errDefragmentFailed("the disk is stalled"));
     else store.defragment.add(completion);
   }
 
@@ -137,7 +137,7 @@ export class RequestService implements MemberService {
   status(): MemberStatus {
     const { settings, ports, raft, state, membership } = this.#components;
     const { id, role, term, leader, commit } = raft.status();
-    const { allocatedBytes, inUseBytes } = ports.home.engine.size();
+    const { allocatedBytes, inUseBytes } = ports.backend.engine.size();
     return {
       id,
       role,
@@ -149,7 +149,7 @@ export class RequestService implements MemberService {
       dbSizeBytes: allocatedBytes,
       dbSizeInUseBytes: inUseBytes,
       dbQuotaBytes: Number.isFinite(settings.quota.bytes) ? settings.quota.bytes : 0,
-      isLearner: membership.roster.isLearner,
+      isLearner: membership.directory.isLearner,
       isRepairing: raft.isRepairing,
     };
   }
@@ -159,27 +159,27 @@ export class RequestService implements MemberService {
   }
 
   members(): readonly MemberInfo[] {
-    return this.#components.membership.roster.list();
+    return this.#components.membership.directory.list();
   }
 
   /** Rejects reads during a log repair, when the state may be older than what was acknowledged. */
   get #uncheckedState(): StateReader {
     const { raft, state } = this.#components;
-    return raft.isRepairing ? refusing(state.current) : state.current;
+    return raft.isRepairing ? rejecting(state.current) : state.current;
   }
 
   #proposeWithinQuota(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
     const { admission, maintenance } = this.#components;
-    const isOverQuota = !maintenance.quota.hasRoom(body.length) && wouldTakeSpace(kind, body);
+    const isOverQuota = !maintenance.quota.hasSpace(body.length) && wouldTakeSpace(kind, body);
     if (isOverQuota && admission.proposalError === undefined)
-      maintenance.quota.refuse((error) => completion.onRefused(error));
+      maintenance.quota.reject((error) => completion.onRejected(error));
     else admission.propose(kind, body, completion);
   }
 
   /** Rejects the request if the member has stopped, and otherwise requests a turn for it. */
-  #accepts(completion: Pick<Completion<void>, "onRefused">): boolean {
+  #accepts(completion: Pick<Completion<void>, "onRejected">): boolean {
     const { admission, ports } = this.#components;
-    if (admission.isStopped) completion.onRefused(errStopped);
+    if (admission.isStopped) completion.onRejected(errStopped);
     else ports.requestTurn();
     return !admission.isStopped;
   }

@@ -24,7 +24,7 @@ import type { Watches } from "./watches.ts";
 export interface ProposalCompletion {
   onOutcome(outcome: Outcome): void;
   /** The command may still be applied later unless the error says otherwise. */
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 export type Propose = (kind: CommandKind, body: Uint8Array, completion: ProposalCompletion) => void;
@@ -35,14 +35,14 @@ export interface ReadCompletion {
   /** Set after `onReady` if it must be called again in a later turn to continue reading. */
   readonly hasMore?: boolean;
   /** Wait for a leader up to the usual timeout, even if none can be elected at the moment. */
-  readonly isPatient?: boolean;
-  onRefused(error: EtcdError): void;
+  readonly waitsForLeader?: boolean;
+  onRejected(error: EtcdError): void;
 }
 
 /** Receives the result of any other request. Exactly one of the two methods is called, once. */
 export interface Completion<Result> {
   onResult(result: Result): void;
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 export interface KeySpaceHash {

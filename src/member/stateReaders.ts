@@ -14,30 +14,30 @@ export function guarded(now: () => StateReader, access: Access): StateReader {
       return now().revision;
     },
     range: (request) => {
-      refuse(access.read(request));
+      reject(access.read(request));
       return now().range(request);
     },
     beginRange: (request, bytesMax) => {
-      refuse(access.read(request));
+      reject(access.read(request));
       return now().beginRange(request, bytesMax);
     },
     // Check in every step, since the permission may have been revoked after the last one.
     step: (read) => {
-      refuse(read.authorize?.(access));
+      reject(read.authorize?.(access));
       return now().step(read);
     },
     beginTxn: (request, bytesMax) => {
-      refuse(access.refusal ?? access.txn(request));
+      reject(access.rejection ?? access.txn(request));
       return now().beginTxn(request, bytesMax);
     },
     // Read nothing for a caller without permission. Its txn is refused when it is applied.
     hasLongCompares: (request) =>
-      (access.refusal ?? access.txn(request)) === undefined && now().hasLongCompares(request),
+      (access.rejection ?? access.txn(request)) === undefined && now().hasLongCompares(request),
   };
 }
 
 /** Rejects all reads, for a member whose disk has lost acknowledged entries. */
-export function refusing({ revision }: StateReader): StateReader {
+export function rejecting({ revision }: StateReader): StateReader {
   const reject = (): never => {
     throw errNoLeader;
   };
@@ -45,6 +45,6 @@ export function refusing({ revision }: StateReader): StateReader {
   return { revision, ...reads, hasLongCompares: () => false };
 }
 
-function refuse(error: EtcdError | undefined): void {
+function reject(error: EtcdError | undefined): void {
   if (error !== undefined) throw error;
 }

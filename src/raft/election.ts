@@ -23,7 +23,7 @@ export function tickElection(core: Core): void {
 }
 
 /** This member has its own evidence that the process of `peer` has exited. */
-export function onPeerGone(core: Core, peer: MemberId): void {
+export function onPeerExited(core: Core, peer: MemberId): void {
   if (!mayFailOverEarly(core, peer)) return;
   beginFailover(core);
   core.setLeader(noMember);
@@ -153,7 +153,7 @@ export function onVote(core: Core, message: VoteMessage): void {
 /**
  * Tells a candidate of an older term the present one; without an answer it could stay locked out.
  */
-export function refuseStaleVote(core: Core, { from, pre }: VoteMessage): void {
+export function rejectStaleVote(core: Core, { from, pre }: VoteMessage): void {
   core.sendAfterPersist({
     kind: "voteReply",
     from: core.id,

@@ -151,7 +151,7 @@ export function onSnapshot(core: Core, { from, meta }: SnapshotMessage): void {
  * Tells a leader of an older term the present one. Without the answer, this member might ignore
  * that leader for ever.
  */
-export function refuseStaleLeader(core: Core, from: MemberId): void {
+export function rejectStaleLeader(core: Core, from: MemberId): void {
   core.sendAfterPersist({
     kind: "appendReply",
     from: core.id,

@@ -7,7 +7,7 @@ import { checkConfig, committedBytesMaxDefault, type RaftConfig } from "./config
 import type { ChangedConfiguration } from "./configurations.ts";
 import { Core, type LeaderState, RaftOutbox } from "./core.ts";
 import { noteClients } from "./deferral.ts";
-import { campaign, countOwnVote, mayCampaign, onPeerGone, tickElection } from "./election.ts";
+import { campaign, countOwnVote, mayCampaign, onPeerExited, tickElection } from "./election.ts";
 import {
   dropPeers,
   flushLeader,
@@ -236,9 +236,9 @@ export class RaftNode {
   }
 
   /** The process of `peer` appears to have exited. A false report does not affect safety. */
-  reportGone(peer: MemberId): void {
+  reportExited(peer: MemberId): void {
     this.reportUnreachable(peer);
-    onPeerGone(this.#core, peer);
+    onPeerExited(this.#core, peer);
   }
 
   /** Starts or ends quorum-first replication. At its end, a leader sends what it has deferred. */
@@ -302,8 +302,8 @@ export class RaftNode {
     if (core.leadership) this.#lead(core.leadership);
     const { entries, snapshot } = core.log.handOver();
     const repair = takeUnsavedFloor(core);
-    const refilled = repair === undefined && endRepair(core);
-    const movesFloor = refilled || repair !== undefined;
+    const repaired = repair === undefined && endRepair(core);
+    const movesFloor = repaired || repair !== undefined;
     const mustVote = core.term !== this.#saved.term || core.vote !== this.#saved.vote;
     const mustSync = mustVote || movesFloor || entries.length > 0 || snapshot !== undefined;
     const hardState = this.#takeHardState(mustSync);
@@ -317,7 +317,7 @@ export class RaftNode {
       hardState,
       entries,
       repair,
-      refilled,
+      repaired,
       mustSync,
       persist,
       messagesAfterPersist: afterPersist,

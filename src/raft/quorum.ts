@@ -49,15 +49,15 @@ export function voteResult(
   voters: readonly MemberId[],
 ): VoteResult {
   let granted = 0;
-  let refused = 0;
+  let rejected = 0;
   for (const id of voters) {
     const vote = votes.get(id);
     if (vote === true) granted++;
-    if (vote === false) refused++;
+    if (vote === false) rejected++;
   }
   const majority = majorityOf(voters);
   if (voters.length === 0 || granted >= majority) return "won";
-  return voters.length - refused < majority ? "lost" : "pending";
+  return voters.length - rejected < majority ? "lost" : "pending";
 }
 
 /** A candidate must win both halves (thesis 4.3). */

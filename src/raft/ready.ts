@@ -40,7 +40,7 @@ export interface Ready {
   /** The log was found to have lost acknowledged entries: this write stores the repair floor. */
   readonly repair: RepairFloor | undefined;
   /** The log again holds everything that was lost: this write removes its repair floor. */
-  readonly refilled: boolean;
+  readonly repaired: boolean;
   /** False when only `commit` moved: then the write needs no sync. */
   readonly mustSync: boolean;
   /** To be passed to `persisted`. */

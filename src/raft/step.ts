@@ -3,8 +3,8 @@ import { type LogIndex, type MemberId, noMember, type Term } from "../base/brand
 import { termMax } from "./config.ts";
 import type { Core, LeaderState } from "./core.ts";
 import { noteClients } from "./deferral.ts";
-import { holdsLease, onTimeoutNow, onVote, onVoteReply, refuseStaleVote } from "./election.ts";
-import { onAppend, onHeartbeat, onSnapshot, refuseStaleLeader } from "./follower.ts";
+import { holdsLease, onTimeoutNow, onVote, onVoteReply, rejectStaleVote } from "./election.ts";
+import { onAppend, onHeartbeat, onSnapshot, rejectStaleLeader } from "./follower.ts";
 import { onAppendReply, onHeartbeatReply, proposeAsLeader } from "./leader.ts";
 import { everyMember, membersMax } from "./membership.ts";
 import type {
@@ -107,12 +107,12 @@ const isMember = (core: Core, id: MemberId): boolean => everyMember(core.members
 function onStaleTerm(core: Core, message: Message): void {
   switch (message.kind) {
     case "vote":
-      refuseStaleVote(core, message);
+      rejectStaleVote(core, message);
       return;
     case "append":
     case "heartbeat":
     case "snapshot":
-      refuseStaleLeader(core, message.from);
+      rejectStaleLeader(core, message.from);
       return;
     default:
       return;

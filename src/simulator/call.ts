@@ -32,7 +32,7 @@ import { check, Violation } from "./violation.ts";
 
 const name = "call";
 /** Ticks of its member that a request may take: the time it has, and a tick at either end. */
-const answerTicksMax = requestTicksMax(defaultTiming) + 2;
+const responseTicksMax = requestTicksMax(defaultTiming) + 2;
 
 export interface CallParts {
   readonly checkers: CheckerSet;
@@ -74,7 +74,7 @@ export class Call {
     if (write !== undefined) {
       const completion: ProposalCompletion = {
         onOutcome: (outcome) => this.#onOutcome(service, outcome),
-        onRefused: (error) => this.#onRefused(error),
+        onRejected: (error) => this.#onRejected(error),
       };
       if (this.#hasRangeGuard) {
         this.#parts.sites.count("read.compares");
@@ -87,7 +87,7 @@ export class Call {
     if (form !== "range") this.#parts.sites.count(`read.${form}`);
     const read = new StepwiseRead(readForms[form](service, this.op), this.at.coverage, {
       onResult: (result) => this.#onRead(result),
-      onRefused: (error) => this.#onRefused(error),
+      onRejected: (error) => this.#onRejected(error),
     });
     const isStale = "serializable" in action && action.serializable;
     if (!isStale) service.readIndex(read);
@@ -113,13 +113,13 @@ export class Call {
     this.#answered = true;
     const ticks = this.at.ticks - this.#beginTick;
     check(
-      ticks <= (this.#hasRangeGuard ? 2 : 1) * answerTicksMax,
+      ticks <= (this.#hasRangeGuard ? 2 : 1) * responseTicksMax,
       name,
       () => `m${this.at.id} lets ${describeOperation(this.op)} wait for ${ticks} ticks`,
     );
   }
 
-  #onRefused(error: EtcdError): void {
+  #onRejected(error: EtcdError): void {
     this.#answer();
     // The only refusal that says for certain that nothing was proposed.
     const state = error === errTooManyRequests ? "failed" : "unknown";
@@ -129,7 +129,7 @@ export class Call {
   #onRead(result: RangeOutcome | EtcdError): void {
     this.#answer();
     if (result instanceof EtcdError) {
-      this.#checkRefusedRead(result);
+      this.#checkRejectedRead(result);
       this.#parts.onEnd(this, "failed", result);
       return;
     }
@@ -147,17 +147,17 @@ export class Call {
 
   #checkRead(result: RangeOutcome): void {
     const { op } = this;
-    const { answers, serializable } = this.#parts.checkers;
+    const { responses, serializable } = this.#parts.checkers;
     const { action } = op;
     const key = "key" in action && !isOldList(action) ? action.key : undefined;
     const at = action.kind === "old" ? action.revision : 0;
     if ("serializable" in action && action.serializable) {
       serializable.read(this.at.id, op, result, { shown: this.#shown, key });
-    } else op.seen = answers.read(op, result, { key, at, stale: false });
+    } else op.seen = responses.read(op, result, { key, at, stale: false });
   }
 
   /** Only the past can be out of reach: when somebody compacted it. */
-  #checkRefusedRead(error: EtcdError): void {
+  #checkRejectedRead(error: EtcdError): void {
     const { action } = this.op;
     const isGone =
       error === errCompacted && action.kind === "old" && action.revision < this.#parts.compacted();
@@ -179,7 +179,7 @@ export class Call {
   #onOutcome(service: MemberService, outcome: Outcome): void {
     this.#answer();
     if (outcome.kind === "refused") {
-      this.#checkRefusedWrite(outcome.error);
+      this.#checkRejectedWrite(outcome.error);
       this.#parts.onEnd(this, "failed", outcome.error);
       return;
     }
@@ -188,12 +188,12 @@ export class Call {
       return;
     }
     if (this.op.action.kind === "clear") this.#parts.sites.count("read.prevKv");
-    const onRefused = (error: EtcdError): void => this.#parts.onEnd(this, "unknown", error);
+    const onRejected = (error: EtcdError): void => this.#parts.onEnd(this, "unknown", error);
     service.readOn(
       new StepwiseRead(readRest(outcome), this.at.coverage, {
         onResult: (result) =>
-          result instanceof EtcdError ? onRefused(result) : this.#onWritten(result),
-        onRefused,
+          result instanceof EtcdError ? onRejected(result) : this.#onWritten(result),
+        onRejected,
       }),
     );
   }
@@ -204,7 +204,7 @@ export class Call {
     this.#parts.onEnd(this, "done", undefined);
   }
 
-  #checkRefusedWrite(error: EtcdError): void {
+  #checkRejectedWrite(error: EtcdError): void {
     const isExpected =
       (this.op.action.kind === "compact" &&
         (error === errCompacted || error === errFutureRevision)) ||
@@ -217,23 +217,23 @@ export class Call {
   #checkWrite(outcome: Exclude<Outcome, { kind: "refused" }>): void {
     const { op } = this;
     const { action } = op;
-    const { answers } = this.#parts.checkers;
+    const { responses } = this.#parts.checkers;
     const { revision } = outcome;
     if (action.kind === "put" && outcome.kind === "put") {
-      answers.put(op, action.key, action.value, revision);
-      answers.previous(op, action.key, outcome.prevRow, revision);
+      responses.put(op, action.key, action.value, revision);
+      responses.previous(op, action.key, outcome.prevRow, revision);
     } else if (action.kind === "delete" && outcome.kind === "deleteRange") {
-      answers.deleted(op, action.key, { count: outcome.deleted, revision });
-      if (outcome.deleted > 0) answers.previous(op, action.key, outcome.prevRows[0], revision);
+      responses.deleted(op, action.key, { count: outcome.deleted, revision });
+      if (outcome.deleted > 0) responses.previous(op, action.key, outcome.prevRows[0], revision);
     } else if (action.kind === "clear" && outcome.kind === "txn") {
-      answers.cleared(op, markerKey, action.value, outcome);
-      if (this.#parts.features.clearPrevKv > 0) answers.clearedRows(op, outcome);
+      responses.cleared(op, markerKey, action.value, outcome);
+      if (this.#parts.features.clearPrevKv > 0) responses.clearedRows(op, outcome);
     } else if (action.kind === "pair" && outcome.kind === "txn") {
-      for (const key of action.keys) answers.put(op, key, action.value, revision);
+      for (const key of action.keys) responses.put(op, key, action.value, revision);
     } else if (action.kind === "swap" && outcome.kind === "txn") {
       if (this.#hasRangeGuard) checkRangeGuard(op, outcome);
       op.swapped = outcome.succeeded;
-      op.seen = answers.swap(op, action, outcome);
+      op.seen = responses.swap(op, action, outcome);
     } else if (action.kind !== "compact" || outcome.kind !== "compact") {
       throw new Violation(
         name,

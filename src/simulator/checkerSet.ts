@@ -34,7 +34,7 @@ export class CheckerSet {
   onLargeDeletion: (id: MemberId) => void = () => {};
   readonly history: History;
   readonly writes = new Writes();
-  readonly answers: ResponseChecker;
+  readonly responses: ResponseChecker;
   readonly serializable: Serializable;
   readonly watches: WatchChecker;
   readonly leases: LeaseChecker;
@@ -61,8 +61,8 @@ export class CheckerSet {
       else if (this.locks.owns(changes)) this.locks.onRevision(revision, changes);
       else this.writes.onRevision(revision, changes, queue.nowUs);
     });
-    this.answers = new ResponseChecker(this.history, this.writes);
-    this.serializable = new Serializable(this.answers);
+    this.responses = new ResponseChecker(this.history, this.writes);
+    this.serializable = new Serializable(this.responses);
     this.watches = new WatchChecker(this.history);
     this.#disks = disks;
     this.#committed = new Committed(disks, membership);

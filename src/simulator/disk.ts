@@ -50,7 +50,7 @@ export class SimDisk {
   readonly #parts: DiskParts;
   readonly #store: LogStore;
   #odds: DiskOdds;
-  #home: MemoryBackend;
+  #backend: MemoryBackend;
   #isStoreLost = false;
   /** When the last save so far will be durable. */
   #syncedUs = 0;
@@ -64,7 +64,7 @@ export class SimDisk {
     this.#parts = parts;
     this.#odds = parts.odds;
     this.#store = this.#newStore(membership);
-    this.#home = this.#newHome();
+    this.#backend = this.#newHome();
     parts.durable.reload(this.#store.log);
   }
 
@@ -76,7 +76,7 @@ export class SimDisk {
   /** Rows of keys that the store holds. */
   get storedRows(): number {
     let count = 0;
-    this.#home.engine.scan({ table: Table.key, from: emptyBytes }, () => {
+    this.#backend.engine.scan({ table: Table.key, from: emptyBytes }, () => {
       count++;
       return true;
     });
@@ -84,12 +84,12 @@ export class SimDisk {
   }
 
   /** Log and store as the next life of the member finds them. */
-  open(): { readonly log: RaftLog; readonly home: StoreBackend } {
+  open(): { readonly log: RaftLog; readonly backend: StoreBackend } {
     this.#isStoreLost = false;
     return {
       log: new WatchedLog(this.#store, this.#parts, () => this.#odds.fail),
-      home: backendWith(
-        this.#home,
+      backend: backendWith(
+        this.#backend,
         (engine) => this.#watchedEngine(engine),
         (site) => this.#parts.sites.pass(this.#parts.id, site),
       ),
@@ -102,7 +102,7 @@ export class SimDisk {
     this.#syncedUs = 0;
     this.#storedUs = 0;
     const survived = this.#store.crash();
-    this.#home = this.#home.afterCrash(this.#store.log.base());
+    this.#backend = this.#backend.afterCrash(this.#store.log.base());
     durable.reload(this.#store.log);
     const harm = this.#harm();
     durable.reload(this.#store.log);
@@ -124,7 +124,7 @@ export class SimDisk {
     if (this.#isStoreLost) return () => false;
     const { durable, sites, mayDamage, onRollback, onDurable } = this.#parts;
     const restoreLog = this.#store.saveImage();
-    const engine = copyOf(this.#home.engine);
+    const engine = copyOf(this.#backend.engine);
     return () => {
       // No leader could reveal a term in which the member has acknowledged nothing.
       if (this.isDamaged || !mayDamage() || durable.hardState.term > durable.end.term) return false;
@@ -132,8 +132,8 @@ export class SimDisk {
       durable.onRollback();
       onRollback();
       restoreLog();
-      this.#home = this.#newHome();
-      this.#home.engine.adopt(engine);
+      this.#backend = this.#newHome();
+      this.#backend.engine.adopt(engine);
       durable.reload(this.#store.log);
       onDurable();
       return true;
@@ -151,7 +151,7 @@ export class SimDisk {
     durable.onDamage();
     const kind = damageKinds[random.integer(damageKinds.length + 1)];
     if (kind === undefined) {
-      this.#home = this.#newHome();
+      this.#backend = this.#newHome();
       this.#isStoreLost = true;
       sites.count("disk.store lost");
       return "the store is lost";
@@ -185,7 +185,7 @@ export class SimDisk {
 
   heal(): void {
     this.#odds = { ...this.#odds, ...healed };
-    this.#store.makeRoom();
+    this.#store.makeSpace();
     this.slowness = 1;
     this.#extraSyncUs = 0;
   }
@@ -234,7 +234,7 @@ export class SimDisk {
         const { random, sites, later } = this.#parts;
         if (random.oneIn(this.#odds.fail)) {
           sites.count("store.fail");
-          later(1, () => done(new EngineFault({ kind: "io", why: "EIO" })));
+          later(1, () => done(new EngineFault({ kind: "io", reason: "EIO" })));
           return;
         }
         engine.submit(batch, (error) => {
@@ -305,12 +305,12 @@ class WatchedLog implements RaftLog {
     return this.#inner.isOutOfSpace;
   }
 
-  hasRoom(bytes: number): boolean {
-    return this.#inner.hasRoom(bytes);
+  hasSpace(bytes: number): boolean {
+    return this.#inner.hasSpace(bytes);
   }
 
-  lookForRoom(): void {
-    this.#inner.lookForRoom();
+  checkSpace(): void {
+    this.#inner.checkSpace();
     this.#store.afterSave();
   }
 

@@ -79,7 +79,7 @@ export const originlessEngine: Doubles = {
 /** Proposes some commands twice, as a batch would be that is proposed again under a new sequence. */
 export function repeatingMember(): Doubles {
   let calls = 0;
-  const nobody = { onOutcome: () => {}, onRefused: () => {} };
+  const nobody = { onOutcome: () => {}, onRejected: () => {} };
   return {
     service: (member) =>
       serviceWith(member, {
@@ -109,8 +109,8 @@ function logWith(log: RaftLog, save: RaftLog["save"]): RaftLog {
     get isOutOfSpace() {
       return log.isOutOfSpace;
     },
-    hasRoom: (bytes) => log.hasRoom(bytes),
-    lookForRoom: () => log.lookForRoom(),
+    hasSpace: (bytes) => log.hasSpace(bytes),
+    checkSpace: () => log.checkSpace(),
     initialState: () => log.initialState(),
     base: () => log.base(),
     firstIndex: () => log.firstIndex(),

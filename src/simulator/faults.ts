@@ -221,7 +221,7 @@ export class Faults {
     const { sites } = this.#world;
     const completion = {
       onResult: () => sites.count("transfer.done"),
-      onRefused: () => sites.count("transfer.refused"),
+      onRejected: () => sites.count("transfer.refused"),
     };
     this.#leader()?.visit((service) => service.transferLeadership(to.id, completion));
   }

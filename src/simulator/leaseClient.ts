@@ -63,7 +63,7 @@ export class LeaseClient {
         sites.count("lease.grant");
         lease.onPromise(callUs, outcome.ttlSec);
       },
-      onRefused: (error) => {
+      onRejected: (error) => {
         throw new Violation(name, `a grant is rejected: ${error.message}`);
       },
       next: (answer) => {
@@ -84,7 +84,7 @@ export class LeaseClient {
     }).slice();
     this.#propose(CommandKind.put, body, {
       onOutcome: () => this.#world.sites.count("lease.attach"),
-      onRefused: (error) => this.#onRefused(lease, error),
+      onRejected: (error) => this.#onRejected(lease, error),
       next: () => this.#hold(lease, ttlSec),
     });
   }
@@ -114,10 +114,10 @@ export class LeaseClient {
         onRenewed: (_, { ttlSec }) => {
           this.#world.sites.count("lease.renew");
           if (ttlSec > 0) lease.onPromise(callUs, ttlSec);
-          else lease.onGone();
+          else lease.onExited();
           done("done");
         },
-        onRefused: () => done(undefined),
+        onRejected: () => done(undefined),
       }),
     );
   }
@@ -129,10 +129,10 @@ export class LeaseClient {
         { keys: true },
         {
           onResponse: ({ ttlSec }) => {
-            if (ttlSec < 0) lease.onGone();
+            if (ttlSec < 0) lease.onExited();
             done("done");
           },
-          onRefused: () => done(undefined),
+          onRejected: () => done(undefined),
         },
       ),
     );
@@ -143,15 +143,15 @@ export class LeaseClient {
     const body = encodeLeaseIdRequest(this.#self.writer, { id: lease.id }).slice();
     this.#propose(CommandKind.leaseRevoke, body, {
       onOutcome: () => this.#world.sites.count("lease.revoke"),
-      onRefused: (error) => this.#onRefused(lease, error),
+      onRejected: (error) => this.#onRejected(lease, error),
       next: () => {},
     });
   }
 
-  #onRefused(lease: HeldLease, error: EtcdError): void {
+  #onRejected(lease: HeldLease, error: EtcdError): void {
     if (error !== errLeaseNotFound)
       throw new Violation(name, `lease ${lease.id} is rejected: ${error.message}`);
-    lease.onGone();
+    lease.onExited();
   }
 
   /** The quota was reached, or authentication was enabled after the request was proposed. */
@@ -166,7 +166,7 @@ export class LeaseClient {
     on: {
       /** Applied, and not refused. */
       readonly onOutcome: (outcome: Outcome) => void;
-      readonly onRefused: (error: EtcdError) => void;
+      readonly onRejected: (error: EtcdError) => void;
       readonly next: Then;
     },
   ): void {
@@ -174,11 +174,11 @@ export class LeaseClient {
       service.propose(kind, body, {
         onOutcome: (outcome) => {
           if (outcome.kind === "refused" && this.#isExpected(outcome.error)) return done(undefined);
-          if (outcome.kind === "refused") on.onRefused(outcome.error);
+          if (outcome.kind === "refused") on.onRejected(outcome.error);
           else on.onOutcome(outcome);
           done("done");
         },
-        onRefused: () => done(undefined),
+        onRejected: () => done(undefined),
       }),
     );
   }

@@ -87,7 +87,7 @@ export class LockClient {
     this.#self.visitAny((service) =>
       service.propose(CommandKind.leaseGrant, body, {
         onOutcome: () => end(() => this.#wait(id, ttlSec)),
-        onRefused: () => end(() => this.#again()),
+        onRejected: () => end(() => this.#again()),
       }),
     );
   }
@@ -144,7 +144,7 @@ export class LockClient {
         checker.onTurn({ key: text, createRevision, revision, floor });
         if (this.#waiting === waiting) this.#hold(line, waiting, key);
       },
-      onRefused: (error) => {
+      onRejected: (error) => {
         sites.count(error === errMutexExpired ? "lock.expired" : "lock.refused");
         if (this.#waiting !== waiting) return;
         this.#waiting = undefined;
@@ -163,7 +163,7 @@ export class LockClient {
       this.#waiting = undefined;
       // Otherwise its lease lets the lock go.
       if (!lets) {
-        const nobody = { onDone: () => {}, onRefused: () => {} };
+        const nobody = { onDone: () => {}, onRejected: () => {} };
         member?.later(0, () => line.commands.remove(kept, nobody));
       }
       this.#again();
@@ -173,7 +173,7 @@ export class LockClient {
   #keepAlive(waiting: Waiting, lease: LeaseId, ttlSec: number): void {
     this.#self.later((ttlSec * 1_000_000) / 2, () => {
       if (this.#waiting !== waiting) return;
-      const nobody = { onRenewed: () => {}, onRefused: () => {} };
+      const nobody = { onRenewed: () => {}, onRejected: () => {} };
       this.#self.visitAny((service) => service.leases.renew(lease, nobody));
       this.#keepAlive(waiting, lease, ttlSec);
     });

@@ -34,7 +34,7 @@ export interface LogStore {
   saveImage(): () => void;
   /** No room for another segment, until the member died of it or there is room again. */
   fill(): void;
-  makeRoom(): void;
+  makeSpace(): void;
 }
 
 export class MemoryStore implements LogStore {
@@ -71,7 +71,7 @@ export class MemoryStore implements LogStore {
 
   fill(): void {}
 
-  makeRoom(): void {}
+  makeSpace(): void {}
 }
 
 /** Small, so that a run fills several. */
@@ -146,7 +146,7 @@ export class SegmentStore implements LogStore {
     faults.create = faults.prepare = "ENOSPC";
   }
 
-  makeRoom(): void {
+  makeSpace(): void {
     const { faults } = this.#disk;
     faults.create = faults.prepare = undefined;
   }

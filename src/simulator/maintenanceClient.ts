@@ -99,7 +99,7 @@ export class MaintenanceClient {
           () => `m${member.id} defragmented without reclaiming compaction ${compacted}`,
         );
       },
-      onRefused: (error) => {
+      onRejected: (error) => {
         end();
         const isStalled = error.message.endsWith("the disk is stalled");
         const isExpected = isStalled || error === errStopped || error === errTooManyRequests;
@@ -130,7 +130,7 @@ export class MaintenanceClient {
         checkBackup(Buffer.concat(pieces), this.#checkers.history, revision);
         sites.count("backup.verified");
       },
-      onRefused: (error) => {
+      onRejected: (error) => {
         end();
         // Only a snapshot may interrupt it, or the recovery from NOSPACE if it stalls.
         const mayBeCut = member.applier !== applier || (stalls && odds.features.quotaBytes > 0);
@@ -169,7 +169,7 @@ export class MaintenanceClient {
         service.compactionSettled(revision, onSettled);
         member.later(pollUs, poll);
       },
-      onRefused: end,
+      onRejected: end,
     });
   }
 }

@@ -192,6 +192,6 @@ function describeFrame(from: MemberId, to: MemberId, bytes: Uint8Array): string 
   if (frameKind(bytes) !== FrameKind.raft) return `${bytes.length} bytes of kind ${bytes[1]}`;
   const frame = decodeFrame({ from, to, bytes });
   return frame.kind === "bad"
-    ? `bad frame: ${frame.why}`
+    ? `bad frame: ${frame.reason}`
     : frame.messages.map(describeMessage).join("; ");
 }

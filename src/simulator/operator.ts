@@ -76,7 +76,7 @@ export class Operator {
         this.#open.delete(asked);
         sites.count(`member.${kind}`);
       },
-      onRefused: (error: Error) => {
+      onRejected: (error: Error) => {
         this.#open.delete(asked);
         sites.count("member.refused");
         if (trace.on) trace.line(`operator receives an error for ${kind} m${id}: ${error.message}`);

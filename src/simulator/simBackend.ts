@@ -4,22 +4,22 @@ import type { IncomingStore, StoreBackend } from "../storage/storeBackend.ts";
 import type { CrashSite } from "./sites.ts";
 
 export function backendWith(
-  home: StoreBackend,
+  backend: StoreBackend,
   wrap: (engine: Engine) => Engine,
   pass: (site: CrashSite) => void = () => {},
 ): StoreBackend {
-  let inner = home.engine;
+  let inner = backend.engine;
   let outer = wrap(inner);
   return {
     get engine() {
-      if (home.engine !== inner) {
-        inner = home.engine;
+      if (backend.engine !== inner) {
+        inner = backend.engine;
         outer = wrap(inner);
       }
       return outer;
     },
-    begin: () => incomingWith(home.begin(), pass),
-    close: () => home.close(),
+    begin: () => incomingWith(backend.begin(), pass),
+    close: () => backend.close(),
   };
 }
 

@@ -125,7 +125,7 @@ export class SimMember implements EventOwner {
     this.#incarnation++;
     this.coverage = new Coverage(this.#world);
     this.#lifeNumber++;
-    const { log, home } = disk.open();
+    const { log, backend } = disk.open();
     const raftLog = doubles.log?.(log, (us, run) => this.later(us, run)) ?? log;
     const direct = network.linkOf(this.id);
     this.#relay = odds.relay > 0 ? this.#newRelay(direct) : undefined;
@@ -139,14 +139,14 @@ export class SimMember implements EventOwner {
         log: this.#log(),
         link: doubles.link?.(link, this.id) ?? link,
         raftLog,
-        home: doubles.engine === undefined ? home : backendWith(home, doubles.engine),
+        backend: doubles.engine === undefined ? backend : backendWith(backend, doubles.engine),
         requestTurn: () => this.#requestTurn(),
         ...(odds.features.timers > 0 && { requestTurnIn: (ms: number) => this.#requestTurnIn(ms) }),
         onState: (state) => {
           applier = state;
           if (this.#life === undefined) return;
           this.#onState(this.#life, state);
-          checkBuiltIndex(this.id, state, home.engine);
+          checkBuiltIndex(this.id, state, backend.engine);
         },
         fail: (error) => this.#onFail(error),
         onRemoved: () => this.#onRemoved(),
@@ -194,7 +194,7 @@ export class SimMember implements EventOwner {
   /** Assigned, not spread: so that all members have one shape, and the code that reads them one path. */
   #identity(): MemberIdentity {
     const { id } = this;
-    const attributes = { birth: Number(id), name: `m${id}`, clientUrls: [] };
+    const attributes = { logId: Number(id), name: `m${id}`, clientUrls: [] };
     return {
       clusterId: 9n,
       id,
@@ -244,7 +244,7 @@ export class SimMember implements EventOwner {
   }
 
   /** The member is gone at once. */
-  crash(why: string): void {
+  crash(reason: string): void {
     if (this.#life === undefined) return;
     const { trace, sites } = this.#world;
     if (this.#life.applier.isAhead) sites.count("store.crash within a long deletion");
@@ -253,7 +253,7 @@ export class SimMember implements EventOwner {
     this.#pausedUntilUs = 0;
     sites.disarm(this.id);
     const survived = this.#whatSurvives();
-    if (trace.on) trace.line(`m${this.id} crashes (${why}), ${survived}`);
+    if (trace.on) trace.line(`m${this.id} crashes (${reason}), ${survived}`);
     this.#parts.onCrash(this.id);
   }
 
@@ -346,8 +346,8 @@ export class SimMember implements EventOwner {
     }
   }
 
-  #die(why: string): void {
-    this.crash(why);
+  #die(reason: string): void {
+    this.crash(reason);
     const { random, odds } = this.#world;
     this.restartLater(1 + random.integer(odds.faults.downUsMax));
   }

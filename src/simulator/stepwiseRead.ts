@@ -22,7 +22,7 @@ import { rangeRequestOf } from "./requests.ts";
 interface ReadSink<T> {
   /** Receives the result of the task, or its error. */
   onResult(result: T | EtcdError): void;
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 export class StepwiseRead<T> implements ReadCompletion {
@@ -44,9 +44,9 @@ export class StepwiseRead<T> implements ReadCompletion {
     if (result !== undefined) this.#sink.onResult(result);
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     this.#task.return(undefined);
-    this.#sink.onRefused(error);
+    this.#sink.onRejected(error);
   }
 
   #step(): T | EtcdError | undefined {

@@ -14,7 +14,7 @@ import {
   authVersionOf,
   guardedFrom,
   type PermissionChecker,
-  refusalOf,
+  rejectionOf,
 } from "./checkers/permissions.ts";
 import { rangeRequestOf } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
@@ -73,7 +73,7 @@ export class UserClient {
         onOutcome: () => {
           isDone = true;
         },
-        onRefused: () => {},
+        onRejected: () => {},
       }),
     );
     this.#world.queue.after(stepUs, () => this.#make(isDone ? others : changes));
@@ -107,13 +107,13 @@ export class UserClient {
     this.#visit((service) =>
       service.as({ user, authRevision: undefined }).propose(CommandKind.put, body, {
         onOutcome: (outcome) => {
-          const refusal = outcome.kind === "refused" ? outcome.error.message : undefined;
+          const rejection = outcome.kind === "refused" ? outcome.error.message : undefined;
           this.#world.sites.count(
-            refusal === undefined ? "permission.granted" : "permission.denied",
+            rejection === undefined ? "permission.granted" : "permission.denied",
           );
-          this.#parts.checker.onResponse(value, refusal);
+          this.#parts.checker.onResponse(value, rejection);
         },
-        onRefused: () => {},
+        onRejected: () => {},
       }),
     );
   }
@@ -122,10 +122,10 @@ export class UserClient {
     this.#visit((service) => {
       if (service.status().isRepairing) return;
       const { state } = service.as({ user, authRevision: undefined });
-      const refusal = refusalOf(() =>
+      const rejection = rejectionOf(() =>
         state.range(rangeRequestOf({ kind: "get", key, serializable: true })),
       );
-      this.#parts.checker.onRead({ user, key, applied: service.status().applied, refusal });
+      this.#parts.checker.onRead({ user, key, applied: service.status().applied, rejection });
     });
   }
 
@@ -135,7 +135,7 @@ export class UserClient {
       const look = (): true => {
         const { applied } = service.status();
         const authVersion = authVersionOf(service.auth);
-        this.#parts.checker.onRead({ user, key, applied, authVersion, refusal: undefined });
+        this.#parts.checker.onRead({ user, key, applied, authVersion, rejection: undefined });
         return true;
       };
       const sink: WatchSink = {
@@ -181,7 +181,7 @@ export class UserClient {
     this.#visit((service) =>
       service
         .as(memberItself)
-        .propose(CommandKind.auth, change, { onOutcome: () => {}, onRefused: () => {} }),
+        .propose(CommandKind.auth, change, { onOutcome: () => {}, onRejected: () => {} }),
     );
   }
 

@@ -329,6 +329,7 @@ export class WatchClient {
 
 function decodeEvents({ parts }: EventMessage): readonly WatchEventMessage[] {
   const answer = decodeWatchResponse(Buffer.concat(parts));
-  if (answer instanceof Malformed) throw new Violation(name, `malformed response: ${answer.why}`);
+  if (answer instanceof Malformed)
+    throw new Violation(name, `malformed response: ${answer.reason}`);
   return answer.events;
 }

@@ -30,9 +30,9 @@ export type EngineFailure =
   | { readonly kind: "foreignCluster"; readonly found: bigint; readonly want: bigint }
   | { readonly kind: "foreignMember"; readonly found: bigint; readonly want: bigint }
   /** No LMDB package can be loaded; `why` has the reason for each one. */
-  | { readonly kind: "noEngine"; readonly why: string }
+  | { readonly kind: "noEngine"; readonly reason: string }
   | { readonly kind: "noSpace"; readonly room?: MissingSpace }
-  | { readonly kind: "io"; readonly why: string };
+  | { readonly kind: "io"; readonly reason: string };
 
 export class EngineFault extends Error {
   override readonly name = "EngineFault";
@@ -61,11 +61,11 @@ function describeFailure(trouble: EngineFailure): string {
     case "foreignMember":
       return `the store belongs to member ${hexOf(trouble.found)}, not to ${hexOf(trouble.want)}`;
     case "noEngine":
-      return describeNoEngine(trouble.why);
+      return describeNoEngine(trouble.reason);
     case "noSpace":
       return describeNoSpace(trouble.room);
     case "io":
-      return `the store failed: ${trouble.why}`;
+      return `the store failed: ${trouble.reason}`;
   }
 }
 
@@ -82,10 +82,10 @@ function describeNoSpace(room: MissingSpace | undefined): string {
 const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
 
 /** Two lines: the problem and its remedy. */
-function describeNoEngine(why: string): string {
+function describeNoEngine(reason: string): string {
   const { version, platform, arch } = process;
   return [
-    `a data directory needs LMDB, which cannot be loaded (Node ${version}, ${platform} ${arch}): ${why}`,
+    `a data directory needs LMDB, which cannot be loaded (Node ${version}, ${platform} ${arch}): ${reason}`,
     "Install again with optional packages (npm install --include=optional), or keep everything in memory (quorlet dev --memory; in a program, no dataDir).",
   ].join("\n");
 }

@@ -77,7 +77,7 @@ export function App() {
         {phase === "open" && <view.Body session={session} subject={route.subject} />}
         {phase === "connecting" && <Empty>Connecting… {session.trouble}</Empty>}
         {phase === "needsLogin" && (
-          <Login refusedUser={credentials?.user} onLogIn={setCredentials} />
+          <Login rejectedUser={credentials?.user} onLogIn={setCredentials} />
         )}
       </main>
     </>

@@ -5,12 +5,12 @@ import { Field, Form } from "./kit/inputs.tsx";
 import { Card, Problem } from "./kit/parts.tsx";
 
 interface LoginProps {
-  readonly refusedUser: string | undefined;
+  readonly rejectedUser: string | undefined;
   readonly onLogIn: (credentials: Credentials) => void;
 }
 
-export function Login({ refusedUser, onLogIn }: LoginProps) {
-  const [user, setUser] = useState(refusedUser ?? "");
+export function Login({ rejectedUser, onLogIn }: LoginProps) {
+  const [user, setUser] = useState(rejectedUser ?? "");
   const [password, setPassword] = useState("");
   return (
     <Card title="Log in" class="login">
@@ -24,7 +24,7 @@ export function Login({ refusedUser, onLogIn }: LoginProps) {
           onInput={setPassword}
           autocomplete="current-password"
         />
-        <Problem text={refusedUser && "Incorrect user name or password."} />
+        <Problem text={rejectedUser && "Incorrect user name or password."} />
         {!isSecureContext && <p class="note">Without TLS, the password is sent unencrypted.</p>}
         <button type="submit" class="primary">
           Log in

@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lineWriter } from "../../src/base/lineWriter.ts";
 
-const refusal = (code: string): Error => Object.assign(new Error(code), { code });
+const rejection = (code: string): Error => Object.assign(new Error(code), { code });
 
 test("a line is written whole, in as many pieces as the reader takes", () => {
   let taken = "";
   let isFull = false;
   const write = lineWriter((bytes) => {
     isFull = !isFull;
-    if (isFull) throw refusal("EAGAIN");
+    if (isFull) throw rejection("EAGAIN");
     const piece = bytes.subarray(0, 4);
     taken += Buffer.from(piece).toString();
     return piece.length;
@@ -27,7 +27,7 @@ test("what cannot be written is dropped, and later lines come through again", ()
     const taken: string[] = [];
     const write = lineWriter((bytes) => {
       tries++;
-      if (isBroken) throw refusal(code);
+      if (isBroken) throw rejection(code);
       taken.push(Buffer.from(bytes).toString());
       return bytes.length;
     });

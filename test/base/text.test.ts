@@ -20,18 +20,18 @@ test("UTF-8 and UTF-16 are read, with a byte-order mark and without", () => {
 });
 
 test("letters that would be guesses are refused, with their line", () => {
-  const rows: readonly [bytes: Uint8Array, why: RegExp][] = [
+  const rows: readonly [bytes: Uint8Array, reason: RegExp][] = [
     [Buffer.from("a: ä\nb: 1\n", "latin1"), /^line 1 is not UTF-8/],
     [Buffer.from("a: 1\r\nb: käse", "latin1"), /^line 2 is not UTF-8 .* save the file as UTF-8$/],
     [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), /UTF-32/],
     [Buffer.from([0, 0, 0xfe, 0xff, 0, 0, 0, 0x61]), /UTF-32/],
     [utf16("\ufeff").subarray(0, 7), /starts as UTF-16/],
   ];
-  for (const [bytes, why] of rows) {
+  for (const [bytes, reason] of rows) {
     assert.throws(
       () => decodeText(bytes),
-      (error) => error instanceof TextEncodingError && why.test(error.message),
-      String(why),
+      (error) => error instanceof TextEncodingError && reason.test(error.message),
+      String(reason),
     );
   }
 });

@@ -72,20 +72,20 @@ test("latencies of several generators add up to percentiles in milliseconds", ()
 
 test("a result says why it is not to be trusted", () => {
   const rows = [
-    { change: {}, why: undefined },
-    { change: { errors: { gone: 3 } }, why: /3 operations failed/ },
-    { change: { elapsedSec: 0.5 }, why: /took 0.50 s/ },
-    { change: { foreignCores: 0.4 }, why: /0.40 cores were busy elsewhere/ },
-    { change: { stealCores: 0.3 }, why: /taken by the host/ },
-    { change: { load: { cpuUs: 9, busy: 0.95 } }, why: /95 % busy/ },
-    { change: { load: { cpuUs: 9, busy: 0, lateP99Ms: 30 } }, why: /30 ms late/ },
-    { change: { perSec: 10 }, rate: 20, why: /rate of 20 per second/ },
-    { change: { server: { cpuUs: 1, systemUs: 0, rssMiB: 1 } }, why: /only 100 ms of server/ },
+    { change: {}, reason: undefined },
+    { change: { errors: { gone: 3 } }, reason: /3 operations failed/ },
+    { change: { elapsedSec: 0.5 }, reason: /took 0.50 s/ },
+    { change: { foreignCores: 0.4 }, reason: /0.40 cores were busy elsewhere/ },
+    { change: { stealCores: 0.3 }, reason: /taken by the host/ },
+    { change: { load: { cpuUs: 9, busy: 0.95 } }, reason: /95 % busy/ },
+    { change: { load: { cpuUs: 9, busy: 0, lateP99Ms: 30 } }, reason: /30 ms late/ },
+    { change: { perSec: 10 }, rate: 20, reason: /rate of 20 per second/ },
+    { change: { server: { cpuUs: 1, systemUs: 0, rssMiB: 1 } }, reason: /only 100 ms of server/ },
   ];
-  for (const { change, rate = 0, why } of rows) {
+  for (const { change, rate = 0, reason } of rows) {
     const warnings = warningsOf(resultOf(change), { total: 1, rate });
-    if (why === undefined) assert.deepEqual(warnings, []);
-    else assert.match(warnings.join(), why);
+    if (reason === undefined) assert.deepEqual(warnings, []);
+    else assert.match(warnings.join(), reason);
   }
 });
 

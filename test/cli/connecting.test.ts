@@ -169,9 +169,9 @@ test("variables stand for flags, and only the short name takes both", async () =
   const args = ["put", "b", "2"];
   assert.match((await ownCtl({ args, environment })).stdout, /^\{"header"/);
   const beside = [...args, "--write-out=simple"];
-  const refused = await ownCtl({ args: beside, environment });
-  assert.equal(refused.code, 1);
-  assert.match(refused.stderr, /conflicting environment variable "ETCDCTL_WRITE_OUT"/);
+  const rejected = await ownCtl({ args: beside, environment });
+  assert.equal(rejected.code, 1);
+  assert.match(rejected.stderr, /conflicting environment variable "ETCDCTL_WRITE_OUT"/);
   assert.equal((await ownCtl({ tool: "quorlet", args: beside, environment })).stdout, "OK\n");
   const wrong = { ...environment, ETCDCTL_HEX: "perhaps" };
   assert.match((await ownCtl({ tool: "quorlet", args, environment: wrong })).stderr, /ETCDCTL_HEX/);

@@ -80,8 +80,8 @@ test("etcdctl's checks pass or fail, and leave no keys", async () => {
   const left = await ownCtl({ args: ["get", "", "--prefix", ...where] });
   assert.equal(left.stdout, "");
   await ownCtl({ args: ["put", "mine/a", "1", ...where] });
-  const refused = await ownCtl({ args: ["check", "perf", "--prefix=mine/", ...where] });
-  assert.equal(refused.code, 3);
+  const rejected = await ownCtl({ args: ["check", "perf", "--prefix=mine/", ...where] });
+  assert.equal(rejected.code, 3);
 });
 
 test("a put loads none of the large modules of Node, and has every form of output", async () => {

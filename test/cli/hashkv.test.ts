@@ -48,11 +48,11 @@ test("hashes are those of etcd, before and after compactions", async () => {
     const { stdout, stderr } = await ownCtl({ args: ["hashkv", file] });
     assert.equal(stdout, `${wanted}\n`, stderr);
   }
-  for (const [revision, why] of [
+  for (const [revision, reason] of [
     [2, "has been compacted"],
     [9, "is a future revision"],
   ] as const) {
     const { code, stderr } = await ownCtl({ args: ["hashkv", file, "--rev", `${revision}`] });
-    assert.deepEqual([code, stderr], [1, `Error: mvcc: required revision ${why}\n`]);
+    assert.deepEqual([code, stderr], [1, `Error: mvcc: required revision ${reason}\n`]);
   }
 });

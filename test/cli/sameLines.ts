@@ -4,8 +4,8 @@ import { after, test } from "node:test";
 import { ExitCode } from "../../src/cli/failure.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
 import {
-  type EtcdctlAnswer,
   type EtcdctlBinary,
+  type EtcdctlResponse,
   etcdctl,
   findEtcdctls,
 } from "../support/etcdctl.ts";
@@ -35,7 +35,7 @@ const binary = findEtcdctls().find(({ version }) => version === "3.5");
 const clusters = new Map<string, Promise<Sides["clusters"]>>();
 
 /** What a real etcd was not needed for: another server has no part in it either. */
-const refusedLines = new Set<Line>();
+const rejectedLines = new Set<Line>();
 
 after(async () => {
   for (const pair of clusters.values()) await Promise.all((await pair).map((one) => one.stop()));
@@ -56,7 +56,7 @@ export function compareOnBoth(family: string, lines: readonly Line[]): void {
       if (!binary) return;
       const pair = clusters.get(name) ?? Promise.all([startOne(), startOne()]);
       clusters.set(name, pair);
-      const asked = lines.filter((line) => !refusedLines.has(line));
+      const asked = lines.filter((line) => !rejectedLines.has(line));
       await compareLines({ binary, clusters: await pair }, asked);
     });
   }
@@ -91,7 +91,7 @@ async function compareLines(
         input,
       }),
     ]);
-    if (line.usage || wanted.code === ExitCode.badArguments) refusedLines.add(line);
+    if (line.usage || wanted.code === ExitCode.badArguments) rejectedLines.add(line);
     known.theirs.push(...idsIn(wanted.stdout));
     known.ours.push(...idsIn(got.stdout));
     assert.deepEqual(
@@ -120,7 +120,7 @@ const idsIn = (text: string): readonly string[] =>
   [...text.matchAll(/\b(?:lease|Member) +([\da-f]{12,16})\b/g)].map(([, id = ""]) => id);
 
 function comparable(
-  { code, stdout, stderr }: EtcdctlAnswer,
+  { code, stdout, stderr }: EtcdctlResponse,
   { endpoints }: RunningCluster,
   { usage = false, sorted = false }: Line,
 ): object {

@@ -4,7 +4,7 @@ import type { CommandIo } from "../../src/cli/environment.ts";
 import { execute } from "../../src/cli/execute.ts";
 import { LineReader } from "../../src/cli/lineReader.ts";
 import { run } from "../../src/cli/run.ts";
-import type { EtcdctlAnswer } from "../support/etcdctl.ts";
+import type { EtcdctlResponse } from "../support/etcdctl.ts";
 
 export interface OwnCall {
   /** Default: the name under which it behaves like etcd's own. */
@@ -30,7 +30,7 @@ export async function ownCtl({
   onError,
   onExecute,
   interrupted = new AbortController().signal,
-}: OwnCall): Promise<EtcdctlAnswer> {
+}: OwnCall): Promise<EtcdctlResponse> {
   const stdout: Buffer[] = [];
   let stderr = "";
   async function* bytes(): AsyncGenerator<Uint8Array> {

@@ -27,9 +27,9 @@ test("calls, locks and pages go through unix sockets", { skip }, async (t) => {
   const secure = folder.file("server:1");
   const misnamed = folder.file("other");
   for (const path of [plain, secure, misnamed]) {
-    const door = path === plain ? createServer(relay) : createSecureServer(tls, relay);
-    t.after(() => void door.close());
-    await once(door.listen(path), "listening");
+    const listeners = path === plain ? createServer(relay) : createSecureServer(tls, relay);
+    t.after(() => void listeners.close());
+    await once(listeners.listen(path), "listening");
   }
   const ctl = (...args: string[]) => ownCtl({ tool: "quorlet", args: ["--endpoints", ...args] });
   const cacert = `--cacert=${folder.ca.cert}`;

@@ -29,8 +29,8 @@ import {
 test("the calls of a turn travel together and each gets its own answer", async (t) => {
   const { client, members } = world(t, [echo]);
   const names = Array.from({ length: 500 }, (_, i) => `call ${i}`);
-  const answers = await Promise.all(names.map((name) => client.unary(put, bytes(name))));
-  assert.deepEqual(answers.map(text), names);
+  const responses = await Promise.all(names.map((name) => client.unary(put, bytes(name))));
+  assert.deepEqual(responses.map(text), names);
   assert.deepEqual(members[0]?.asked, names);
   // One for the greeting, one for the answers of the turn.
   assert.ok((members[0]?.flushes ?? 9) <= 2, `flushed ${members[0]?.flushes} times`);
@@ -92,13 +92,13 @@ test("refusals keep code and text; unknown methods are told as gRPC does", async
   const rows = [
     {
       path: "/etcdserverpb.KV/Nothing",
-      why: /^unknown method Nothing for service etcdserverpb.KV$/,
+      reason: /^unknown method Nothing for service etcdserverpb.KV$/,
     },
-    { path: "/nobody.Home/Ring", why: /^unknown service nobody.Home$/ },
+    { path: "/nobody.Home/Ring", reason: /^unknown service nobody.Home$/ },
   ];
-  for (const { path, why } of rows) {
+  for (const { path, reason } of rows) {
     const failed = client.unary(path, bytes(""));
-    await assert.rejects(failed, failsWith(StatusCode.unimplemented, why));
+    await assert.rejects(failed, failsWith(StatusCode.unimplemented, reason));
   }
 });
 
@@ -118,7 +118,7 @@ test("what is asked before a member serves is answered once it does", async (t) 
 test("the leader is preferred as soon as it is known", async (t) => {
   const { client, members } = world(t, [echo, echo]);
   await client.unary(put, bytes("anyone"));
-  members[0]?.door.tellLeader(second, Term(1));
+  members[0]?.door.notifyLeader(second, Term(1));
   await turnsUntil(() => client.leader === second, "the leader is heard of");
   await client.unary(put, bytes("leader"));
   assert.deepEqual(members[1]?.asked, ["leader"]);
@@ -274,14 +274,14 @@ test("a method that throws is a mistake of the member, not of the caller's threa
 
 test("the door closes a port that sends anything but calls", async (t) => {
   const rows = [
-    { sent: "text", why: "not bytes" },
-    { sent: Uint8Array.of(99), why: "unknown record" },
-    { sent: Uint8Array.of(0x95, 2, 1), why: "cut off" },
-    { sent: Uint8Array.of(0x95, 2, 1, 7, 0, 0xc4, 0), why: "undefined method" },
-    { sent: Buffer.from("95020100 00c6ffffffff00".replace(" ", ""), "hex"), why: "4 GiB" },
-    { sent: Buffer.from("9301cdffffa0", "hex"), why: "too many methods" },
+    { sent: "text", reason: "not bytes" },
+    { sent: Uint8Array.of(99), reason: "unknown record" },
+    { sent: Uint8Array.of(0x95, 2, 1), reason: "cut off" },
+    { sent: Uint8Array.of(0x95, 2, 1, 7, 0, 0xc4, 0), reason: "undefined method" },
+    { sent: Buffer.from("95020100 00c6ffffffff00".replace(" ", ""), "hex"), reason: "4 GiB" },
+    { sent: Buffer.from("9301cdffffa0", "hex"), reason: "too many methods" },
   ];
-  for (const { sent, why } of rows) {
+  for (const { sent, reason } of rows) {
     const member = new FakeMember(echo);
     member.serve();
     const port = member.channel();
@@ -291,8 +291,8 @@ test("the door closes a port that sends anything but calls", async (t) => {
       closed = true;
     });
     port.postMessage(sent);
-    await turnsUntil(() => closed, why);
-    assert.equal(member.asked.length, 0, why);
+    await turnsUntil(() => closed, reason);
+    assert.equal(member.asked.length, 0, reason);
   }
 });
 
@@ -325,8 +325,8 @@ test("an idle client holds nothing alive, a call does, and closing leaves no han
 });
 
 test("calls that wait in line go on when those before them fail", async (t) => {
-  const refuse: UnaryMethod = (call) => call.fail(errTooManyRequests);
-  const { client, members } = world(t, [refuse], { callsAtOnceMax: 2 });
+  const reject: UnaryMethod = (call) => call.fail(errTooManyRequests);
+  const { client, members } = world(t, [reject], { callsAtOnceMax: 2 });
   const asked = ["1", "2", "3", "4", "5"];
   const calls = await Promise.allSettled(asked.map((name) => client.unary(put, bytes(name))));
   assert.ok(calls.every(({ status }) => status === "rejected"));

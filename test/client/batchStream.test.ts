@@ -144,16 +144,16 @@ test("streams end with their member, with a signal, and with the client", async 
 
 test("streams that follow the leader move when a later term has another one", async (t) => {
   const { client, members } = world(t, [echo, echo]);
-  members[0]?.door.tellLeader(first, Term(2));
+  members[0]?.door.notifyLeader(first, Term(2));
   await turnsUntil(() => client.leader === first, "the leader is heard of");
   const stays = openStream(client);
   const follows = openStream(client, { followsLeader: true });
   await accepted(members[0], 2);
   assert.equal(members[0]?.streams[1]?.call.metadata("hasleader"), "true");
-  members[1]?.door.tellLeader(second, Term(1));
+  members[1]?.door.notifyLeader(second, Term(1));
   await client.unary(put, bytes("old news"));
   assert.equal(client.leader, first, "an earlier term tells nothing");
-  members[1]?.door.tellLeader(second, Term(3));
+  members[1]?.door.notifyLeader(second, Term(3));
   await turnsUntil(() => follows.end() !== undefined, "the follower ends");
   assert.equal(follows.end()?.error?.code, StatusCode.unavailable);
   assert.equal(stays.end(), undefined);
@@ -165,9 +165,9 @@ test("bounds of streams: count here and there, and no more credit than members g
   const { client, members } = world(t, [echo], { streamsMax: 1 });
   openStream(client);
   await accepted(members[0]);
-  const refused = openStream(client);
-  await turnsUntil(() => refused.end() !== undefined, "one too many");
-  assert.match(refused.end()?.error?.message ?? "", /too many requests/);
+  const rejected = openStream(client);
+  await turnsUntil(() => rejected.end() !== undefined, "one too many");
+  assert.match(rejected.end()?.error?.message ?? "", /too many requests/);
   const unary = client.unary(watchPath, bytes(""));
   await assert.rejects(unary, failsWith(StatusCode.unimplemented, /is a stream/));
   const greedy = new BatchChannel();

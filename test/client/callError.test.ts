@@ -31,12 +31,12 @@ test("a refusal has etcd's code and text, what was asked, and the line that aske
 
 test("a write that failed says whether it may have been done", async (t) => {
   const rows = [
-    { refusal: errTimeout, maybeApplied: true },
-    { refusal: errNoLeader, maybeApplied: false },
-    { refusal: errCompacted, maybeApplied: false },
+    { rejection: errTimeout, maybeApplied: true },
+    { rejection: errNoLeader, maybeApplied: false },
+    { rejection: errCompacted, maybeApplied: false },
   ];
-  for (const { refusal, maybeApplied } of rows) {
-    const { client: channel } = world(t, [(call) => call.fail(refusal)]);
+  for (const { rejection, maybeApplied } of rows) {
+    const { client: channel } = world(t, [(call) => call.fail(rejection)]);
     const client = new Client(channel);
     assert.equal((await failureOf(client.put("k", "v"))).maybeApplied, maybeApplied);
     assert.equal((await failureOf(client.get("k"))).maybeApplied, false, "a read changes nothing");
@@ -49,11 +49,11 @@ test("aborted calls carry the reason of the signal, closed ones say who closed",
   const stop = new AbortController();
   const put = failureOf(client.put("k", "v", { signal: stop.signal }));
   await turnsUntil(() => members[0]?.asked.length === 1, "it is sent");
-  const why = new Error("the user went away");
-  stop.abort(why);
+  const reason = new Error("the user went away");
+  stop.abort(reason);
   const aborted = await put;
   assert.deepEqual([aborted.reason, aborted.maybeApplied], ["aborted", true]);
-  assert.equal(aborted.cause, why);
+  assert.equal(aborted.cause, reason);
   const open = failureOf(client.put("k", "v"));
   client.close();
   for (const error of [await open, await failureOf(client.get("k"))]) {

@@ -28,7 +28,11 @@ import { Writer } from "../../src/protocol/proto/writer.ts";
 import { encodeKeyValue } from "../support/rows.ts";
 
 const writer = new Writer();
-const answerHeader = { ids: encodeHeaderIds(0xffff_ffff_ffff_fff0n, 7n), revision: 5, raftTerm: 3 };
+const responseHeader = {
+  ids: encodeHeaderIds(0xffff_ffff_ffff_fff0n, 7n),
+  revision: 5,
+  raftTerm: 3,
+};
 const header = { clusterId: 0xffff_ffff_ffff_fff0n, memberId: 7n, revision: 5, term: 3 };
 const row = encodeKeyValue({
   key: Buffer.from("k"),
@@ -159,7 +163,7 @@ test("every option reaches its field", async () => {
 
 test("a pair is read with ease and keeps no batch alive", async () => {
   const answer = { kind: "range", revision: 5, rows: [row], more: true, count: 9 } as const;
-  const client = new Client(new FakeChannel(encodeRangeResponse(writer, answerHeader, answer)));
+  const client = new Client(new FakeChannel(encodeRangeResponse(writer, responseHeader, answer)));
   const pair = await client.get("k");
   assert.ok(pair);
   assert.deepEqual([pair.keyText(), pair.text(), pair.json()], ["k", '{"a":1}', { a: 1 }]);
@@ -172,20 +176,20 @@ test("a pair is read with ease and keeps no batch alive", async () => {
 
 test("a key that is not there is undefined", async () => {
   const answer = { kind: "range", revision: 5, rows: [], more: false, count: 0 } as const;
-  const client = new Client(new FakeChannel(encodeRangeResponse(writer, answerHeader, answer)));
+  const client = new Client(new FakeChannel(encodeRangeResponse(writer, responseHeader, answer)));
   assert.equal(await client.get("k"), undefined);
 });
 
 test("puts, deletes and compactions give header and previous pairs", async () => {
-  const putAnswer = { kind: "put", revision: 5, prevRow: row } as const;
-  const put = new Client(new FakeChannel(encodePutResponse(writer, answerHeader, putAnswer)));
+  const putResponse = { kind: "put", revision: 5, prevRow: row } as const;
+  const put = new Client(new FakeChannel(encodePutResponse(writer, responseHeader, putResponse)));
   const putResult = await put.put("k", "v", { previous: true });
   assert.deepEqual([putResult.header, putResult.previous?.keyText()], [header, "k"]);
   const deletion = { kind: "deleteRange", revision: 5, deleted: 1, prevRows: [row] } as const;
-  const deleting = new FakeChannel(encodeDeleteRangeResponse(writer, answerHeader, deletion));
+  const deleting = new FakeChannel(encodeDeleteRangeResponse(writer, responseHeader, deletion));
   const deleted = await new Client(deleting).delete("k");
   assert.deepEqual([deleted.deleted, deleted.previous[0]?.keyText()], [1, "k"]);
-  const compacting = new FakeChannel(encodeCompactionResponse(writer, answerHeader));
+  const compacting = new FakeChannel(encodeCompactionResponse(writer, responseHeader));
   assert.deepEqual(await new Client(compacting).compact(3), header);
 });
 
@@ -195,7 +199,7 @@ test("a transaction is built, sent once and answered", async () => {
     { kind: "range", revision: 5, rows: [row], more: false, count: 1 },
   ] as const;
   const answer = { kind: "txn", revision: 5, succeeded: true, results } as const;
-  const channel = new FakeChannel(encodeTxnResponse(writer, answerHeader, answer));
+  const channel = new FakeChannel(encodeTxnResponse(writer, responseHeader, answer));
   const client = new Client(channel);
   const result = await client
     .txn()
@@ -245,7 +249,7 @@ test("the cluster is described", async () => {
       isLearner: true,
     },
   ];
-  const list = new FakeChannel(encodeMemberListResponse(writer, answerHeader, { members }));
+  const list = new FakeChannel(encodeMemberListResponse(writer, responseHeader, { members }));
   assert.deepEqual(await new Client(list).memberList(), { header, members });
   assert.deepEqual([...list.message], [8, 1], "linearizable");
   const answer = {
@@ -262,7 +266,7 @@ test("the cluster is described", async () => {
     isLearner: false,
   };
   const status = new FakeChannel(
-    encodeStatusResponse(writer, answerHeader, { ...answer, downgradeTarget: "3.5.0" }),
+    encodeStatusResponse(writer, responseHeader, { ...answer, downgradeTarget: "3.5.0" }),
   );
   assert.deepEqual(await new Client(status).status(), { header, ...answer });
 });

@@ -10,7 +10,7 @@ import { bytes, echo, first, put, range, silent, text, watchPath, world } from "
 for (const error of [errNoLeader, errStopped, errTimeout]) {
   test(`calls and watches leave a leader after "${error.message}"`, async (t) => {
     const { client, members } = world(t, [(call) => call.fail(error), echo]);
-    members[0]?.door.tellLeader(first, Term(1));
+    members[0]?.door.notifyLeader(first, Term(1));
     await turnsUntil(() => client.leader === first, "the leader is known");
     const ended = new Promise((onEnd) =>
       client.stream(watchPath, { onMessage() {}, onEnd }, { followsLeader: true }),
@@ -42,7 +42,7 @@ test("a member on which a write times out does not get the next one", async (t) 
 
 test("an error about the whole cluster causes no failover", async (t) => {
   const { client, members } = world(t, [(call) => call.fail(errUnhealthy), echo]);
-  members[0]?.door.tellLeader(first, Term(1));
+  members[0]?.door.notifyLeader(first, Term(1));
   await turnsUntil(() => client.leader === first, "the leader is known");
   for (const key of ["a", "b"]) await assert.rejects(client.unary(put, bytes(key)));
   assert.deepEqual(members[1]?.asked, []);

@@ -45,7 +45,7 @@ export class FakeMember {
         this.flushes++;
         setImmediate(() => this.door.flush());
       },
-      onMistake: (error) => this.mistakes.push(error),
+      onInternalError: (error) => this.mistakes.push(error),
       limits: { callsMax },
     });
     const method: UnaryMethod = (call, message) => {
@@ -96,11 +96,11 @@ export interface World {
 
 export function world(
   t: TestContext,
-  answers: readonly UnaryMethod[],
+  responses: readonly UnaryMethod[],
   limits: Partial<BatchChannelLimits> = {},
 ): World {
   const client = new BatchChannel({ limits });
-  const members = answers.map((answer) => new FakeMember(answer));
+  const members = responses.map((answer) => new FakeMember(answer));
   members.forEach((member, i) => {
     attach(client, MemberId(BigInt(i + 1)), member);
     member.serve();

@@ -33,10 +33,10 @@ test("every call refuses what is no number, by a rejection", async () => {
     ["lease ID", (id) => client.timeToLive(id as unknown as bigint)],
   ];
   for (const [name, call] of rows) {
-    const isRefused = (error: Error): boolean =>
+    const isRejected = (error: Error): boolean =>
       (error instanceof RangeError || error instanceof TypeError) && error.message.includes(name);
-    await assert.rejects(call(Number.NaN), isRefused, name);
-    await assert.rejects(call("5" as unknown as number), isRefused, name);
+    await assert.rejects(call(Number.NaN), isRejected, name);
+    await assert.rejects(call("5" as unknown as number), isRejected, name);
   }
   for (const value of wrong) {
     if (value === null) continue;

@@ -25,7 +25,7 @@ test("a read that a frozen leader leaves open is asked of the next one as soon a
   const { client, members } = world(t, [silent, echo]);
   const read = client.unary(range, bytes("read"));
   await turnsUntil(() => members[0]?.asked.length === 1, "the first has it");
-  members[1]?.door.tellLeader(second, Term(2));
+  members[1]?.door.notifyLeader(second, Term(2));
   assert.equal(text(await read), "read");
   assert.deepEqual(members[1]?.asked, ["read"]);
 });
@@ -51,7 +51,7 @@ test("a member that says nothing keeps its writes until another leads, and no re
   const read = client.unary(range, bytes("read"));
   assert.equal(text(await read), "read");
   assert.equal(ended, StatusCode.unavailable);
-  members[1]?.door.tellLeader(second, Term(2));
+  members[1]?.door.notifyLeader(second, Term(2));
   const { code, maybeApplied } = await write;
   assert.deepEqual([code, maybeApplied], [StatusCode.unavailable, true]);
   assert.deepEqual(members[1]?.asked, ["read"], "no write is repeated");
@@ -109,7 +109,7 @@ test("a follower that is busy keeps its writes for longer than it takes to be fo
   await turnsUntil(() => busy.asked.length === 1, "the first has it");
   attach(client, second, leader);
   leader.serve();
-  leader.door.tellLeader(second, Term(2));
+  leader.door.notifyLeader(second, Term(2));
   const flush = busy.door.flush.bind(busy.door);
   busy.door.flush = () => {};
   await turnsUntil(() => isFoundSilent, "nothing is heard of it");
@@ -123,8 +123,8 @@ test("a write fails early on a member that stays without a leader while another 
   const { client, members } = world(t, [silent, echo], { silenceMsMax: 50 });
   const write = client.unary(put, bytes("write"));
   await turnsUntil(() => members[0]?.asked.length === 1, "the write arrives");
-  members[0]?.door.tellLeader(noMember, Term(1));
-  members[1]?.door.tellLeader(second, Term(2));
+  members[0]?.door.notifyLeader(noMember, Term(1));
+  members[1]?.door.notifyLeader(second, Term(2));
   await assert.rejects(write, { code: StatusCode.unavailable, maybeApplied: true });
   await client.unary(put, bytes("next"));
   assert.deepEqual(members[1]?.asked, ["next"]);

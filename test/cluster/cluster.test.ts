@@ -161,7 +161,7 @@ test("one member with a log that nobody can read stays down with its reason; the
     notices.map(({ kind }) => kind),
     ["failed"],
   );
-  assert.match(notices[0]?.why ?? "", /^m\d: log file \S+ is damaged at offset \d+/);
+  assert.match(notices[0]?.reason ?? "", /^m\d: log file \S+ is damaged at offset \d+/);
   await checkPairs(cluster);
 });
 
@@ -207,8 +207,8 @@ async function served<T>(ask: () => Promise<T>): Promise<T> {
     try {
       return await ask();
     } catch (error) {
-      const isRefused = error instanceof EtcdError && error.message === "etcdserver: no leader";
-      if (!isRefused || performance.now() > endMs) throw error;
+      const isRejected = error instanceof EtcdError && error.message === "etcdserver: no leader";
+      if (!isRejected || performance.now() > endMs) throw error;
     }
   }
 }

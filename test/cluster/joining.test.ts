@@ -25,13 +25,13 @@ const current = JSON.stringify({ clusterId: "c", members: [member("4", newcomer)
 
 /** Plans `m4` beside servers that answer the question about members. */
 async function planBeside(
-  answers: readonly ((response: ServerResponse) => void)[],
+  responses: readonly ((response: ServerResponse) => void)[],
 ): Promise<bigint> {
   const folder = tempDir();
   const servers: Server[] = [];
   try {
     const members = [{ name: "m4", peerUrls: [newcomer] }];
-    for (const answer of answers) {
+    for (const answer of responses) {
       const server = createServer((_request, response) => answer(response));
       servers.push(server);
       server.listen(0, "127.0.0.1");
@@ -112,23 +112,23 @@ async function planAgain(
 test("a directory in use says who the member is, whatever the flags say", async () => {
   const four = [...three, { name: "n4", peerUrls: [url("n4")] }];
   const moved = [{ name: "n1", peerUrls: [url("moved")] }, ...three.slice(1)];
-  const rows: readonly { why: string; flags: Partial<WantedMember>; isWarned: boolean }[] = [
-    { why: "the same", flags: {}, isWarned: false },
-    { why: "another state", flags: { initialState: "existing" }, isWarned: false },
-    { why: "nothing", flags: { members: [] }, isWarned: false },
-    { why: "another token", flags: { token: "second" }, isWarned: true },
-    { why: "one more", flags: { members: four, initialState: "existing" }, isWarned: true },
-    { why: "moved", flags: { members: moved, peerUrls: [url("moved")] }, isWarned: true },
+  const rows: readonly { reason: string; flags: Partial<WantedMember>; isWarned: boolean }[] = [
+    { reason: "the same", flags: {}, isWarned: false },
+    { reason: "another state", flags: { initialState: "existing" }, isWarned: false },
+    { reason: "nothing", flags: { members: [] }, isWarned: false },
+    { reason: "another token", flags: { token: "second" }, isWarned: true },
+    { reason: "one more", flags: { members: four, initialState: "existing" }, isWarned: true },
+    { reason: "moved", flags: { members: moved, peerUrls: [url("moved")] }, isWarned: true },
   ];
-  for (const { why, flags, isWarned } of rows) {
+  for (const { reason, flags, isWarned } of rows) {
     const { seed, self, warning } = await planAgain(marker, flags);
-    assert.equal(seed.clusterId, first.clusterId, why);
-    assert.equal(self.id, n1.id, why);
-    assert.deepEqual(seed.members, [...others, self], why);
-    assert.equal(warning !== undefined, isWarned, why);
+    assert.equal(seed.clusterId, first.clusterId, reason);
+    assert.equal(self.id, n1.id, reason);
+    assert.deepEqual(seed.members, [...others, self], reason);
+    assert.equal(warning !== undefined, isWarned, reason);
     const old = await planAgain(earlier, flags);
-    assert.deepEqual([old.seed.clusterId, old.self], [first.clusterId, self], `${why}, earlier`);
-    assert.equal(old.warning !== undefined, isWarned, `${why}, earlier`);
+    assert.deepEqual([old.seed.clusterId, old.self], [first.clusterId, self], `${reason}, earlier`);
+    assert.equal(old.warning !== undefined, isWarned, `${reason}, earlier`);
   }
 });
 

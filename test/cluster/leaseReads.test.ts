@@ -10,7 +10,7 @@ const foreverMs = 60_000;
 /** Answers of the leader that need nobody else, meanwhile. */
 const roundTrips = 20;
 
-interface Answer {
+interface Response {
   /** Undefined: none came while the others stood still. */
   alone: string | undefined;
   /** When they went on. */
@@ -18,7 +18,7 @@ interface Answer {
 }
 
 /** What a leader answers to a linearizable read while all others stand still. */
-async function askAlone(options: { leaseReads?: boolean }): Promise<Answer> {
+async function askAlone(options: { leaseReads?: boolean }): Promise<Response> {
   await using cluster = await Cluster.start({ members: 3, timing, ...options });
   const leader = cluster.members.find(({ role }) => role === "leader");
   assert.ok(leader, "one of them leads");
@@ -31,7 +31,7 @@ async function askAlone(options: { leaseReads?: boolean }): Promise<Answer> {
       if (name !== leader.name) cluster.faults.pause(name, foreverMs);
     }
     await cluster.faults.applied();
-    const answer: Answer = { alone: undefined, healed: undefined };
+    const answer: Response = { alone: undefined, healed: undefined };
     const read = client.get("k").then((pair) => pair?.value);
     if (options.leaseReads) answer.alone = await read;
     else {

@@ -137,7 +137,7 @@ test("a member that comes back tells how far it is", async () => {
   await cluster.client().put("a", "b");
   await cluster.close();
   const { seed } = await planCluster(1, dataDir);
-  const home = await openDataLocation(seed, dataDir);
+  const location = await openDataLocation(seed, dataDir);
   const id = MemberId(seed.members[0]?.id ?? 0n);
   const data = {
     name: "m1",
@@ -147,11 +147,11 @@ test("a member that comes back tells how far it is", async () => {
     settings: serverSettings(),
   } as const;
   const supervisor = await new Promise<Supervisor>((resolve, reject) => {
-    const fail = (_: Supervisor, why: string): void => reject(new Error(why));
+    const fail = (_: Supervisor, reason: string): void => reject(new Error(reason));
     const hooks: SupervisorHooks = {
       onBound: (bound) => {
         const life = { clientUrls: [], members: [], begunWith: [id] };
-        bound.boot(home, () => life).catch(reject);
+        bound.boot(location, () => life).catch(reject);
       },
       onServing: resolve,
       onLeader: () => undefined,
@@ -162,7 +162,7 @@ test("a member that comes back tells how far it is", async () => {
     new Supervisor(data, { id, log: silentLog, hooks }).spawn();
   });
   await supervisor.stop({ handOver: false });
-  await home.release();
+  await location.release();
   rmSync(join(dataDir, ".."), { recursive: true, force: true });
   // The last that it said before it served; what was put may still be in the log alone.
   assert.match(supervisor.doing, /^(is checking its store|is loading its keys): 0 of \d+ /);
@@ -175,7 +175,7 @@ test("whoever waits for a store that is checked and written anew hears of it", {
   const self = MemberId(1n);
   const seen: string[] = [];
   for (const engine of ["node-lmdb", "lmdb"] as const) {
-    const home = openStore({
+    const location = openStore({
       directory: join(folder, "store"),
       engine,
       raftLog: new MemoryLog({ membership: { voters: [self], outgoing: [], learners: [] } }),
@@ -183,7 +183,7 @@ test("whoever waits for a store that is checked and written anew hears of it", {
       log: silentLog,
       reports: new StartReports(new Seconds(), ({ step }) => seen.push(step)),
     });
-    await home.close();
+    await location.close();
   }
   assert.deepEqual(seen, ["check", "convert"]);
   rmSync(folder, { recursive: true, force: true });

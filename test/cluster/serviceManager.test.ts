@@ -83,10 +83,10 @@ test("another program speaks where systemd-notify is missing; without any there 
   assert.deepEqual(bare.complaints, [
     "cannot notify systemd of readiness: neither systemd-notify nor perl is installed; use Type=exec",
   ]);
-  const refused = new Machine(["systemd-notify"], { failure: new Error("Connection refused") });
-  refused.manager.ready("serves");
-  await refused.manager.stopping();
-  assert.deepEqual(refused.complaints, ["cannot notify systemd of readiness: Connection refused"]);
+  const rejected = new Machine(["systemd-notify"], { failure: new Error("Connection refused") });
+  rejected.manager.ready("serves");
+  await rejected.manager.stopping();
+  assert.deepEqual(rejected.complaints, ["cannot notify systemd of readiness: Connection refused"]);
 });
 
 test("who is not root learns what the unit needs", async () => {

@@ -40,11 +40,11 @@ test("a start that is aborted leaves nothing behind, and may begin again", async
   const folder = tempDir();
   const dataDir = join(folder, "data");
   const controller = new AbortController();
-  const why = new Error("enough");
+  const reason = new Error("enough");
   const starting = Cluster.start({ members: 1, dataDir, signal: controller.signal });
-  controller.abort(why);
-  await assert.rejects(starting, why);
-  await assert.rejects(Cluster.start({ members: 1, dataDir, signal: controller.signal }), why);
+  controller.abort(reason);
+  await assert.rejects(starting, reason);
+  await assert.rejects(Cluster.start({ members: 1, dataDir, signal: controller.signal }), reason);
   const cluster = await Cluster.start({
     members: 1,
     dataDir,

@@ -24,7 +24,7 @@ async function nameServer(table: Readonly<Record<string, readonly Srv[]>>) {
     head.writeUInt16BE(1, 4);
     head.writeUInt16BE(records.length, 6);
     const asked = question.subarray(12, end + 4);
-    socket.send(Buffer.concat([head, asked, ...records.map(srvAnswer)]), from.port, from.address);
+    socket.send(Buffer.concat([head, asked, ...records.map(srvResponse)]), from.port, from.address);
   });
   socket.bind(0, "127.0.0.1");
   await once(socket, "listening");
@@ -43,7 +43,7 @@ function readName(message: Buffer): { readonly name: string; readonly end: numbe
   return { name: labels.join("."), end: at + 1 };
 }
 
-function srvAnswer({ host, port }: Srv): Buffer {
+function srvResponse({ host, port }: Srv): Buffer {
   const labels = host.split(".").map((label) => Buffer.from(`\0${label}`, "latin1"));
   for (const label of labels) label[0] = label.length - 1;
   const target = Buffer.concat([...labels, Buffer.alloc(1)]);

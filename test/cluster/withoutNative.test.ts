@@ -45,8 +45,8 @@ test("a cluster in memory serves without native packages", async () => {
 test("a data directory is refused in two lines that name the cure", async () => {
   const server = start("--data-dir", join(copy, "data"));
   assert.equal(await server.ended({ timeoutMs: 60_000 }), "ended with 1");
-  const [why = "", cure = "", ...more] = server.output.split("\n");
-  assert.match(why, /^quorlet: a data directory needs LMDB, which cannot be loaded \(Node v/);
+  const [reason = "", cure = "", ...more] = server.output.split("\n");
+  assert.match(reason, /^quorlet: a data directory needs LMDB, which cannot be loaded \(Node v/);
   assert.match(cure, /^Install again with .*, or keep everything in memory /);
   assert.deepEqual(more, []);
 });

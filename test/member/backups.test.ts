@@ -162,7 +162,7 @@ test("who takes nothing holds a state and no more, for some time", () => {
     cluster
       .leader()
       .internals.numbers()
-      .tally.snapshots.pinSec.counts.reduce((a, b) => a + b),
+      .counters.snapshots.pinSec.counts.reduce((a, b) => a + b),
     1,
   );
 });

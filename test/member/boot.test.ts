@@ -59,7 +59,7 @@ function boot(raftLog: MemoryLog, engine: MemoryEngine): Member {
         close: () => {},
       },
       raftLog,
-      home: new MemoryBackend({ defer: (run) => run() }, engine),
+      backend: new MemoryBackend({ defer: (run) => run() }, engine),
       requestTurn: () => {},
       fail: (error) => assert.fail(error),
     },
@@ -80,16 +80,16 @@ test("a member that joined and knows no voters yet restarts during a log repair"
 });
 
 const rows = [
-  { compacted: 0, last: 9, applied: 0, why: "the store is new: all of it comes from the log" },
-  { compacted: 4, last: 9, applied: 4, why: "the log begins right behind the store" },
-  { compacted: 4, last: 9, applied: 9, why: "the store holds the whole log" },
+  { compacted: 0, last: 9, applied: 0, reason: "the store is new: all of it comes from the log" },
+  { compacted: 4, last: 9, applied: 4, reason: "the log begins right behind the store" },
+  { compacted: 4, last: 9, applied: 9, reason: "the store holds the whole log" },
   { compacted: 0, last: 9, applied: 10, lost: /log has lost.*ends at 9.*holds entry 10/ },
   { compacted: 4, last: 9, applied: 3, lost: /store has lost.*ends at 3.*begins at 5/ },
   { compacted: 4, last: 9, applied: 0, lost: /store has lost.*ends at 0.*begins at 5/ },
 ];
 
-for (const { compacted, last, applied, why, lost } of rows) {
-  test(`log (${compacted}, ${last}], store at ${applied}: ${why ?? lost?.source}`, () => {
+for (const { compacted, last, applied, reason, lost } of rows) {
+  test(`log (${compacted}, ${last}], store at ${applied}: ${reason ?? lost?.source}`, () => {
     const run = (): Member => boot(logOf({ compacted, last }), storeAt(applied));
     if (lost === undefined) {
       assert.equal(run().service.status().applied, applied);

@@ -29,7 +29,7 @@ export function change(member: Member, request: ChangeRequest): Result {
     onResult: () => {
       result.text = "done";
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       result.text = error.message.replace("etcdserver: ", "");
     },
   });
@@ -42,7 +42,7 @@ export function transfer(member: Member, to: MemberId): Result {
     onResult: () => {
       result.text = "done";
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       result.text = error.message.replace("etcdserver: ", "");
     },
   });
@@ -63,7 +63,7 @@ export function put(member: Member, key: string, value = "v"): Result {
     onOutcome: ({ kind }) => {
       result.text = kind === "put" ? "done" : kind;
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       result.text = error.message.replace("etcdserver: ", "");
     },
   });

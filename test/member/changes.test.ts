@@ -31,7 +31,7 @@ function assertEqualStates(cluster: LocalCluster): void {
       onResult: ({ hash, revision }) => {
         found = `${hash} at ${revision}`;
       },
-      onRefused: (error) => assert.fail(error),
+      onRejected: (error) => assert.fail(error),
     });
     cluster.settle();
     return found;
@@ -234,23 +234,23 @@ const lax: LocalOptions = { changePolicy: { strict: false } };
 
 test("who told of a log is held to it, from the first time on", () => {
   const cluster = started(3, 27);
-  const { roster } = cluster.leader().internals;
+  const { directory } = cluster.leader().internals;
   const newcomer = memberId(4);
-  assert.equal(roster.standingOf(newcomer, 7), "stranger");
+  assert.equal(directory.peerStatus(newcomer, 7), "stranger");
   change(cluster.leader(), addVoter(4));
   cluster.settle();
-  assert.equal(roster.standingOf(newcomer, 0), "member", "it does not say");
-  assert.equal(roster.standingOf(newcomer, 4), "member");
+  assert.equal(directory.peerStatus(newcomer, 0), "member", "it does not say");
+  assert.equal(directory.peerStatus(newcomer, 4), "member");
   assert.equal(
-    roster.standingOf(newcomer, 5),
+    directory.peerStatus(newcomer, 5),
     "reborn",
     "its directory was emptied before it published",
   );
   cluster.join(newcomer);
   cluster.tick(30);
   assertLists(cluster, "m1 m2 m3 m4");
-  assert.equal(roster.standingOf(newcomer, 4), "member", "now the log says so");
-  assert.equal(roster.standingOf(newcomer, 5), "reborn");
+  assert.equal(directory.peerStatus(newcomer, 4), "member", "now the log says so");
+  assert.equal(directory.peerStatus(newcomer, 5), "reborn");
 });
 
 test("a removed member does not fall back to the initial member list", () => {
@@ -258,13 +258,13 @@ test("a removed member does not fall back to the initial member list", () => {
   const leader = cluster.leader();
   const [first, second] = cluster.ids.filter((id) => id !== leader.id);
   assert.ok(first && second);
-  const { roster } = cluster.member(second).internals;
+  const { directory } = cluster.member(second).internals;
   for (const id of [first, second]) {
     change(leader, { kind: "remove", id });
     cluster.tick(2);
   }
   assert.deepEqual(
-    roster.links().map(({ id }) => id),
+    directory.links().map(({ id }) => id),
     [leader.id],
   );
 });
@@ -345,7 +345,7 @@ suite("requests on their way", () => {
     const member = cluster.leader();
     const frame = Buffer.of(1, 4, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9, 9);
     member.handle({ kind: "frame", from: followerOf(cluster).id, bytes: frame });
-    assert.deepEqual([...member.internals.numbers().tally.badFrames.values()], [1]);
+    assert.deepEqual([...member.internals.numbers().counters.badFrames.values()], [1]);
   });
 });
 

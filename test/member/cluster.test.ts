@@ -34,7 +34,7 @@ test("reads of a follower see every put that was answered before", () => {
     onReady: () => {
       revision = follower.service.state.revision;
     },
-    onRefused: (error) => assert.fail(error),
+    onRejected: (error) => assert.fail(error),
   });
   cluster.settle();
   assert.equal(revision, 2);
@@ -113,6 +113,6 @@ test("bytes that are no frame are dropped and counted", () => {
   assert.ok(from);
   member.handle({ kind: "frame", from, bytes: Buffer.from("not a frame") });
   cluster.settle();
-  assert.deepEqual([...member.internals.numbers().tally.badFrames.values()], [1]);
+  assert.deepEqual([...member.internals.numbers().counters.badFrames.values()], [1]);
   assert.equal(member.service.status().role, "leader");
 });

@@ -8,7 +8,7 @@ import { put } from "./support.ts";
 const operations = {
   tick: (member: Member) => member.handle({ kind: "tick" }),
   put: (member: Member) => put(member, "key", "value"),
-  get: (member: Member) => member.service.readIndex({ onReady: () => {}, onRefused: assert.fail }),
+  get: (member: Member) => member.service.readIndex({ onReady: () => {}, onRejected: assert.fail }),
 };
 
 for (const [operation, role, expected] of [

@@ -45,8 +45,8 @@ class Scene {
         isConnected: (peer) => this.sides[ids.indexOf(peer)]?.isFar === false,
         isLeader: () => this.isLeader,
         compactedRevision: () => side.compacted,
-        hash: (revision, { onResult, onRefused }) => {
-          if (side.isFar) onRefused(errFutureRevision);
+        hash: (revision, { onResult, onRejected }) => {
+          if (side.isFar) onRejected(errFutureRevision);
           else {
             const hashRevision = Revision(revision || 9);
             const { hash, compacted: compactRevision } = side;

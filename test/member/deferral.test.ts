@@ -68,7 +68,7 @@ test("a follower that stalls delays one write, and is then left out of the quoru
 test("a request at a follower ends its deferral", () => {
   const requests = [
     (member: Member) => void put(member, "key", "value"),
-    (member: Member) => member.service.readIndex({ onReady: () => {}, onRefused: assert.fail }),
+    (member: Member) => member.service.readIndex({ onReady: () => {}, onRejected: assert.fail }),
   ];
   for (const request of requests) {
     const { cluster, far, burst, lagOf } = start();
@@ -97,7 +97,7 @@ test("the watchers of a follower receive events at once from the next tick on", 
 test("a leadership transfer does not wait for deferred entries", () => {
   const { cluster, leader, far, burst } = start();
   burst(3);
-  leader.service.transferLeadership(far.id, { onResult: () => {}, onRefused: assert.fail });
+  leader.service.transferLeadership(far.id, { onResult: () => {}, onRejected: assert.fail });
   cluster.settleCounting();
   assert.equal(cluster.leader(), far);
 });

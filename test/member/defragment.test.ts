@@ -43,7 +43,7 @@ function ask(member: Member): Asked {
   const asked: Asked = { done: 0, error: undefined };
   member.service.defragment({
     onResult: () => void asked.done++,
-    onRefused: (error) => {
+    onRejected: (error) => {
       asked.error = error;
     },
   });
@@ -122,7 +122,7 @@ test("it ends although a long deletion is half written when the store should res
   cluster.tick(5);
   const asked = ask(leader);
   const { kind, body } = command.delete("k", "l");
-  leader.service.propose(kind, body, { onOutcome() {}, onRefused: assert.fail });
+  leader.service.propose(kind, body, { onOutcome() {}, onRejected: assert.fail });
   cluster.tick(20);
   assert.deepEqual(asked, { done: 1, error: undefined });
   cluster.crash(leader.id);
@@ -198,7 +198,7 @@ test("a snapshot that is being taken is not cut off: the new store waits, and st
     onEnd: () => {
       taken.isOver = true;
     },
-    onRefused: ({ message }) => {
+    onRejected: ({ message }) => {
       taken.error = message;
     },
   });
@@ -225,12 +225,12 @@ test("a reader that is too slow is cut off after a while, and one that was is wa
   const cluster = started(7);
   const leader = cluster.leader();
   putMany(cluster, 2 * copyRowsMax, "v".repeat(1_000));
-  const refused: EtcdError[] = [];
+  const rejected: EtcdError[] = [];
   const run = leader.service.backups.open({
     onBegin: () => {},
     onBytes: () => false,
     onEnd: () => assert.fail("ended"),
-    onRefused: (error) => void refused.push(error),
+    onRejected: (error) => void rejected.push(error),
   });
   cluster.tick(5);
   assert.equal(leader.internals.numbers().openBackups, 1);
@@ -241,7 +241,7 @@ test("a reader that is too slow is cut off after a while, and one that was is wa
     cluster.tick(1);
     cluster.pass(60_000);
   }
-  assert.deepEqual([asked.done, refused], [0, []]);
+  assert.deepEqual([asked.done, rejected], [0, []]);
   cluster.pass(120_000);
   cluster.tick(5);
   assert.equal(asked.done, 1);
@@ -252,7 +252,7 @@ test("a reader that is too slow is cut off after a while, and one that was is wa
   assert.equal(again.done, 1);
   run.resume();
   cluster.tick(1);
-  assert.deepEqual(refused, [errBackupCut]);
+  assert.deepEqual(rejected, [errBackupCut]);
   assertEqualStates(cluster);
 });
 
@@ -287,7 +287,7 @@ test("compacted rows are removed before the copy starts, and while it waits for 
     onBegin: () => {},
     onBytes: () => false,
     onEnd: () => {},
-    onRefused: (error) => assert.fail(error),
+    onRejected: (error) => assert.fail(error),
   });
   cluster.tick(5);
   const before = ask(leader);
@@ -306,12 +306,12 @@ test("compacted rows are removed before the copy starts, and while it waits for 
 
 test("a copy waits for one compaction; flooded with changes it begins anew, in the end with the store at rest", () => {
   const deferred: (() => void)[] = [];
-  const home = new MemoryBackend({ defer: (run) => void deferred.push(run) });
+  const backend = new MemoryBackend({ defer: (run) => void deferred.push(run) });
   const runDeferred = (): void => {
     for (const run of deferred.splice(0)) run();
   };
   const rows = numbered(0, 3 * copyRowsMax, 10);
-  home.engine.submit({ puts: rows, deletes: [] }, () => {});
+  backend.engine.submit({ puts: rows, deletes: [] }, () => {});
   runDeferred();
   const current = { store: { compactedRevision: 5, sweptRevision: 4 } };
   const scheduler = new Scheduler({ clock: { nowMs: () => 0 }, requestTurn() {} });
@@ -325,7 +325,7 @@ test("a copy waits for one compaction; flooded with changes it begins anew, in t
     scheduler.turn();
   };
   const defragment = new Defragment({
-    home,
+    backend,
     clock: { nowMs: () => 0 },
     log: silentLog,
     scheduler,
@@ -336,7 +336,7 @@ test("a copy waits for one compaction; flooded with changes it begins anew, in t
     tookSec: new Histogram([1]),
   });
   let done = 0;
-  defragment.add({ onResult: () => void done++, onRefused: (error) => assert.fail(error) });
+  defragment.add({ onResult: () => void done++, onRejected: (error) => assert.fail(error) });
   run();
   // Others come before its rows are gone, all the time.
   current.store = { compactedRevision: 9, sweptRevision: 4 };
@@ -363,7 +363,7 @@ test("a copy waits for one compaction; flooded with changes it begins anew, in t
     run();
   }
   assert.equal(done, 1);
-  assert.equal(home.engine.rowCount(Table.key), rows.length);
+  assert.equal(backend.engine.rowCount(Table.key), rows.length);
 });
 
 test("a disk without room refuses it, and the member goes on", () => {
@@ -408,7 +408,7 @@ test("callers are bounded, and told when the member stops", () => {
   assert.equal(ask(member).error, errStopped);
   // Nor does any other long work keep its caller waiting.
   const told: unknown[] = [];
-  member.service.hashKv(0, { onResult: () => {}, onRefused: (error) => void told.push(error) });
+  member.service.hashKv(0, { onResult: () => {}, onRejected: (error) => void told.push(error) });
   member.service.compactionSettled(1, () => void told.push("settled"));
   assert.deepEqual(told, [errStopped, "settled"]);
 });
@@ -435,13 +435,13 @@ test("a stalled backup does not block a defragmentation during a NOSPACE alarm",
   const cluster = started(10);
   const leader = cluster.leader();
   putMany(cluster, 10, "v".repeat(50_000));
-  leader.service.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRefused() {} });
+  leader.service.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRejected() {} });
   const asked = ask(leader);
   cluster.tick(40);
   assert.equal(asked.done, 0);
   const alarm = { action: AlarmAction.activate, memberId: leader.id, alarm: AlarmKind.noSpace };
   const body = encodeAlarmRequest(new Writer(), alarm);
-  leader.service.propose(CommandKind.alarm, body, { onOutcome() {}, onRefused: assert.fail });
+  leader.service.propose(CommandKind.alarm, body, { onOutcome() {}, onRejected: assert.fail });
   cluster.tick(5);
   assert.equal(asked.done, 1);
 });
@@ -451,7 +451,7 @@ test("a stalled backup is interrupted only once the store has grown beyond its q
   const cluster = started(10, { quota });
   const leader = cluster.leader();
   const errors: EtcdError[] = [];
-  const onRefused = (error: EtcdError): void => void errors.push(error);
+  const onRejected = (error: EtcdError): void => void errors.push(error);
   const grow = (): void => {
     putMany(cluster, 10, "v".repeat(50_000));
     cluster.tick(20);
@@ -459,7 +459,7 @@ test("a stalled backup is interrupted only once the store has grown beyond its q
   grow();
   quota.bytes = 1_000;
   cluster.tick(20);
-  leader.service.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRefused });
+  leader.service.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRejected });
   cluster.tick(40);
   assert.deepEqual(errors, [], "the store has not grown");
   quota.bytes = 2 ** 30;

@@ -14,8 +14,8 @@ test("a member on a full disk refuses writes, and takes what still has a place",
       get isOutOfSpace() {
         return full.log;
       },
-      hasRoom: (bytes) => !full.log || bytes <= 10,
-      lookForRoom: () => void looks++,
+      hasSpace: (bytes) => !full.log || bytes <= 10,
+      checkSpace: () => void looks++,
     },
     store: {
       get isOutOfSpace() {
@@ -31,7 +31,7 @@ test("a member on a full disk refuses writes, and takes what still has a place",
   });
   const accepts = (...lengths: readonly number[]): boolean =>
     room.accepts(lengths.map((length) => new Uint8Array(length)));
-  for (const [state, want, why] of [
+  for (const [state, want, reason] of [
     [{}, [false, true, true, true], "there is room"],
     [{ backlog: true }, [false, true, true, true], "a slow store is not a full one"],
     [{ log: true }, [true, true, true, false], "the rest of a segment"],
@@ -41,7 +41,7 @@ test("a member on a full disk refuses writes, and takes what still has a place",
   ] as const) {
     Object.assign(full, state);
     if (room.tick() === "full") handedOver++;
-    assert.deepEqual([room.isFull, accepts(), accepts(5, 5), accepts(5, 6)], want, why);
+    assert.deepEqual([room.isFull, accepts(), accepts(5, 5), accepts(5, 6)], want, reason);
   }
   assert.deepEqual([looks, handedOver, lines.length], [6, 1, 2]);
 });

@@ -43,7 +43,7 @@ test("a follower goes on with all that was acknowledged, and the others are remo
   assertAlone(cluster, id);
   assert.equal(cluster.member(id).service.status().revision, before + 1);
   for (const other of cluster.ids.filter((one) => one !== id)) {
-    assert.equal(cluster.member(id).internals.roster.standingOf(other, 0), "removed");
+    assert.equal(cluster.member(id).internals.directory.peerStatus(other, 0), "removed");
   }
 });
 

@@ -33,7 +33,7 @@ function propose(member: Member, kind: CommandKind, body: Uint8Array): { said: s
     onOutcome: (outcome: Outcome) => {
       result.said = outcome.kind === "refused" ? outcome.error.message : outcome.kind;
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       result.said = error.message;
     },
   });
@@ -70,7 +70,7 @@ function renew(member: Member, id: LeaseId = lease): Renewal {
       assert.equal(renewal.ttlSec, undefined, "answered once");
       renewal.ttlSec = ttlSec;
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       renewal.error = error;
     },
   });
@@ -86,7 +86,7 @@ function timeToLive(member: Member, id: LeaseId = lease): { said: string } {
       onResponse: ({ ttlSec, grantedTtlSec, keys }) => {
         result.said = `${ttlSec} of ${grantedTtlSec} [${keys.map(String).join(" ")}]`;
       },
-      onRefused: (error) => {
+      onRejected: (error) => {
         result.said = error.message;
       },
     },
@@ -433,8 +433,8 @@ test("the keys of a lease with very many are told in steps, in order", () => {
     const onResponse = (answer: LeaseTimeToLive): void => {
       told = answer;
     };
-    const onRefused = (): void => assert.fail("nothing is refused");
-    leader.service.leases.timeToLive(lease, { keys: true }, { onResponse, onRefused });
+    const onRejected = (): void => assert.fail("nothing is refused");
+    leader.service.leases.timeToLive(lease, { keys: true }, { onResponse, onRejected });
     cluster.settle();
     return told;
   };
@@ -536,7 +536,7 @@ for (const { name, ttlSec, checkpointSec, heldSec, leastSec } of [
       onResult: () => {
         said = "done";
       },
-      onRefused: (error) => {
+      onRejected: (error) => {
         said = error.message;
       },
     });

@@ -88,18 +88,18 @@ test("few large entries count by their bytes", () => {
 
 test("a snapshot under way and a peer that lags a little hold the log back, others do not", () => {
   const rows = [
-    { why: "a snapshot goes on from 70", keepFrom: 70, peers: [], base: 70 },
-    { why: "a snapshot of before", keepFrom: 20, peers: [], base: 0 },
-    { why: "a peer lags", peers: [{ match: 80, silentTicks: 0 }], base: 80 },
-    { why: "a peer that is silent", peers: [{ match: 80, silentTicks: 6 }], base: 290 },
-    { why: "a peer too far behind", peers: [{ match: 60, silentTicks: 0 }], base: 290 },
+    { reason: "a snapshot goes on from 70", keepFrom: 70, peers: [], base: 70 },
+    { reason: "a snapshot of before", keepFrom: 20, peers: [], base: 0 },
+    { reason: "a peer lags", peers: [{ match: 80, silentTicks: 0 }], base: 80 },
+    { reason: "a peer that is silent", peers: [{ match: 80, silentTicks: 6 }], base: 290 },
+    { reason: "a peer too far behind", peers: [{ match: 60, silentTicks: 0 }], base: 290 },
     {
-      why: "the slowest of two",
+      reason: "the slowest of two",
       base: 90,
       peers: [120, 90].map((match) => ({ match, silentTicks: 0 })),
     },
   ];
-  for (const { why, keepFrom, peers, base } of rows) {
+  for (const { reason, keepFrom, peers, base } of rows) {
     const scene = new Scene();
     scene.append(300);
     scene.flush();
@@ -108,7 +108,7 @@ test("a snapshot under way and a peer that lags a little hold the log back, othe
       const id = MemberId(BigInt(i + 2));
       return { id, state: "replicate", match: LogIndex(match), silentTicks };
     });
-    assert.equal(scene.base(keepFrom), base, why);
+    assert.equal(scene.base(keepFrom), base, reason);
   }
 });
 

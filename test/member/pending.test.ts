@@ -11,9 +11,9 @@ import {
 } from "../../src/base/errors.ts";
 import type { ProposalCompletion } from "../../src/member/service.ts";
 import {
-  answerAll,
   batchBytesMax,
   batchesInFlightMax,
+  completeAll,
   forwardBytesPerTick,
   Pending,
   type ProposeBatches,
@@ -30,7 +30,7 @@ class Caller implements ProposalCompletion {
     assert.equal(this.outcome ?? this.error, undefined, "answered once");
     this.outcome = outcome;
   }
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     assert.equal(this.outcome ?? this.error, undefined, "answered once");
     this.error = error;
   }
@@ -87,7 +87,7 @@ test("commands of one turn become one batch and get their outcomes by position",
   );
   assert.deepEqual(seen, ["1:a", "3:bc"]);
   assert.equal(pending.awaits(data), true);
-  answerAll(pending.take(data) ?? [], [put(2), put(3)]);
+  completeAll(pending.take(data) ?? [], [put(2), put(3)]);
   assert.deepEqual(
     callers.map((caller) => caller.outcome),
     [put(2), put(3)],
@@ -166,11 +166,11 @@ test("above the byte bound a command is refused at once, and room comes back", (
   const half = new Uint8Array(pendingBytesMax / 2);
   pending.add(CommandKind.put, half, new Caller());
   pending.add(CommandKind.put, half, new Caller());
-  const refused = new Caller();
-  pending.add(CommandKind.put, body("x"), refused);
-  assert.equal(refused.error, errTooManyRequests);
+  const rejected = new Caller();
+  pending.add(CommandKind.put, body("x"), rejected);
+  assert.equal(rejected.error, errTooManyRequests);
   pending.proposeTurn();
-  for (const data of proposed) answerAll(pending.take(data) ?? [], [put(2)]);
+  for (const data of proposed) completeAll(pending.take(data) ?? [], [put(2)]);
   const later = new Caller();
   pending.add(CommandKind.put, body("x"), later);
   assert.equal(later.error, undefined);
@@ -255,7 +255,7 @@ test("a batch that was overtaken is proposed under a new sequence, its callers s
   const second = at(proposed, 1);
   assert.equal(batchOrigin(second).sequence, 2);
   assert.equal(pending.take(first), undefined);
-  answerAll(pending.take(second) ?? [], [put(9)]);
+  completeAll(pending.take(second) ?? [], [put(9)]);
   assert.deepEqual(caller.outcome, put(9));
 });
 
@@ -265,7 +265,7 @@ test("stopping refuses what waits and what was not proposed yet", () => {
   pending.add(CommandKind.put, body("a"), at(callers, 0));
   pending.proposeTurn();
   pending.add(CommandKind.put, body("b"), at(callers, 1));
-  pending.refuseAll(errStopped);
+  pending.rejectAll(errStopped);
   assert.deepEqual(
     callers.map((caller) => caller.error),
     [errStopped, errStopped],

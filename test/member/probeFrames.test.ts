@@ -4,7 +4,14 @@ import { test } from "node:test";
 import { decodeProbeFrame, encodeProbeFrame } from "../../src/member/leadership/probeFrames.ts";
 
 test("a probe frame has a fixed layout", () => {
-  const echo = { type: "echo", sequence: 258, large: true, urgent: false, slowDisk: true, delayMs: 7 } as const;
+  const echo = {
+    type: "echo",
+    sequence: 258,
+    large: true,
+    urgent: false,
+    slowDisk: true,
+    delayMs: 7,
+  } as const;
   const bytes = Buffer.from("010601050201000007000000", "hex");
   assert.deepEqual(encodeProbeFrame(echo), bytes);
   assert.deepEqual(decodeProbeFrame(bytes), echo);

@@ -15,7 +15,7 @@ function read(member: Member): { said: string } {
     onReady: () => {
       result.said = "ready";
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       result.said = error.message;
     },
   });

@@ -5,7 +5,7 @@ import { MemberId, noMember } from "../../src/base/brand.ts";
 import { type EtcdError, errNoSpace, errTimeout } from "../../src/base/errors.ts";
 import { type Log, silentLog } from "../../src/base/ports.ts";
 import type { QuotaSettings } from "../../src/member/settings.ts";
-import { Quota, refusedMax } from "../../src/member/store/quota.ts";
+import { Quota, rejectedMax } from "../../src/member/store/quota.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { compact, kindOf, put, remove } from "./support.ts";
 
@@ -23,7 +23,7 @@ class Scene {
   /** Nobody leads who could change an alarm. */
   isLed = true;
   readonly said: string[] = [];
-  readonly refused: string[] = [];
+  readonly rejected: string[] = [];
   readonly quota: Quota;
 
   constructor(
@@ -63,8 +63,8 @@ class Scene {
   }
 
   ask(bytes: number): boolean {
-    if (this.quota.hasRoom(bytes)) return true;
-    this.quota.refuse((error) => this.refused.push(error.message));
+    if (this.quota.hasSpace(bytes)) return true;
+    this.quota.reject((error) => this.rejected.push(error.message));
     return false;
   }
 }
@@ -74,7 +74,7 @@ test("what has no room raises the alarm, which ends below nine tenths of the quo
   assert.equal(scene.ask(99), true);
   assert.deepEqual(scene.raised, []);
   assert.equal(scene.ask(100), false);
-  assert.deepEqual(scene.refused, [full]);
+  assert.deepEqual(scene.rejected, [full]);
   assert.deepEqual(scene.raised, [self]);
   assert.deepEqual(scene.holds(900).raised, [self], "nine tenths are not below them");
   assert.deepEqual(scene.holds(899).raised, []);
@@ -88,10 +88,10 @@ test("a store that came over its quota by itself raises the alarm without a requ
 test("what is too large for an empty store is refused alone, but by hand as in etcd", () => {
   const scene = new Scene(1_000);
   assert.equal(scene.ask(1_000), false);
-  assert.deepEqual([scene.refused, scene.raised], [[full], []]);
+  assert.deepEqual([scene.rejected, scene.raised], [[full], []]);
   const manual = new Scene(1_000, { isManual: true });
   manual.ask(1_000);
-  assert.deepEqual([manual.refused, manual.raised], [[full], [self]]);
+  assert.deepEqual([manual.rejected, manual.raised], [[full], [self]]);
   assert.deepEqual(manual.holds(0).raised, [self], "an operator ends it");
 });
 
@@ -99,21 +99,21 @@ test("a caller is refused also when the alarm cannot be raised, and the next one
   const scene = new Scene(1_000).holds(950);
   scene.error = errTimeout;
   scene.ask(100);
-  assert.deepEqual([scene.refused, scene.raised], [[full], []]);
+  assert.deepEqual([scene.rejected, scene.raised], [[full], []]);
   scene.error = undefined;
   scene.ask(100);
-  assert.deepEqual([scene.refused, scene.raised], [[full, full], [self]]);
+  assert.deepEqual([scene.rejected, scene.raised], [[full, full], [self]]);
 });
 
 test("so many calls wait for the alarm, and all are told when the member stops", () => {
   const scene = new Scene(1_000).holds(950);
   scene.isLed = false;
-  for (let i = 0; i < refusedMax; i++) scene.ask(100);
-  assert.equal(scene.refused.length, 0);
+  for (let i = 0; i < rejectedMax; i++) scene.ask(100);
+  assert.equal(scene.rejected.length, 0);
   scene.ask(100);
-  assert.equal(scene.refused.length, 1);
-  scene.quota.refuseAll();
-  assert.equal(scene.refused.length, refusedMax + 1);
+  assert.equal(scene.rejected.length, 1);
+  scene.quota.rejectAll();
+  assert.equal(scene.rejected.length, rejectedMax + 1);
 });
 
 test("the alarm of a removed member ends, one of another member stays", () => {

@@ -12,7 +12,7 @@ class Reader implements ReadCompletion {
   onReady(): void {
     this.served++;
   }
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     this.error = error;
   }
 }
@@ -29,8 +29,8 @@ test("reads of one turn share a round; a turn without reads asks nothing", () =>
   const { reads, asked } = setUp();
   const readers = [new Reader(), new Reader(), new Reader()];
   for (const reader of readers) reads.add(reader);
-  reads.askTurn();
-  reads.askTurn();
+  reads.startRound();
+  reads.startRound();
   assert.deepEqual(asked, [1]);
   reads.onConfirmed({ requestId: 1, index: LogIndex(4) }, LogIndex(4));
   reads.serveDue(always);
@@ -45,7 +45,7 @@ test("a confirmed read waits until its index is applied", () => {
   const { reads } = setUp();
   const reader = new Reader();
   reads.add(reader);
-  reads.askTurn();
+  reads.startRound();
   reads.onConfirmed({ requestId: 1, index: LogIndex(9) }, LogIndex(8));
   reads.serveDue(always);
   assert.equal(reader.served, 0);
@@ -61,7 +61,7 @@ test("a lost round is asked again with a fresh id, at the next tick and not with
   const { reads, asked } = setUp();
   const reader = new Reader();
   reads.add(reader);
-  reads.askTurn();
+  reads.startRound();
   reads.onLost(1);
   assert.deepEqual(asked, [1]);
   reads.tick();
@@ -78,7 +78,7 @@ test("a silent round is retried every five ticks and refused after its time", ()
   const { reads, asked } = setUp();
   const reader = new Reader();
   reads.add(reader);
-  reads.askTurn();
+  reads.startRound();
   for (let tick = 1; tick <= 69; tick++) reads.tick();
   assert.equal(asked.length, 1 + 13);
   assert.equal(new Set(asked).size, asked.length, "ids are never used twice");
@@ -91,7 +91,7 @@ test("ids of one life are not those of another, and pass as safe integers", () =
   const asked = [1, 2, 3, 2 ** 20 - 1, 2 ** 20, 2 ** 41, 2 ** 48 - 1].map((incarnation) => {
     const { reads, asked: ids } = setUp(incarnation);
     reads.add(new Reader());
-    reads.askTurn();
+    reads.startRound();
     const [id = 0] = ids;
     assert.ok(Number.isSafeInteger(id) && id > 0, `incarnation ${incarnation}`);
     return id;
@@ -105,7 +105,7 @@ test("a confirmed read whose index is not applied is refused after its time", ()
   const { reads } = setUp();
   const reader = new Reader();
   reads.add(reader);
-  reads.askTurn();
+  reads.startRound();
   for (let tick = 1; tick <= 3; tick++) reads.tick();
   reads.onConfirmed({ requestId: 1, index: LogIndex(9) }, LogIndex(8));
   reads.serveDue(always);
@@ -122,7 +122,7 @@ test("a confirmed read whose index is not applied is refused after its time", ()
 test("a new leader is asked at once", () => {
   const { reads, asked } = setUp();
   reads.add(new Reader());
-  reads.askTurn();
+  reads.startRound();
   reads.resend();
   assert.deepEqual(asked, [1, 2]);
 });
@@ -133,13 +133,13 @@ test("stopping refuses collected, asked and confirmed reads", () => {
   const [confirmed, asked, collected] = readers;
   assert.ok(confirmed && asked && collected);
   reads.add(confirmed);
-  reads.askTurn();
+  reads.startRound();
   reads.onConfirmed({ requestId: 1, index: LogIndex(5) }, LogIndex(0));
   reads.serveDue(always);
   reads.add(asked);
-  reads.askTurn();
+  reads.startRound();
   reads.add(collected);
-  reads.refuseAll(errStopped);
+  reads.rejectAll(errStopped);
   assert.deepEqual(
     readers.map((reader) => reader.error),
     [errStopped, errStopped, errStopped],
@@ -151,9 +151,9 @@ test("reads are served within the time of a turn, in order, the rest in the next
   const { reads, asked } = setUp();
   const order: number[] = [];
   for (let i = 0; i < 5; i++) {
-    reads.add({ onReady: () => void order.push(i), onRefused: (error) => assert.fail(error) });
+    reads.add({ onReady: () => void order.push(i), onRejected: (error) => assert.fail(error) });
   }
-  reads.askTurn();
+  reads.startRound();
   reads.onConfirmed({ requestId: asked[0] ?? 0, index: LogIndex(1) }, LogIndex(1));
   let budget = 2;
   assert.equal(
@@ -184,16 +184,16 @@ test("reads that take several turns go on one after the other, beside short ones
     get hasMore() {
       return steps > 0;
     },
-    onRefused: (error) => assert.fail(error),
+    onRejected: (error) => assert.fail(error),
   });
   reads.add(read("a", 3));
   reads.add(read("b", 2));
-  reads.askTurn();
+  reads.startRound();
   reads.onConfirmed({ requestId: asked[0] ?? 0, index: LogIndex(1) }, LogIndex(1));
   assert.equal(turn(), true);
   assert.deepEqual(order, ["a", "b", "a"]);
   reads.add(read("short", 1));
-  reads.askTurn();
+  reads.startRound();
   reads.onConfirmed({ requestId: asked[1] ?? 0, index: LogIndex(1) }, LogIndex(1));
   assert.equal(reads.count, 3);
   assert.equal(turn(), true);
@@ -202,14 +202,14 @@ test("reads that take several turns go on one after the other, beside short ones
   assert.deepEqual(order.slice(5), ["b"]);
   assert.equal(reads.count, 0);
   // One that began without a round, and the end of everything.
-  const refused: string[] = [];
+  const rejected: string[] = [];
   reads.addLong({
     onReady: () => {},
     hasMore: true,
-    onRefused: (error) => void refused.push(error.message),
+    onRejected: (error) => void rejected.push(error.message),
   });
   assert.equal(turn(), true);
-  reads.refuseAll(errStopped);
-  assert.deepEqual(refused, [errStopped.message]);
+  reads.rejectAll(errStopped);
+  assert.deepEqual(rejected, [errStopped.message]);
   assert.equal(reads.hasLong, false);
 });

@@ -11,7 +11,7 @@ test("lost writes and reads are repeated in the first tick with a relay", () => 
   assert.ok(follower);
   cluster.cut.add(follower.id);
   const result = put(follower, "key", "value");
-  follower.service.readIndex({ onReady: () => {}, onRefused: assert.fail });
+  follower.service.readIndex({ onReady: () => {}, onRejected: assert.fail });
   cluster.settle();
   cluster.cut.clear();
   cluster.tick(1);

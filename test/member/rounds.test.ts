@@ -14,7 +14,7 @@ import {
 import { CommandKind } from "../../src/state/apply/command.ts";
 
 const self = MemberId(1n);
-const caller = { onOutcome: () => {}, onRefused: () => {} };
+const caller = { onOutcome: () => {}, onRejected: () => {} };
 
 function setUp(isCongested = () => false) {
   const raft = {

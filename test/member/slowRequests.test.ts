@@ -66,7 +66,7 @@ function slowMember(): {
     const call = new FakeCall();
     unary.get(`/etcdserverpb.${method}`)?.(call, encodeMessage(type, request));
     cluster.settle();
-    assert.equal(call.answers.length, 1, method);
+    assert.equal(call.responses.length, 1, method);
   };
   const put = (key: string, value: string, more: object = {}): void =>
     ask("KV/Put", "PutRequest", { key: Buffer.from(key), value: Buffer.from(value), ...more });
@@ -128,7 +128,7 @@ test("a request that the store makes slow is told once, as etcd tells it", () =>
     ],
     ["150.000ms", 'delete_range:<key:"g" prev_kv:true>', "size:25"],
   ]);
-  assert.equal(cluster.leader().internals.numbers().tally.slowApplies, facts.length);
+  assert.equal(cluster.leader().internals.numbers().counters.slowApplies, facts.length);
   assert.doesNotMatch(JSON.stringify(lines), /secret|hidden|guess|quick/);
 });
 
@@ -141,7 +141,7 @@ test("slow requests by the hundred make few lines, and large ones short lines", 
     times.tell(150, () => ({ prefix: "", request: `${i}`, response: "" }));
   }
   assert.equal(lines.length, pacedLinesMax);
-  assert.equal(cluster.leader().internals.numbers().tally.slowApplies, 100);
+  assert.equal(cluster.leader().internals.numbers().counters.slowApplies, 100);
   cluster.pass(pacedMs);
   disk.getMs = 150;
   const key = Buffer.alloc(2_000, "k");
@@ -155,20 +155,20 @@ test("slow requests by the hundred make few lines, and large ones short lines", 
 
 test("a slow round of small entries, a silent quorum round, commands that wait", () => {
   const { log, lines } = memoryLog();
-  const tally = new MemberCounters(slowRequestMs);
-  const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, tally, slowApplyMs);
+  const counters = new MemberCounters(slowRequestMs);
+  const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, counters, slowApplyMs);
   times.onRound(3, slowApplyMs);
   times.onRound(3, slowApplyMs + 1);
   // What is left when the one that was slow by itself is taken away.
   times.onSlow({ kind: CommandKind.put, body: Buffer.alloc(0), outcome: undefined, tookMs: 150 });
   times.onRound(3, 200);
-  assert.equal(tally.slowApplies, 2);
+  assert.equal(counters.slowApplies, 2);
   const seldom = new RateLimitedLog(log, { nowMs: () => 0 });
-  for (const slowReads of [0, 1, 1, 2]) tally.onReadsTick(slowReads, seldom);
-  tally.onOutcome(5, 299, seldom);
-  tally.onOutcome(5, 300, seldom);
-  tally.onOutcome(7, 400, seldom);
-  assert.equal(tally.slowCommands, 12);
+  for (const slowReads of [0, 1, 1, 2]) counters.onReadsTick(slowReads, seldom);
+  counters.onOutcome(5, 299, seldom);
+  counters.onOutcome(5, 300, seldom);
+  counters.onOutcome(7, 400, seldom);
+  assert.equal(counters.slowCommands, 12);
   const more = { "expected-duration": "100ms", prefix: "", response: "" };
   assert.deepEqual(lines, [
     [took, { took: "101.000ms", ...more, request: "entries:3" }],
@@ -189,7 +189,7 @@ test("whoever takes a batch's outcome says how long its first command waited", (
     onOutcome: (commands, ticks) => void told.push(`${commands} ${ticks}`),
   });
   for (const key of ["a", "b"]) {
-    const completion = { onOutcome() {}, onRefused() {} };
+    const completion = { onOutcome() {}, onRejected() {} };
     pending.add(CommandKind.put, Buffer.from(key), completion);
   }
   pending.proposeTurn();
@@ -200,10 +200,10 @@ test("whoever takes a batch's outcome says how long its first command waited", (
 
 test("who waits longer by choice is told of later", () => {
   const { log, lines } = memoryLog();
-  const tally = new MemberCounters(1_000);
-  const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, tally, 500);
+  const counters = new MemberCounters(1_000);
+  const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, counters, 500);
   times.onRound(3, 500);
-  tally.onOutcome(5, 999, new RateLimitedLog(log, { nowMs: () => 0 }));
+  counters.onOutcome(5, 999, new RateLimitedLog(log, { nowMs: () => 0 }));
   assert.deepEqual(lines, []);
   times.onRound(3, 501);
   assert.equal(lines[0]?.[1]["expected-duration"], "500ms");

@@ -113,7 +113,7 @@ test("a snapshot of a former leader does not delay a defragmentation after the l
   const onResult = (): void => {
     isDone = true;
   };
-  cluster.member(away).service.defragment({ onResult, onRefused: assert.fail });
+  cluster.member(away).service.defragment({ onResult, onRejected: assert.fail });
   cluster.tick(5);
   assert.ok(isDone);
 });

@@ -8,7 +8,7 @@ import {
   chunkBytesMax,
   decodeSnapshotFrame,
   encodeSnapshotFrame,
-  Refusal,
+  Rejection,
   type SnapshotFrame,
   sealChunk,
   snapshotHeadBytes,
@@ -40,7 +40,7 @@ const frames: readonly Exclude<SnapshotFrame, { kind: "chunk" }>[] = [
   end,
   ack,
   { ...ack, done: true },
-  { kind: "refuse", transfer, why: Refusal.stale },
+  { kind: "refuse", transfer, reason: Rejection.stale },
   { kind: "abort", transfer },
 ];
 
@@ -110,7 +110,7 @@ const forgeries = [
   {
     name: "a refusal without a reason",
     bytes: forged(
-      encodeSnapshotFrame({ kind: "refuse", transfer, why: Refusal.busy }),
+      encodeSnapshotFrame({ kind: "refuse", transfer, reason: Rejection.busy }),
       snapshotHeadBytes,
       [99],
     ),

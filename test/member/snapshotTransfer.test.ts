@@ -41,7 +41,7 @@ interface World {
   /** Frames that left and were not delivered. */
   readonly toPeer: Uint8Array[];
   readonly toLeader: Uint8Array[];
-  readonly home: StoreBackend;
+  readonly backend: StoreBackend;
   laneFull: boolean;
   /** Of a link that loses nothing; undefined: one that may. */
   connection: number | undefined;
@@ -59,14 +59,14 @@ function decoded(bytes: Uint8Array): SnapshotFrame {
 }
 
 interface Parts {
-  readonly home?: (deferred: (() => void)[]) => StoreBackend;
+  readonly backend?: (deferred: (() => void)[]) => StoreBackend;
   /** The leader's disk. */
   readonly slow?: (rows: PinnedRows) => PinnedRows;
 }
 
 function worldWith(
   rows: readonly TableRow[],
-  { home, slow = (pinned) => pinned }: Parts = {},
+  { backend, slow = (pinned) => pinned }: Parts = {},
 ): World {
   const deferred: (() => void)[] = [];
   const defer = (run: () => void): void => void deferred.push(run);
@@ -93,7 +93,7 @@ function worldWith(
     receiver: undefined,
     toPeer,
     toLeader,
-    home: home?.(deferred) ?? new MemoryBackend({ defer }),
+    backend: backend?.(deferred) ?? new MemoryBackend({ defer }),
     laneFull: false,
     get connection() {
       return connection;
@@ -111,7 +111,7 @@ function worldWith(
       for (const bytes of toLeader.splice(0)) {
         const frame = decoded(bytes);
         if (frame.kind === "ack") sender.onAck(frame);
-        if (frame.kind === "refuse") sender.onRefuse(frame);
+        if (frame.kind === "refuse") sender.onReject(frame);
       }
     },
     settle: () => {
@@ -135,12 +135,12 @@ function receive(world: World, frame: SnapshotFrame): void {
   else if (frame.kind === "end") receiver?.onEnd(frame);
 }
 
-function receiverOf({ home, toLeader, wake }: World, offer: OfferFrame): SnapshotReceiver {
+function receiverOf({ backend, toLeader, wake }: World, offer: OfferFrame): SnapshotReceiver {
   return new SnapshotReceiver({
     from: MemberId(1n),
     offer,
     state: new ArrivingState(),
-    incoming: home.begin(),
+    incoming: backend.begin(),
     send: (frame) => void toLeader.push(frame),
     wake,
     clock: { nowMs: () => 0 },
@@ -174,7 +174,7 @@ test("all rows arrive, and the store that was built takes the place of the old o
   world.settle();
   assert.deepEqual(world.sender.end, { kind: "done" });
   let count = 0;
-  world.home.engine.scan({ table: Table.key, from: Buffer.of(0) }, () => ++count > 0);
+  world.backend.engine.scan({ table: Table.key, from: Buffer.of(0) }, () => ++count > 0);
   assert.equal(count, 3_000);
 });
 
@@ -325,13 +325,13 @@ test("a peer that is silent, or gets no further, is given up", () => {
   const silent = worldWith(rowsOf(1, 1));
   silent.sender.turn();
   for (let i = 0; i <= silentTicksMax; i++) silent.sender.tick();
-  assert.deepEqual(silent.sender.end, { kind: "failed", why: "the peer stopped responding" });
+  assert.deepEqual(silent.sender.end, { kind: "failed", reason: "the peer stopped responding" });
   const stuck = worldWith(rowsOf(1, 1));
   for (let i = 0; i <= stalledTicksMax; i++) {
     stuck.sender.onAck({ kind: "ack", transfer: 5, next: 0, got: 0, done: false });
     stuck.sender.tick();
   }
-  assert.deepEqual(stuck.sender.end, { kind: "failed", why: "the peer makes no progress" });
+  assert.deepEqual(stuck.sender.end, { kind: "failed", reason: "the peer makes no progress" });
 });
 
 test("an ack of frames that never left is no ack", () => {
@@ -348,7 +348,7 @@ test("a leader that falls silent is given up; one whose snapshot is whole is not
   world.deliver();
   for (let i = 0; i <= leaderSilentTicksMax; i++) world.receiver?.tick();
   assert.equal(world.receiver?.step, "over");
-  world.home.begin().abandon();
+  world.backend.begin().abandon();
   const whole = worldWith(rowsOf(1, 1));
   whole.settle();
   for (let i = 0; i <= leaderSilentTicksMax; i++) whole.receiver?.tick();
@@ -392,21 +392,21 @@ for (const { name, change } of damages) {
     world.settle();
     assert.equal(world.receiver?.step, "over");
     assert.equal(world.sender.end?.kind, "failed");
-    world.home.begin().abandon();
+    world.backend.begin().abandon();
   });
 }
 
 for (const failing of ["add", "finish"] as const) {
   test(`a disk that fails ${failing} ends the transfer, not the member`, () => {
     const failingHome = (deferred: (() => void)[]): StoreBackend => {
-      const home = new MemoryBackend({ defer: (run) => void deferred.push(run) });
+      const backend = new MemoryBackend({ defer: (run) => void deferred.push(run) });
       return {
         get engine() {
-          return home.engine;
+          return backend.engine;
         },
-        close: () => home.close(),
+        close: () => backend.close(),
         begin: () => {
-          const incoming = home.begin();
+          const incoming = backend.begin();
           const fail = (done: (error: Error | undefined) => void): void =>
             void deferred.push(() => done(new Error("EIO")));
           return {
@@ -420,11 +420,11 @@ for (const failing of ["add", "finish"] as const) {
         },
       };
     };
-    const world = worldWith(rowsOf(3, 100), { home: failingHome });
+    const world = worldWith(rowsOf(3, 100), { backend: failingHome });
     world.settle();
     assert.equal(world.receiver?.step, "over");
-    assert.equal(world.receiver.why, "EIO");
+    assert.equal(world.receiver.reason, "EIO");
     assert.equal(world.sender.end?.kind, "failed");
-    world.home.begin().abandon();
+    world.backend.begin().abandon();
   });
 }

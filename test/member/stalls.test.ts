@@ -51,14 +51,14 @@ test("a follower with a hung disk fails requests, logs the cause and recovers", 
   assert.equal(follower.internals.writeObstacle, "disk stalled");
 
   const errors: Error[] = [];
-  const onRefused = (error: Error): void => void errors.push(error);
+  const onRejected = (error: Error): void => void errors.push(error);
   const unexpected = (): never => assert.fail("the store was used");
-  follower.service.defragment({ onResult: unexpected, onRefused });
+  follower.service.defragment({ onResult: unexpected, onRejected });
   follower.service.backups.open({
     onBegin: unexpected,
     onBytes: unexpected,
     onEnd: unexpected,
-    onRefused,
+    onRejected,
   });
   cluster.tick(2);
   assert.match(`${errors[0]}`, /disk is stalled/);

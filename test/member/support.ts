@@ -46,7 +46,7 @@ export function propose(member: Member, kind: CommandKind, body: Uint8Array): Re
     onOutcome: (outcome) => {
       result.outcome = outcome;
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       result.error = error;
     },
   });
@@ -62,7 +62,7 @@ export function hashOf(cluster: LocalCluster, id: MemberId): { hash: number; rev
     onResult: ({ hash, revision }) => {
       found = { hash, revision };
     },
-    onRefused: (error) => assert.fail(error),
+    onRejected: (error) => assert.fail(error),
   });
   cluster.settle();
   assert.ok(found);

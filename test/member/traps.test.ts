@@ -80,7 +80,7 @@ test("trap: etcd #21610: a member that was away when it was removed disturbs nob
   cluster.tick(60);
   assert.deepEqual(cluster.faults, []);
   // Nobody talks to it as a peer any more; the handshake is what tells it (server/transport/handshake.ts).
-  assert.equal(leader.internals.roster.standingOf(victim, 0), "removed");
+  assert.equal(leader.internals.directory.peerStatus(victim, 0), "removed");
   assert.equal(
     cluster.member(victim).service.status().term,
     leader.service.status().term,

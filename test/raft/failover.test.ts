@@ -18,7 +18,7 @@ function cluster(count: number, config: Partial<RaftConfig> = {}): Stage {
 
 function reportExit(stage: Stage, ...observers: readonly number[]): void {
   for (const n of observers) {
-    stage.act(id(n), ({ node }) => node.reportGone(id(1)));
+    stage.act(id(n), ({ node }) => node.reportExited(id(1)));
     stage.settle();
   }
 }

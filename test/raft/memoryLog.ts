@@ -14,7 +14,7 @@ import type {
 
 export type Write = Pick<Ready, "hardState" | "entries" | "snapshot"> & {
   readonly repair?: RepairFloor | undefined;
-  readonly refilled?: boolean;
+  readonly repaired?: boolean;
 };
 
 /** One state of a log: a snapshot (index 0: none), then entries. */
@@ -177,8 +177,8 @@ function termAt({ snapshot, entries }: Image, index: LogIndex): Term | undefined
   return index === snapshot.index ? snapshot.term : entries[index - snapshot.index - 1]?.term;
 }
 
-function put(image: Image, { snapshot, hardState, entries, repair, refilled }: Write): void {
-  if (repair || refilled) image.repair = repair;
+function put(image: Image, { snapshot, hardState, entries, repair, repaired }: Write): void {
+  if (repair || repaired) image.repair = repair;
   if (snapshot && snapshot.index > image.snapshot.index) {
     image.snapshot = snapshot;
     image.entries = [];

@@ -135,23 +135,23 @@ test("paper 5.2: a silent election timeout starts an election: own vote, next te
 
 test("paper 5.2: a majority of votes wins, and only that", () => {
   const rows = [
-    { members: 1, granted: 0, want: "leader", why: "its own vote is a majority" },
-    { members: 3, granted: 1, want: "leader", why: "two of three" },
-    { members: 3, granted: 0, want: "candidate", why: "one of three" },
-    { members: 5, granted: 2, want: "leader", why: "three of five" },
-    { members: 5, granted: 1, want: "candidate", why: "two of five" },
+    { members: 1, granted: 0, want: "leader", reason: "its own vote is a majority" },
+    { members: 3, granted: 1, want: "leader", reason: "two of three" },
+    { members: 3, granted: 0, want: "candidate", reason: "one of three" },
+    { members: 5, granted: 2, want: "leader", reason: "three of five" },
+    { members: 5, granted: 1, want: "candidate", reason: "two of five" },
   ];
-  for (const { members, granted, want, why } of rows) {
+  for (const { members, granted, want, reason } of rows) {
     const stage = stageOf(members);
     stage.act(one, ({ node }) => node.campaign());
     for (const id of stage.ids.slice(1, 1 + granted)) stage.deliver(({ to }) => to === id);
     stage.deliver(({ to }) => to === one);
-    assert.equal(status(stage, one).role, want, why);
+    assert.equal(status(stage, one).role, want, reason);
   }
 });
 
 test("paper 5.2: a majority of refusals ends the candidacy, two answers of one do not", () => {
-  const refuse = (stage: Stage, from: MemberId): void =>
+  const reject = (stage: Stage, from: MemberId): void =>
     step(stage, {
       kind: "voteReply",
       from,
@@ -162,10 +162,10 @@ test("paper 5.2: a majority of refusals ends the candidacy, two answers of one d
     });
   const stage = stageOf(3);
   stage.act(one, ({ node }) => node.campaign());
-  refuse(stage, two);
-  refuse(stage, two);
+  reject(stage, two);
+  reject(stage, two);
   assert.equal(status(stage, one).role, "candidate");
-  refuse(stage, three);
+  reject(stage, three);
   assert.equal(status(stage, one).role, "follower");
 });
 
@@ -236,77 +236,77 @@ test("paper 5.3: committing an entry commits all before it, of earlier leaders t
 
 test("paper 5.3: a follower refuses what does not follow on its log", () => {
   const rows = [
-    { prev: [3, 2] as const, want: true, hint: [2, 2], why: "beyond the end" },
-    { prev: [2, 1] as const, want: true, hint: [1, 1], why: "another term there" },
-    { prev: [2, 2] as const, want: false, hint: [0, 0], why: "it matches" },
-    { prev: [0, 0] as const, want: false, hint: [0, 0], why: "from the very start" },
+    { prev: [3, 2] as const, want: true, hint: [2, 2], reason: "beyond the end" },
+    { prev: [2, 1] as const, want: true, hint: [1, 1], reason: "another term there" },
+    { prev: [2, 2] as const, want: false, hint: [0, 0], reason: "it matches" },
+    { prev: [0, 0] as const, want: false, hint: [0, 0], reason: "from the very start" },
   ];
-  for (const { prev, want, hint, why } of rows) {
+  for (const { prev, want, hint, reason } of rows) {
     const stage = stageOf(3, [{ terms: [1, 2] }]);
     step(stage, append({ term: 3, prev }));
     const [reply] = stage.network;
-    assert.ok(reply?.kind === "appendReply", why);
-    assert.equal(reply.rejected, want, why);
-    assert.deepEqual([reply.hintIndex, reply.hintTerm], hint, why);
+    assert.ok(reply?.kind === "appendReply", reason);
+    assert.equal(reply.rejected, want, reason);
+    assert.deepEqual([reply.hintIndex, reply.hintTerm], hint, reason);
   }
 });
 
 test("paper 5.3: a conflicting entry goes, with all after it; a matching one stays", () => {
   const rows = [
-    { entries: [entry(2, 3)], want: [1, 3], why: "a conflict at 2 cuts 3" },
-    { entries: [entry(2, 2)], want: [1, 2, 2], why: "an old message cuts nothing" },
-    { entries: [entry(2, 2), entry(3, 3)], want: [1, 2, 3], why: "a conflict at 3" },
-    { entries: [], want: [1, 2, 2], why: "a heartbeat cuts nothing" },
-    { entries: [entry(2, 2), entry(3, 2), entry(4, 3)], want: [1, 2, 2, 3], why: "longer" },
+    { entries: [entry(2, 3)], want: [1, 3], reason: "a conflict at 2 cuts 3" },
+    { entries: [entry(2, 2)], want: [1, 2, 2], reason: "an old message cuts nothing" },
+    { entries: [entry(2, 2), entry(3, 3)], want: [1, 2, 3], reason: "a conflict at 3" },
+    { entries: [], want: [1, 2, 2], reason: "a heartbeat cuts nothing" },
+    { entries: [entry(2, 2), entry(3, 2), entry(4, 3)], want: [1, 2, 2, 3], reason: "longer" },
   ];
-  for (const { entries, want, why } of rows) {
+  for (const { entries, want, reason } of rows) {
     const stage = stageOf(3, [{ terms: [1, 2, 2], term: 3 }]);
     step(stage, append({ term: 3, prev: [1, 1], entries }));
-    assert.deepEqual(stage.terms(one), want, why);
+    assert.deepEqual(stage.terms(one), want, reason);
   }
 });
 
 test("paper 5.3: a follower's commit is the leader's, but not past the last new entry", () => {
   const rows = [
-    { entries: [entry(2, 1)], commit: 1, want: 1, why: "the leader's" },
-    { entries: [entry(2, 1)], commit: 9, want: 2, why: "last new entry" },
-    { entries: [], commit: 9, want: 1, why: "what follows prev is not known to match" },
+    { entries: [entry(2, 1)], commit: 1, want: 1, reason: "the leader's" },
+    { entries: [entry(2, 1)], commit: 9, want: 2, reason: "last new entry" },
+    { entries: [], commit: 9, want: 1, reason: "what follows prev is not known to match" },
   ];
-  for (const { entries, commit, want, why } of rows) {
+  for (const { entries, commit, want, reason } of rows) {
     const stage = stageOf(3, [{ terms: [1, 1, 1] }]);
     step(stage, append({ term: 1, prev: [1, 1], entries, commit }));
-    assert.equal(status(stage, one).commit, want, why);
+    assert.equal(status(stage, one).commit, want, reason);
   }
 });
 
 test("paper 5.4.1: a vote goes only to a log at least as new", () => {
   const rows = [
-    { own: [1], last: [1, 1] as const, want: true, why: "equal" },
-    { own: [1], last: [1, 2] as const, want: true, why: "newer term" },
-    { own: [1, 1], last: [1, 2] as const, want: true, why: "newer term though shorter" },
-    { own: [1], last: [2, 1] as const, want: true, why: "longer" },
-    { own: [1, 1], last: [1, 1] as const, want: false, why: "shorter" },
-    { own: [2], last: [1, 1] as const, want: false, why: "older term" },
-    { own: [2], last: [9, 1] as const, want: false, why: "older term though longer" },
-    { own: [], last: [0, 0] as const, want: true, why: "both empty" },
+    { own: [1], last: [1, 1] as const, want: true, reason: "equal" },
+    { own: [1], last: [1, 2] as const, want: true, reason: "newer term" },
+    { own: [1, 1], last: [1, 2] as const, want: true, reason: "newer term though shorter" },
+    { own: [1], last: [2, 1] as const, want: true, reason: "longer" },
+    { own: [1, 1], last: [1, 1] as const, want: false, reason: "shorter" },
+    { own: [2], last: [1, 1] as const, want: false, reason: "older term" },
+    { own: [2], last: [9, 1] as const, want: false, reason: "older term though longer" },
+    { own: [], last: [0, 0] as const, want: true, reason: "both empty" },
   ];
-  for (const { own, last, want, why } of rows) {
+  for (const { own, last, want, reason } of rows) {
     const stage = stageOf(3, [{ terms: own }]);
     step(stage, vote({ term: 9, last }));
     const [reply] = stage.network;
-    assert.ok(reply?.kind === "voteReply", why);
-    assert.equal(reply.granted, want, why);
-    assert.equal(status(stage, one).vote, want ? two : noMember, why);
+    assert.ok(reply?.kind === "voteReply", reason);
+    assert.equal(reply.granted, want, reason);
+    assert.equal(status(stage, one).vote, want ? two : noMember, reason);
   }
 });
 
 test("paper 5.4.2: only entries of the present term are committed by counting", () => {
   const rows = [
-    { index: 1, want: 0, why: "term 1 on a majority" },
-    { index: 2, want: 0, why: "term 2 on a majority" },
-    { index: 3, want: 3, why: "the barrier of term 3 takes them along" },
+    { index: 1, want: 0, reason: "term 1 on a majority" },
+    { index: 2, want: 0, reason: "term 2 on a majority" },
+    { index: 3, want: 3, reason: "the barrier of term 3 takes them along" },
   ];
-  for (const { index, want, why } of rows) {
+  for (const { index, want, reason } of rows) {
     const stage = stageOf(3, [{ terms: [1, 2] }, { term: 2 }, { term: 2 }]);
     stage.act(one, ({ node }) => node.campaign());
     stage.deliver();
@@ -321,7 +321,7 @@ test("paper 5.4.2: only entries of the present term are committed by counting", 
       hintIndex: LogIndex(0),
       hintTerm: Term(0),
     });
-    assert.equal(status(stage, one).commit, want, why);
+    assert.equal(status(stage, one).commit, want, reason);
   }
 });
 

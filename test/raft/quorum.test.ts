@@ -13,15 +13,15 @@ const ackedOf = (indexes: readonly number[]): Map<MemberId, LogIndex> =>
 
 test("majorityIndex finds what a majority has stored", () => {
   const rows = [
-    { acked: [5], count: 1, want: 5, why: "alone" },
-    { acked: [5, 3], count: 2, want: 3, why: "two of two" },
-    { acked: [5, 3, 9], count: 3, want: 5, why: "two of three" },
-    { acked: [5], count: 3, want: 0, why: "silent members count as 0" },
-    { acked: [4, 4, 2, 1], count: 4, want: 2, why: "three of four" },
-    { acked: [], count: 0, want: Number.MAX_SAFE_INTEGER, why: "nobody holds back nothing" },
+    { acked: [5], count: 1, want: 5, reason: "alone" },
+    { acked: [5, 3], count: 2, want: 3, reason: "two of two" },
+    { acked: [5, 3, 9], count: 3, want: 5, reason: "two of three" },
+    { acked: [5], count: 3, want: 0, reason: "silent members count as 0" },
+    { acked: [4, 4, 2, 1], count: 4, want: 2, reason: "three of four" },
+    { acked: [], count: 0, want: Number.MAX_SAFE_INTEGER, reason: "nobody holds back nothing" },
   ];
-  for (const { acked, count, want, why } of rows) {
-    assert.equal(majorityIndex(ackedOf(acked), voters(count)), want, why);
+  for (const { acked, count, want, reason } of rows) {
+    assert.equal(majorityIndex(ackedOf(acked), voters(count)), want, reason);
   }
 });
 
@@ -47,16 +47,16 @@ test("a joint configuration needs both halves", () => {
 
 test("voteResult decides as soon as the rest cannot change it", () => {
   const rows = [
-    { votes: [true, true], count: 3, want: "won", why: "two of three" },
-    { votes: [true, false], count: 3, want: "pending", why: "the third decides" },
-    { votes: [false, false], count: 3, want: "lost", why: "one is left" },
-    { votes: [true, false], count: 2, want: "lost", why: "two of two are needed" },
-    { votes: [true, true, false, false], count: 4, want: "lost", why: "a tie is lost" },
-    { votes: [], count: 0, want: "won", why: "an empty half decides nothing" },
+    { votes: [true, true], count: 3, want: "won", reason: "two of three" },
+    { votes: [true, false], count: 3, want: "pending", reason: "the third decides" },
+    { votes: [false, false], count: 3, want: "lost", reason: "one is left" },
+    { votes: [true, false], count: 2, want: "lost", reason: "two of two are needed" },
+    { votes: [true, true, false, false], count: 4, want: "lost", reason: "a tie is lost" },
+    { votes: [], count: 0, want: "won", reason: "an empty half decides nothing" },
   ];
-  for (const { votes, count, want, why } of rows) {
+  for (const { votes, count, want, reason } of rows) {
     const given = new Map(votes.map((vote, i) => [MemberId(BigInt(i + 1)), vote]));
     given.set(MemberId(99n), true);
-    assert.equal(voteResult(given, voters(count)), want, why);
+    assert.equal(voteResult(given, voters(count)), want, reason);
   }
 });

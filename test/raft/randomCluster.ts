@@ -206,7 +206,7 @@ export class RandomCluster {
   #reportLeaderGone(): void {
     const member = this.#anyMember();
     this.#trace.push(`${member.id} believes that its leader has exited`);
-    member.node.reportGone(member.node.leader);
+    member.node.reportExited(member.node.leader);
     this.#pump(member);
   }
 

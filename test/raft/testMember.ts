@@ -98,13 +98,13 @@ export class TestMember {
   }
 
   #save(ready: Ready): void {
-    const { hardState, entries, snapshot, repair, refilled, persist, messagesAfterPersist } = ready;
-    const fills = entries.length > 0 || snapshot !== undefined || repair !== undefined || refilled;
+    const { hardState, entries, snapshot, repair, repaired, persist, messagesAfterPersist } = ready;
+    const fills = entries.length > 0 || snapshot !== undefined || repair !== undefined || repaired;
     const writes = hardState !== undefined || fills;
     assert(writes || !ready.mustSync, "a sync without a write");
     const commit = hardState?.commit ?? 0;
     assert(commit <= this.log.durableLast(), "a commit on disk before its entries");
-    if (writes) this.log.write({ hardState, entries, snapshot, repair, refilled });
+    if (writes) this.log.write({ hardState, entries, snapshot, repair, repaired });
     const last = this.#unsaved.at(-1);
     if (writes) this.#unsaved.push({ writes, persist, promised: [...messagesAfterPersist] });
     else if (last) last.promised.push(...messagesAfterPersist);

@@ -30,7 +30,7 @@ const modes: readonly Partial<RaftConfig>[] = [
 ];
 
 /** Ticks all until some member leads and everybody follows it. */
-function recover(stage: Stage, why: string): void {
+function recover(stage: Stage, reason: string): void {
   for (let i = 0; i < 100; i++) {
     stage.tick(stage.ids, 1);
     stage.settle();
@@ -39,28 +39,28 @@ function recover(stage: Stage, why: string): void {
     if (leader && statuses.every((one) => one.leader === leader.id && one.term === leader.term))
       return;
   }
-  assert.fail(`no leader: ${why}`);
+  assert.fail(`no leader: ${reason}`);
 }
 
 test("trap: etcd #8243, #8501, #9586: no mix of pre-vote and check-quorum deadlocks", () => {
   for (const [a, b, c] of mixes()) {
-    const why = JSON.stringify([a, b, c]);
+    const reason = JSON.stringify([a, b, c]);
     const stage = stageOf({});
     [a, b, c].forEach((mode, i) => {
       stage.restart(ids[i] ?? one, mode);
     });
-    recover(stage, `${why} at first`);
+    recover(stage, `${reason} at first`);
     const lost = stage.ids.find((id) => stage.member(id).node.role !== "leader") ?? one;
     stage.cut([lost]);
     stage.tick([lost], 70);
     stage.heal();
-    recover(stage, `${why} after one was cut off`);
+    recover(stage, `${reason} after one was cut off`);
     const leader = stage.ids.find((id) => stage.member(id).node.role === "leader") ?? one;
     stage.cut([leader]);
     stage.tick(stage.ids, 70);
     stage.settle();
     stage.heal();
-    recover(stage, `${why} after the leader was cut off`);
+    recover(stage, `${reason} after the leader was cut off`);
   }
 });
 

@@ -24,7 +24,7 @@ function checkEvent({ isEnabled }: { readonly isEnabled: boolean }): void {
   const data = batch.finish({ member: MemberId(1n), incarnation: 1, sequence: 1 });
   const checker = new PermissionChecker();
   const authVersion = authVersionOf({ revision: 3, isEnabled });
-  checker.onRead({ user: "ann", key: "g/1", applied: 1, authVersion, refusal: undefined });
+  checker.onRead({ user: "ann", key: "g/1", applied: 1, authVersion, rejection: undefined });
   checker.finish([{ index: LogIndex(1), term: Term(1), kind: EntryKind.normal, data }]);
 }
 

@@ -49,52 +49,56 @@ function isLinearizable(calls: readonly RegisterCall[]): boolean {
 
 test("histories of one register", () => {
   const rows = [
-    { calls: [], want: true, why: "nothing happened" },
-    { calls: [get(undefined, 1, 2)], want: true, why: "empty at first" },
-    { calls: [put("a", 1, 2), get("a", 3, 4)], want: true, why: "reads what was written" },
-    { calls: [put("a", 1, 2), get(undefined, 3, 4)], want: false, why: "a stale read" },
-    { calls: [put("a", 1, 5), get(undefined, 2, 3)], want: true, why: "not written yet" },
-    { calls: [put("a", 1, 5), get("a", 2, 3)], want: true, why: "written already" },
+    { calls: [], want: true, reason: "nothing happened" },
+    { calls: [get(undefined, 1, 2)], want: true, reason: "empty at first" },
+    { calls: [put("a", 1, 2), get("a", 3, 4)], want: true, reason: "reads what was written" },
+    { calls: [put("a", 1, 2), get(undefined, 3, 4)], want: false, reason: "a stale read" },
+    { calls: [put("a", 1, 5), get(undefined, 2, 3)], want: true, reason: "not written yet" },
+    { calls: [put("a", 1, 5), get("a", 2, 3)], want: true, reason: "written already" },
     {
       calls: [put("a", 1, 9), get("a", 2, 3), get(undefined, 4, 5)],
       want: false,
-      why: "seen, then gone",
+      reason: "seen, then gone",
     },
-    { calls: [put("a", 1, 2), del(3, 4), get("a", 5, 6)], want: false, why: "deleted before" },
-    { calls: [put("a", 1, 2), del(3, never), get("a", 5, 6)], want: true, why: "not deleted yet" },
+    { calls: [put("a", 1, 2), del(3, 4), get("a", 5, 6)], want: false, reason: "deleted before" },
+    {
+      calls: [put("a", 1, 2), del(3, never), get("a", 5, 6)],
+      want: true,
+      reason: "not deleted yet",
+    },
     {
       calls: [put("a", 1, 2), del(3, never), get(undefined, 5, 6), get(undefined, 7, 8)],
       want: true,
-      why: "an unanswered delete happened",
+      reason: "an unanswered delete happened",
     },
     {
       calls: [put("a", 1, 2), del(3, never), get(undefined, 5, 6), get("a", 7, 8)],
       want: false,
-      why: "an unanswered delete cannot be undone",
+      reason: "an unanswered delete cannot be undone",
     },
     {
       calls: [put("a", 1, never), get("a", 5, 6), put("b", 7, 8), get("a", 9, 10)],
       want: false,
-      why: "an unanswered put happens once",
+      reason: "an unanswered put happens once",
     },
     {
       calls: [put("b", 7, 8), get("a", 9, 10), put("a", 1, never)],
       want: true,
-      why: "an unanswered put may happen late",
+      reason: "an unanswered put may happen late",
     },
-    { calls: [get("a", 1, 2), put("a", 3, never)], want: false, why: "not before its call" },
+    { calls: [get("a", 1, 2), put("a", 3, never)], want: false, reason: "not before its call" },
     {
       calls: [put("a", 1, 2), swap("a", "b", 3, 9), swap("a", "c", 4, 8)],
       want: false,
-      why: "two swaps of one value",
+      reason: "two swaps of one value",
     },
     {
       calls: [put("a", 1, 2), swap("a", "b", 3, 9), swap("b", "c", 4, 8), get("c", 10, 11)],
       want: true,
-      why: "one swap after the other",
+      reason: "one swap after the other",
     },
   ];
-  for (const { calls, want, why } of rows) assert.equal(isLinearizable(calls), want, why);
+  for (const { calls, want, reason } of rows) assert.equal(isLinearizable(calls), want, reason);
 });
 
 test("the search agrees with trying all orders", () => {

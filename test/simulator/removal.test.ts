@@ -30,7 +30,7 @@ function start(focus: Focus): { readonly cluster: SimCluster; readonly leader: S
 }
 
 function removeItself(member: SimMember): void {
-  const ignored = { onResult: () => {}, onRefused: () => {} };
+  const ignored = { onResult: () => {}, onRejected: () => {} };
   member.visit((service) => service.changeMembership({ kind: "remove", id: member.id }, ignored));
 }
 

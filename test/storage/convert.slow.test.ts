@@ -14,7 +14,7 @@ import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { ConvertStep } from "../../src/storage/lmdb/lmdbConvert.ts";
 import { dataVersionOf } from "../../src/storage/lmdb/lmdbPages.ts";
 import { nodeArgs } from "../support/paths.ts";
-import { homeOptions, numbered, oneEngineReason, submit } from "./storeFixture.ts";
+import { backendOptions, numbered, oneEngineReason, submit } from "./storeFixture.ts";
 
 const folder = tempDir();
 const crashing = nodeArgs(new URL("./convertChild.ts", import.meta.url));
@@ -32,13 +32,13 @@ async function makeStore(
   engine: EngineName,
   many = numbered(0, 21_000, 20),
 ): Promise<readonly string[]> {
-  const home = openLmdbBackend(homeOptions(directory, { engine }));
+  const backend = openLmdbBackend(backendOptions(directory, { engine }));
   for (const table of Object.values(Table)) {
-    if (table !== Table.auth) await submit(home.engine, { puts: numbered(0, 40, 100, table) });
+    if (table !== Table.auth) await submit(backend.engine, { puts: numbered(0, 40, 100, table) });
   }
-  await submit(home.engine, { puts: many, deletes: numbered(50, 500, 0) });
-  const rows = rowsOf(home.engine);
-  await home.close();
+  await submit(backend.engine, { puts: many, deletes: numbered(50, 500, 0) });
+  const rows = rowsOf(backend.engine);
+  await backend.close();
   return rows;
 }
 
@@ -61,22 +61,22 @@ for (const [from, to] of ways) {
     const rows = await makeStore(directory, from, numbered(0, 6, 3_000_000));
     assert.equal(dataVersionOf(file), versions[from]);
 
-    const foreign = homeOptions(directory, {
+    const foreign = backendOptions(directory, {
       engine: to,
       owner: { clusterId: 1n, memberId: 2n },
     });
     assert.throws(() => openLmdbBackend(foreign), EngineFault);
     assert.equal(dataVersionOf(file), versions[from], "another's store stays as it is");
 
-    const home = openLmdbBackend(homeOptions(directory, { engine: to, mayRebuild: false }));
+    const backend = openLmdbBackend(backendOptions(directory, { engine: to, mayRebuild: false }));
     assert.equal(dataVersionOf(file), versions[to]);
-    assert.deepEqual(rowsOf(home.engine), rows);
-    await submit(home.engine, { puts: numbered(90_000, 90_001, 5) });
-    await home.close();
+    assert.deepEqual(rowsOf(backend.engine), rows);
+    await submit(backend.engine, { puts: numbered(90_000, 90_001, 5) });
+    await backend.close();
     assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
 
     // The store names its package where none is asked for.
-    const again = openLmdbBackend(homeOptions(directory, { mayRebuild: false }));
+    const again = openLmdbBackend(backendOptions(directory, { mayRebuild: false }));
     assert.equal(dataVersionOf(file), versions[to]);
     assert.equal(rowsOf(again.engine).length, rows.length + 1);
     await again.close();
@@ -106,9 +106,9 @@ for (const [from, to] of ways) {
       assert.equal(dataVersionOf(dataOf(directory)), versions[isReplaced ? to : from], step);
       // By the package of the file, then by the other one.
       for (const engine of ["auto", from, to] as const) {
-        const home = openLmdbBackend(homeOptions(directory, { engine, mayRebuild: false }));
-        assert.deepEqual(rowsOf(home.engine), rows, `${step}, then ${engine}`);
-        await home.close();
+        const backend = openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false }));
+        assert.deepEqual(rowsOf(backend.engine), rows, `${step}, then ${engine}`);
+        await backend.close();
         assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
       }
       fs.rmSync(path.dirname(directory), { recursive: true });
@@ -124,7 +124,7 @@ test("who waits for a large store sees how far it is", both, async () => {
   const done: number[] = [];
   const onConvert = (mebibytes: number): unknown => done.push(mebibytes);
   const options = { engine: "lmdb", log, onConvert } as const;
-  await openLmdbBackend(homeOptions(directory, options)).close();
+  await openLmdbBackend(backendOptions(directory, options)).close();
   assert.deepEqual(told, [{ engine: "lmdb", MiB: 17 }]);
   assert.ok(done.length >= 7, `${done}`);
   assert.equal(done.at(-1), 17);
@@ -157,7 +157,7 @@ for (const [from, to] of ways) {
           const { bavail, bsize } = fs.statfsSync(mount);
           if (!fs.existsSync(filler)) fs.writeFileSync(filler, Buffer.alloc(bavail * bsize));
         };
-        const options = homeOptions(directory, {
+        const options = backendOptions(directory, {
           engine: to,
           mayRebuild: false,
           ...(isFullLater && { onConvertStep: fill }),
@@ -167,15 +167,15 @@ for (const [from, to] of ways) {
           (error) => {
             assert.ok(error instanceof EngineFault);
             assert.equal(error.trouble.kind, "noSpace");
-            const [why = "", cure = ""] = error.message.split("\n");
-            assert.match(why, /converting it .* takes \d+ MiB in .* and only \d+ MiB are free$/);
+            const [reason = "", cure = ""] = error.message.split("\n");
+            assert.match(reason, /converting it .* takes \d+ MiB in .* and only \d+ MiB are free$/);
             assert.match(cure, /^Free some space, or .*--store-engine/);
             return true;
           },
         );
         fs.rmSync(filler, { force: true });
         assert.deepEqual(fs.readdirSync(mount), ["store"]);
-        const again = openLmdbBackend(homeOptions(directory, { mayRebuild: false }));
+        const again = openLmdbBackend(backendOptions(directory, { mayRebuild: false }));
         assert.deepEqual(rowsOf(again.engine), rows);
         await again.close();
       }),

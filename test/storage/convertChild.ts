@@ -3,17 +3,17 @@
 //   convertChild.ts DIRECTORY PACKAGE STEP
 import { storeEngineOf } from "../../src/storage/engineNames.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
-import { homeOptions } from "./storeFixture.ts";
+import { backendOptions } from "./storeFixture.ts";
 
 const [, , directory = "", wanted, step] = process.argv;
 const engine = storeEngineOf(wanted ?? "") ?? "auto";
-const home = openLmdbBackend(
-  homeOptions(directory, {
+const backend = openLmdbBackend(
+  backendOptions(directory, {
     engine,
     onConvertStep: (reached) => {
       if (reached === step) process.kill(process.pid, "SIGKILL");
     },
   }),
 );
-await home.close();
+await backend.close();
 process.stdout.write("done\n");

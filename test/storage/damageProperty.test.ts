@@ -153,7 +153,7 @@ function judge(past: Past, log: DiskRaftLog): "whole" | "floor" {
   return "floor";
 }
 
-function openOrRefuse(disk: FaultyDisk, mayRepair: boolean): DiskRaftLog | undefined {
+function openOrReject(disk: FaultyDisk, mayRepair: boolean): DiskRaftLog | undefined {
   try {
     return open(disk, mayRepair);
   } catch (error) {
@@ -165,17 +165,17 @@ function openOrRefuse(disk: FaultyDisk, mayRepair: boolean): DiskRaftLog | undef
 for (const [name, harm] of Object.entries(harms)) {
   test(`nothing acknowledged is missing in silence: ${name}`, () => {
     const random = new Prng(seed);
-    const counts = { whole: 0, floor: 0, refused: 0 };
+    const counts = { whole: 0, floor: 0, rejected: 0 };
     let past = makePast(random);
     for (let run = 0; run < runs / 5; run++) {
       if (run % 5 === 0) past = makePast(random);
       const disk = past.disk.clone();
       const what = harm(disk, random);
       try {
-        const alone = openOrRefuse(disk.clone(), false);
+        const alone = openOrReject(disk.clone(), false);
         if (alone !== undefined) assert.equal(judge(past, alone), "whole", "alone");
-        const log = openOrRefuse(disk, true);
-        counts[log === undefined ? "refused" : judge(past, log)]++;
+        const log = openOrReject(disk, true);
+        counts[log === undefined ? "rejected" : judge(past, log)]++;
         // And once more, as the next start finds it.
         if (log !== undefined)
           judge(
@@ -189,6 +189,6 @@ for (const [name, harm] of Object.entries(harms)) {
         throw new Error(`seed ${seed}, run ${run}: ${what}: ${error}`, { cause: error });
       }
     }
-    assert.ok(counts.floor + counts.refused > 10, JSON.stringify(counts));
+    assert.ok(counts.floor + counts.rejected > 10, JSON.stringify(counts));
   });
 }

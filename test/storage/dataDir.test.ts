@@ -46,7 +46,7 @@ async function claimedOnce(): Promise<string> {
   return directory;
 }
 
-async function refusal(run: Promise<unknown>): Promise<DataDirError> {
+async function rejection(run: Promise<unknown>): Promise<DataDirError> {
   try {
     await run;
   } catch (error) {
@@ -102,7 +102,7 @@ test("an empty directory is restricted, neither order nor names of the members m
 test("what is not ours is refused in one line, and not touched", async () => {
   const rows = [
     {
-      why: "somebody's files",
+      reason: "somebody's files",
       make: () => {
         const directory = freshPath();
         fs.mkdirSync(directory);
@@ -113,7 +113,7 @@ test("what is not ours is refused in one line, and not touched", async () => {
       says: /is not a quorlet data directory: it contains thesis\.tex$/,
     },
     {
-      why: "the data of an etcd",
+      reason: "the data of an etcd",
       make: () => {
         const directory = freshPath();
         fs.mkdirSync(path.join(directory, "member", "wal"), { recursive: true });
@@ -123,7 +123,7 @@ test("what is not ours is refused in one line, and not touched", async () => {
       says: /it contains member, which holds etcd data; use --from-etcd/,
     },
     {
-      why: "a file in place of the directory",
+      reason: "a file in place of the directory",
       make: () => {
         const file = freshPath();
         fs.writeFileSync(file, "");
@@ -132,14 +132,14 @@ test("what is not ours is refused in one line, and not touched", async () => {
       kind: "io",
       says: /cannot be used: ENOTDIR/,
     },
-    { why: "another cluster", change: { clusterId: "0000000000000001" }, kind: "otherCluster" },
-    { why: "other members", change: { members: [] }, kind: "otherMembers" },
-    { why: "another format", change: { format: 3 }, kind: "format" },
-    { why: "no format", change: { format: "1" }, kind: "damaged" },
-    { why: "a bad id", change: { clusterId: "xyz" }, kind: "damaged" },
-    { why: "bad members", change: { members: [{ name: 1 }] }, kind: "damaged" },
+    { reason: "another cluster", change: { clusterId: "0000000000000001" }, kind: "otherCluster" },
+    { reason: "other members", change: { members: [] }, kind: "otherMembers" },
+    { reason: "another format", change: { format: 3 }, kind: "format" },
+    { reason: "no format", change: { format: "1" }, kind: "damaged" },
+    { reason: "a bad id", change: { clusterId: "xyz" }, kind: "damaged" },
+    { reason: "bad members", change: { members: [{ name: 1 }] }, kind: "damaged" },
   ];
-  for (const { why, make, change, kind, says } of rows) {
+  for (const { reason, make, change, kind, says } of rows) {
     const directory = make ? make() : await claimedOnce();
     if (change) {
       const file = path.join(directory, "quorlet.json");
@@ -148,11 +148,11 @@ test("what is not ours is refused in one line, and not touched", async () => {
     }
     const isDirectory = fs.statSync(directory).isDirectory();
     const before = isDirectory ? treeOf(directory) : {};
-    const error = await refusal(claimDataDir(directory, marker));
-    assert.equal(error.trouble.kind, kind, why);
-    assert.ok(!error.message.includes("\n"), why);
-    if (says) assert.match(error.message, says, why);
-    if (isDirectory) assert.deepEqual(treeOf(directory), before, why);
+    const error = await rejection(claimDataDir(directory, marker));
+    assert.equal(error.trouble.kind, kind, reason);
+    assert.ok(!error.message.includes("\n"), reason);
+    if (says) assert.match(error.message, says, reason);
+    if (isDirectory) assert.deepEqual(treeOf(directory), before, reason);
   }
 });
 
@@ -160,7 +160,7 @@ test("a marker that is no JSON is damage", async () => {
   for (const text of ["", "{", "null", "[]", "7"]) {
     const directory = await claimedOnce();
     fs.writeFileSync(path.join(directory, "quorlet.json"), text);
-    assert.equal((await refusal(inspectDataDir(directory))).trouble.kind, "damaged", text);
+    assert.equal((await rejection(inspectDataDir(directory))).trouble.kind, "damaged", text);
   }
 });
 
@@ -219,9 +219,9 @@ test("directories created at the same clock time get different log IDs, and keep
   const logIds: number[] = [];
   for (let i = 0; i < 2; i++) {
     const claimed = await claimDataDir(freshPath(), marker, { epochMs: atZero });
-    const { birth } = await claimed.boot(firstId);
-    assert.equal((await claimed.boot(firstId)).birth, birth);
-    logIds.push(birth);
+    const { logId } = await claimed.boot(firstId);
+    assert.equal((await claimed.boot(firstId)).logId, logId);
+    logIds.push(logId);
     await claimed.release();
   }
   assert.notEqual(logIds[0], logIds[1]);
@@ -262,10 +262,10 @@ test("a lost or damaged identity is not begun anew", async () => {
   const file = path.join(claimed.path, "member-0000000000000001", "identity.json");
   for (const text of ["{}", '{"incarnation":-0.5,"started":true}', ""]) {
     fs.writeFileSync(file, text);
-    assert.equal((await refusal(claimed.boot(firstId))).trouble.kind, "damaged", text);
+    assert.equal((await rejection(claimed.boot(firstId))).trouble.kind, "damaged", text);
   }
   fs.rmSync(file);
-  assert.equal((await refusal(claimed.boot(firstId))).trouble.kind, "damaged");
+  assert.equal((await rejection(claimed.boot(firstId))).trouble.kind, "damaged");
   await claimed.release();
 });
 
@@ -275,7 +275,7 @@ test("a second claim is refused while the first one holds, by whatever path", as
   const alias = freshPath();
   fs.symlinkSync(directory, alias);
   for (const way of [directory, alias]) {
-    const error = await refusal(claimDataDir(way, marker));
+    const error = await rejection(claimDataDir(way, marker));
     assert.equal(error.trouble.kind, "inUse");
     const who = `m1, m2, process ${process.pid} on ${os.hostname()}`;
     assert.equal(error.message, `${way} is in use by another process: ${who}`);
@@ -303,11 +303,11 @@ for (const kind of ["kernel", "file"] satisfies LockKind[]) {
       stdio: ["ignore", "pipe", "inherit"],
     });
     await once(holder.stdout, "data");
-    assert.equal((await refusal(lockDirectory(directory, { kind }))).trouble.kind, "inUse");
+    assert.equal((await rejection(lockDirectory(directory, { kind }))).trouble.kind, "inUse");
     holder.kill("SIGKILL");
     await once(holder, "exit");
     const lock = await lockDirectory(directory, { kind });
-    assert.equal((await refusal(lockDirectory(directory, { kind }))).trouble.kind, "inUse");
+    assert.equal((await rejection(lockDirectory(directory, { kind }))).trouble.kind, "inUse");
     await lock.release();
   });
 }
@@ -335,7 +335,7 @@ test("the nested layout keeps all state in member/ and ignores other files", asy
   fs.chmodSync(directory, 0o755);
   const claimed = await claimDataDir(directory, marker, nested);
   for (const locked of [directory, path.join(directory, "member")]) {
-    assert.equal((await refusal(lockDirectory(locked))).trouble.kind, "inUse");
+    assert.equal((await rejection(lockDirectory(locked))).trouble.kind, "inUse");
   }
   await claimed.release();
   assert.equal(fs.statSync(directory).mode & 0o777, 0o755);
@@ -351,7 +351,7 @@ test("a flat directory stays flat, and is rejected if it also has nested data", 
   await claimed.release();
   assert.deepEqual([claimed.path, claimed.isNew], [directory, false]);
   fs.renameSync(await claimedOnce(), path.join(directory, "member"));
-  assert.match((await refusal(inspectDataDir(directory))).message, /two sets of data/);
+  assert.match((await rejection(inspectDataDir(directory))).message, /two sets of data/);
 });
 
 test("data without its marker is not initialized again", async () => {
@@ -360,7 +360,10 @@ test("data without its marker is not initialized again", async () => {
     const claimed = await claimDataDir(directory, marker, { layout });
     await claimed.release();
     fs.rmSync(path.join(claimed.path, "quorlet.json"));
-    assert.match((await refusal(claimDataDir(directory, marker, nested))).message, /but no .*json/);
+    assert.match(
+      (await rejection(claimDataDir(directory, marker, nested))).message,
+      /but no .*json/,
+    );
   }
 });
 
@@ -368,6 +371,6 @@ test("the member directory of an etcd is rejected unchanged", async () => {
   const directory = freshPath();
   for (const name of ["snap", "wal"]) fs.mkdirSync(path.join(directory, name), { recursive: true });
   fs.writeFileSync(path.join(directory, "snap", "db"), "");
-  assert.match((await refusal(claimDataDir(directory, marker, nested))).message, /--from-etcd/);
+  assert.match((await rejection(claimDataDir(directory, marker, nested))).message, /--from-etcd/);
   assert.deepEqual(fs.readdirSync(directory).sort(), ["snap", "wal"]);
 });

@@ -11,7 +11,7 @@ import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { etcdFileOf, writeWithSum } from "../cluster/restore/etcdFileOf.ts";
-import { finished, homeOptions, onEachEngine } from "./storeFixture.ts";
+import { backendOptions, finished, onEachEngine } from "./storeFixture.ts";
 import { trackUnsyncedNames } from "./unsyncedNames.ts";
 
 const id = MemberId(1n);
@@ -48,7 +48,7 @@ for (const layout of ["flat", "nested"] as const) {
 onEachEngine("a new store and a received snapshot have durable names", async (engine, t) => {
   const root = tempDir();
   const unsynced = await trackUnsyncedNames(t, root);
-  const backend = openLmdbBackend(homeOptions(join(root, "store"), { engine }));
+  const backend = openLmdbBackend(backendOptions(join(root, "store"), { engine }));
   t.after(() => backend.close());
   assert.deepEqual(unsynced(), []);
   const incoming = backend.begin();

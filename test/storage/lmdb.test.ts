@@ -268,11 +268,11 @@ test(
     const gate = new ThreadGate();
     const directory = path.join(folder, "begin");
     const engine = new LmdbEngine({ engine: "node-lmdb", directory, mapBytes: 1 << 19, gate });
-    const refuse = (): never => {
+    const reject = (): never => {
       throw new Error("no memory for the map");
     };
     for (const method of ["resize", "batchWrite"] as const) {
-      failOnce(method, refuse);
+      failOnce(method, reject);
       // Large enough that the map has to grow.
       const writing = submit(engine, rows(0, 300, 4000));
       await assert.rejects(writing, (error) => error instanceof EngineFault, method);

@@ -4,12 +4,12 @@ import fs from "node:fs";
 import path from "node:path";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
-import { homeOptions, numbered, onEachEngine, submit } from "./storeFixture.ts";
+import { backendOptions, numbered, onEachEngine, submit } from "./storeFixture.ts";
 
 onEachEngine("a page lookup returns the stored value or nothing", async (name) => {
   const directory = path.join(tempDir(), "store");
-  const home = openLmdbBackend(homeOptions(directory, { engine: name }));
-  const { engine } = home;
+  const backend = openLmdbBackend(backendOptions(directory, { engine: name }));
+  const { engine } = backend;
   const found = (rows: ReturnType<typeof numbered>): number =>
     rows.filter(({ key, value }) => {
       const peeked = engine.peekKeyRow?.(key);
@@ -31,5 +31,5 @@ onEachEngine("a page lookup returns the stored value or nothing", async (name) =
   assert.ok(found(scattered) < 1_000, "scattered rows are left to LMDB");
   await submit(engine, { puts: [], deletes: small.slice(0, 10) });
   assert.equal(found(small), 9_990);
-  await home.close();
+  await backend.close();
 });

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { DataDirError } from "../../src/storage/directory/dataDirError.ts";
-import { birthsName, LogIdsFile } from "../../src/storage/directory/logIdsFile.ts";
+import { LogIdsFile, logIdsFileName } from "../../src/storage/directory/logIdsFile.ts";
 
 const [one, two] = [MemberId(0xffff_ffff_ffff_fff1n), MemberId(2n)];
 
@@ -17,10 +17,10 @@ function within(act: (directory: string) => void): void {
 
 test("what a peer told is known in every later life", () => {
   within((directory) => {
-    const births = new LogIdsFile(directory);
-    assert.equal(births.get(one), undefined);
-    births.set(one, 1_700_000_000_000);
-    births.set(two, 5);
+    const peerLogIds = new LogIdsFile(directory);
+    assert.equal(peerLogIds.get(one), undefined);
+    peerLogIds.set(one, 1_700_000_000_000);
+    peerLogIds.set(two, 5);
     const later = new LogIdsFile(directory);
     assert.deepEqual([later.get(one), later.get(two)], [1_700_000_000_000, 5]);
   });
@@ -29,7 +29,7 @@ test("what a peer told is known in every later life", () => {
 test("a damaged file is told of, not taken for an empty one", () => {
   for (const text of ["", "{", "[1", "null", '{"1":"x"}', '{"g":1}']) {
     within((directory) => {
-      writeFileSync(join(directory, birthsName), text);
+      writeFileSync(join(directory, logIdsFileName), text);
       assert.throws(() => new LogIdsFile(directory), DataDirError, text);
     });
   }
@@ -37,11 +37,11 @@ test("a damaged file is told of, not taken for an empty one", () => {
 
 test("what cannot be written is not remembered either", () => {
   within((directory) => {
-    const births = new LogIdsFile(directory);
-    births.set(one, 1);
-    mkdirSync(join(directory, `${birthsName}.tmp`));
-    assert.throws(() => births.set(two, 2), DataDirError);
-    assert.equal(births.get(two), undefined);
-    assert.match(readFileSync(join(directory, birthsName), "utf8"), /"fffffffffffffff1": 1\n/);
+    const peerLogIds = new LogIdsFile(directory);
+    peerLogIds.set(one, 1);
+    mkdirSync(join(directory, `${logIdsFileName}.tmp`));
+    assert.throws(() => peerLogIds.set(two, 2), DataDirError);
+    assert.equal(peerLogIds.get(two), undefined);
+    assert.match(readFileSync(join(directory, logIdsFileName), "utf8"), /"fffffffffffffff1": 1\n/);
   });
 });

@@ -38,7 +38,7 @@ async function live(
   }
 }
 
-async function refused(run: Promise<unknown>, kind: string): Promise<string> {
+async function rejected(run: Promise<unknown>, kind: string): Promise<string> {
   const error = await run.then(
     () => assert.fail("the log was taken"),
     (thrown: unknown) => thrown,
@@ -63,14 +63,14 @@ test("the directory remembers where the log is", async () => {
 
 test("a log moves to another disk and back, and leaves nothing behind", async () => {
   const [dataDir, fast, faster] = [freshPath(), freshPath(), freshPath()];
-  const { at: home } = await live(dataDir, { text: "one" });
-  const places = [fast, faster, home, fast];
+  const { at: backend } = await live(dataDir, { text: "one" });
+  const places = [fast, faster, backend, fast];
   let last = "one";
   for (const [i, logDirectory] of places.entries()) {
     const text = `life ${i}`;
     const life = await live(dataDir, { logDirectory, text });
     assert.deepEqual(life, { found: last, at: logDirectory });
-    for (const other of [home, fast, faster]) {
+    for (const other of [backend, fast, faster]) {
       const left = fs.existsSync(other) ? fs.readdirSync(other) : [];
       const logs = left.filter((name) => !name.startsWith("."));
       if (other !== logDirectory) assert.deepEqual(logs, [], `${i}: ${other}`);
@@ -85,11 +85,11 @@ test("a disk that is not mounted is named, and no log is begun in its place", as
   fs.renameSync(fast, away);
   for (const logDirectory of [undefined, fast, freshPath()]) {
     const wish = { text: "lost", ...(logDirectory && { logDirectory }) };
-    const why = await refused(live(dataDir, wish), "noLog");
-    assert.match(why, new RegExp(`log of m1 is missing in ${fast}`));
+    const reason = await rejected(live(dataDir, wish), "noLog");
+    assert.match(reason, new RegExp(`log of m1 is missing in ${fast}`));
   }
   fs.mkdirSync(fast);
-  await refused(live(dataDir, { text: "lost" }), "noLog");
+  await rejected(live(dataDir, { text: "lost" }), "noLog");
   fs.rmdirSync(fast);
   fs.renameSync(away, fast);
   assert.equal((await live(dataDir, { text: "two" })).found, "one");
@@ -101,8 +101,8 @@ test("a folder that was moved by hand is taken, an old copy of it is not", async
   fs.cpSync(fast, copy, { recursive: true });
   await live(dataDir, { text: "two" });
   fs.renameSync(fast, moved);
-  const why = await refused(live(dataDir, { logDirectory: copy, text: "lost" }), "oldLog");
-  assert.match(why, /old copy of the log of m1/);
+  const reason = await rejected(live(dataDir, { logDirectory: copy, text: "lost" }), "oldLog");
+  assert.match(reason, /old copy of the log of m1/);
 });
 
 test("each member has a folder of its own", async () => {
@@ -112,13 +112,13 @@ test("each member has a folder of its own", async () => {
   const claimed = await claimDataDir(two, second);
   const first = await claimDataDir(one, markerOf("m1"));
   const { logDirectory } = await first.boot(id, { logDirectory: fast });
-  await refused(boot(claimed), "inUse");
+  await rejected(boot(claimed), "inUse");
   fs.writeFileSync(path.join(logDirectory, segment), "one");
   await first.release();
-  assert.match(await refused(boot(claimed), "foreignLog"), /holds the log of member m1/);
+  assert.match(await rejected(boot(claimed), "foreignLog"), /holds the log of member m1/);
   await claimed.release();
   // The same member with a new data directory: its promises are in the old log.
-  await refused(live(freshPath(), { logDirectory: fast, text: "lost" }), "foreignLog");
+  await rejected(live(freshPath(), { logDirectory: fast, text: "lost" }), "foreignLog");
 });
 
 test("a folder with other files is refused with the name of one", async () => {
@@ -126,25 +126,25 @@ test("a folder with other files is refused with the name of one", async () => {
   fs.mkdirSync(path.join(photos, "lost+found"), { recursive: true });
   fs.writeFileSync(path.join(photos, "sea.png"), "");
   const wish = { logDirectory: photos, text: "one" };
-  assert.match(await refused(live(dataDir, wish), "foreignLog"), /holds sea.png/);
-  await refused(live(dataDir, { logDirectory: dataDir, text: "one" }), "foreignLog");
+  assert.match(await rejected(live(dataDir, wish), "foreignLog"), /holds sea.png/);
+  await rejected(live(dataDir, { logDirectory: dataDir, text: "one" }), "foreignLog");
   fs.rmSync(path.join(photos, "sea.png"));
   assert.equal((await live(dataDir, wish)).at, photos);
 });
 
 test("a move that was cut off begins again, and is never taken for a log", async () => {
   const [dataDir, fast] = [freshPath(), freshPath()];
-  const { at: home } = await live(dataDir, { text: "one" });
+  const { at: backend } = await live(dataDir, { text: "one" });
   // A folder where a segment should be: copying fails when half is done.
-  const obstacle = path.join(home, "0000000002.log");
+  const obstacle = path.join(backend, "0000000002.log");
   fs.mkdirSync(obstacle);
-  await refused(live(dataDir, { logDirectory: fast, text: "lost" }), "io");
+  await rejected(live(dataDir, { logDirectory: fast, text: "lost" }), "io");
   assert.ok(fs.existsSync(path.join(fast, segment)));
   fs.rmdirSync(obstacle);
   const aside = freshPath();
-  fs.renameSync(home, aside);
-  await refused(live(dataDir, { logDirectory: fast, text: "lost" }), "oldLog");
-  fs.renameSync(aside, home);
+  fs.renameSync(backend, aside);
+  await rejected(live(dataDir, { logDirectory: fast, text: "lost" }), "oldLog");
+  fs.renameSync(aside, backend);
   assert.deepEqual(await live(dataDir, { logDirectory: fast, text: "two" }), {
     found: "one",
     at: fast,

@@ -228,7 +228,7 @@ describe("a failing disk", () => {
     const disk = new FaultyDisk();
     const segmentBytesMax = 1024 * 1024;
     const log = openRaftLog(options(disk, { segmentBytesMax }));
-    assert.deepEqual([log.isOutOfSpace, log.hasRoom(2 * segmentBytesMax)], [false, true]);
+    assert.deepEqual([log.isOutOfSpace, log.hasSpace(2 * segmentBytesMax)], [false, true]);
     disk.faults.prepare = "ENOSPC";
     let index = 1;
     const fill = (data: Uint8Array): void => {
@@ -237,18 +237,18 @@ describe("a failing disk", () => {
     };
     fill(new Uint8Array(100_000));
     disk.completeSync();
-    assert.deepEqual([log.isOutOfSpace, log.hasRoom(50_000)], [true, true]);
-    assert.equal(log.hasRoom(segmentBytesMax / 2), false, "a part is left for votes");
-    log.lookForRoom();
-    log.lookForRoom();
+    assert.deepEqual([log.isOutOfSpace, log.hasSpace(50_000)], [true, true]);
+    assert.equal(log.hasSpace(segmentBytesMax / 2), false, "a part is left for votes");
+    log.checkSpace();
+    log.checkSpace();
     assert.equal(disk.prepared.length, 2, "one look at a time");
     disk.completeSync();
     assert.equal(log.isOutOfSpace, true);
     delete disk.faults.prepare;
-    log.lookForRoom();
+    log.checkSpace();
     disk.completeSync();
-    assert.deepEqual([log.isOutOfSpace, log.hasRoom(2 * segmentBytesMax)], [false, true]);
-    log.lookForRoom();
+    assert.deepEqual([log.isOutOfSpace, log.hasSpace(2 * segmentBytesMax)], [false, true]);
+    log.checkSpace();
     assert.equal(disk.prepared.length, 3, "nothing to look for");
   });
 

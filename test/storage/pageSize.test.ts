@@ -16,7 +16,7 @@ import {
   type PageLayout,
   pageForms,
 } from "../../src/storage/lmdb/lmdbPages.ts";
-import { engines, homeOptions, numbered, submit } from "./storeFixture.ts";
+import { backendOptions, engines, numbered, submit } from "./storeFixture.ts";
 
 const folder = tempDir();
 
@@ -50,19 +50,19 @@ for (const { engine, pageBytes } of cases) {
     const file = path.join(directory, "data.mdb");
     fs.mkdirSync(directory, { recursive: true });
     fs.writeFileSync(file, emptyStore(pageBytes, formOf(engine)));
-    const home = openLmdbBackend(homeOptions(directory, { engine }));
+    const backend = openLmdbBackend(backendOptions(directory, { engine }));
     for (let from = 0; from < 6_000; from += 1_500) {
       // Within a page, and in pages of their own.
-      await submit(home.engine, { puts: numbered(from, from + 1_499, 300) });
-      await submit(home.engine, { puts: numbered(from + 1_499, from + 1_500, 100_000) });
+      await submit(backend.engine, { puts: numbered(from, from + 1_499, 300) });
+      await submit(backend.engine, { puts: numbered(from + 1_499, from + 1_500, 100_000) });
     }
-    const { allocatedBytes, inUseBytes } = home.engine.size();
+    const { allocatedBytes, inUseBytes } = backend.engine.size();
     assert.equal(allocatedBytes, fs.statSync(file).size);
     assert.ok(inUseBytes > 6_000 * 300 + 400_000 && inUseBytes <= allocatedBytes, `${inUseBytes}`);
     let count = 0;
-    home.engine.scan({ table: Table.key, from: Buffer.alloc(0) }, () => ++count > 0);
+    backend.engine.scan({ table: Table.key, from: Buffer.alloc(0) }, () => ++count > 0);
     assert.equal(count, 6_000);
-    await home.close();
+    await backend.close();
 
     assert.equal(
       fs.readFileSync(file).readUInt32LE(formOf(engine).headBytes + 24),
@@ -70,7 +70,7 @@ for (const { engine, pageBytes } of cases) {
       "LMDB kept the pages",
     );
     assert.equal(checkLmdbFile(file), undefined);
-    const again = openLmdbBackend(homeOptions(directory, { engine }));
+    const again = openLmdbBackend(backendOptions(directory, { engine }));
     assert.equal(again.engine.rowCount(Table.key), 6_000);
     assert.equal(again.engine.size().allocatedBytes, allocatedBytes);
     await again.close();

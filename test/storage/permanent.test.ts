@@ -13,7 +13,7 @@ const lost = { file, saved };
 
 const rows: readonly { error: Error; start: boolean; run: boolean }[] = [
   { error: new LogFault({ kind: "io", file, code: "EIO" }), start: true, run: true },
-  { error: new EngineFault({ kind: "io", why: "EIO" }), start: true, run: true },
+  { error: new EngineFault({ kind: "io", reason: "EIO" }), start: true, run: true },
   { error: new LogFault({ kind: "noSpace", file }), start: false, run: false },
   { error: new EngineFault({ kind: "noSpace" }), start: false, run: false },
   // The next start looks at everything and has it refilled; if it cannot, it says so for good.

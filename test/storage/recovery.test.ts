@@ -163,18 +163,18 @@ describe("damage", () => {
       bad.flip(first, offset, offset % 8);
       const image = bad.files.get(first)?.current.slice();
       const trouble = troubleOf(() => open(bad));
-      const why = `byte ${offset - write.offset} of the batch`;
-      if (trouble.kind !== "damaged") return assert.fail(`${why}: ${trouble.kind}`);
-      assert.equal(trouble.file, first, why);
+      const reason = `byte ${offset - write.offset} of the batch`;
+      if (trouble.kind !== "damaged") return assert.fail(`${reason}: ${trouble.kind}`);
+      assert.equal(trouble.file, first, reason);
       const inBatch = offset - write.offset - batchHeadBytes;
       const record = Math.max(0, Math.floor(inBatch / recordBytes));
       const recordAt = write.offset + batchHeadBytes + record * recordBytes;
-      assert.equal(trouble.offset, inBatch < 0 ? write.offset : recordAt, why);
+      assert.equal(trouble.offset, inBatch < 0 ? write.offset : recordAt, reason);
       // The head of the batch and the payload leave the entry's identity whole.
       const identityHurt = inBatch >= 0 && inBatch % recordBytes < recordHeadBytes;
-      assert.equal(trouble.index, identityHurt ? undefined : 3 + record, why);
-      assert.equal(trouble.term, identityHurt ? undefined : 1, why);
-      assert.deepEqual(bad.files.get(first)?.current, image, `${why}: nothing was changed`);
+      assert.equal(trouble.index, identityHurt ? undefined : 3 + record, reason);
+      assert.equal(trouble.term, identityHurt ? undefined : 1, reason);
+      assert.deepEqual(bad.files.get(first)?.current, image, `${reason}: nothing was changed`);
     }
   });
 
@@ -350,11 +350,11 @@ describe("a log is refused", () => {
 
   // Whole batches that no correct log writes.
   const rows = [
-    { add: entry(6, 1), want: "gap", why: "4 is missing" },
-    { add: entry(4, 0), want: "termBackwards", why: "3 was of term 1" },
+    { add: entry(6, 1), want: "gap", reason: "4 is missing" },
+    { add: entry(4, 0), want: "termBackwards", reason: "3 was of term 1" },
   ] as const;
-  for (const { add, want, why } of rows) {
-    test(`whose entries contradict each other: ${why}`, () => {
+  for (const { add, want, reason } of rows) {
+    test(`whose entries contradict each other: ${reason}`, () => {
       const odd = disk.clone();
       const end = disk.writes.at(-1) ?? assert.fail();
       const batch = new RecordBuilder();

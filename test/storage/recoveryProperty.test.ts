@@ -146,11 +146,11 @@ class Run {
     // A vote may come back that was on its way behind the entries that do.
     const at = this.#states.findIndex(({ picture }) => picture.log === found.log);
     const allowed = this.#states.map(({ picture }) => `${picture.log} ${picture.vote}`);
-    const why = `came back as\n${found.log} ${found.vote}\nnot one of\n${allowed.join("\n")}`;
-    assert.ok(at >= 0, why);
+    const reason = `came back as\n${found.log} ${found.vote}\nnot one of\n${allowed.join("\n")}`;
+    assert.ok(at >= 0, reason);
     assert.ok(
       this.#states.slice(at).some(({ picture }) => picture.vote === found.vote),
-      why,
+      reason,
     );
     this.#acknowledgeAll();
   }

@@ -32,11 +32,11 @@ function damaged(): FaultyDisk {
   return disk;
 }
 
-function judge(log: DiskRaftLog, why: string): void {
+function judge(log: DiskRaftLog, reason: string): void {
   const { repair, hardState: state } = log.initialState();
-  assert.deepEqual(repair, { index: lastIndex, term: 1 }, why);
-  assert.deepEqual([state.term, state.vote], [5, MemberId(0xa3n)], why);
-  assert.ok(log.lastIndex() < lastIndex && log.lastIndex() > 0, why);
+  assert.deepEqual(repair, { index: lastIndex, term: 1 }, reason);
+  assert.deepEqual([state.term, state.vote], [5, MemberId(0xa3n)], reason);
+  assert.ok(log.lastIndex() < lastIndex && log.lastIndex() > 0, reason);
 }
 
 /** Opens until the power is cut. @returns what is then on the disk; undefined: it was not cut. */
@@ -57,9 +57,9 @@ test("the power is cut after each step", () => {
     const random = new Prng(seed * 1000 + steps);
     const after = cutAfter(steps, damaged(), random);
     if (after === undefined) break;
-    const why = `seed ${seed}, after ${steps} steps`;
-    judge(open(after), why);
-    judge(open(after.crash(() => true)), `${why}, and once more`);
+    const reason = `seed ${seed}, after ${steps} steps`;
+    judge(open(after), reason);
+    judge(open(after.crash(() => true)), `${reason}, and once more`);
   }
   assert.ok(steps > 12, `${steps} steps`);
 });
@@ -84,6 +84,6 @@ test("a repair that starts at run time logs its start once, and its end", () => 
   const log = openRaftLog(options(new FaultyDisk(), { log: logger }));
   for (const index of [3, 5])
     log.save({ entries: [], repair: { index: LogIndex(index), term: Term(1) } }, true, never);
-  log.save({ entries: entries(1, 6), refilled: true }, true, never);
+  log.save({ entries: entries(1, 6), repaired: true }, true, never);
   assert.match(lines.join("\n"), /^the log has lost acknowledged entries.*\nthe log is repaired$/);
 });

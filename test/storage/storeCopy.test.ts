@@ -10,7 +10,7 @@ import { StoreLocks } from "../../src/member/store/storeLocks.ts";
 import { type Engine, type EngineBatch, Table } from "../../src/storage/engine.ts";
 import { type LmdbBackend, openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { IncomingStore } from "../../src/storage/storeBackend.ts";
-import { homeOptions, numbered, onEachEngine, submit } from "./storeFixture.ts";
+import { backendOptions, numbered, onEachEngine, submit } from "./storeFixture.ts";
 
 type Done = (error: Error | undefined) => void;
 
@@ -56,13 +56,13 @@ function watched(incoming: IncomingStore): { incoming: IncomingStore; settled():
 
 /** Turns as a member makes them: a batch that `next` gives, unless the store rests, and beside it the copy's. */
 async function copied(
-  home: LmdbBackend,
+  backend: LmdbBackend,
   next: () => EngineBatch | undefined,
-  onRefused: (error: Error) => void = (error) => assert.fail(error),
+  onRejected: (error: Error) => void = (error) => assert.fail(error),
 ): Promise<void> {
   let isOver = false;
   let hasRested = false;
-  const { incoming, settled } = watched(home.begin());
+  const { incoming, settled } = watched(backend.begin());
   // So that a step ends by rows and bytes alone.
   const clock = { nowMs: () => 0 };
   const scheduler = new Scheduler({ clock, requestTurn() {} });
@@ -72,7 +72,7 @@ async function copied(
     isReceiving: () => false,
   });
   const copy = new StoreCopy({
-    engine: home.engine,
+    engine: backend.engine,
     incoming,
     clock,
     scheduler,
@@ -82,12 +82,12 @@ async function copied(
   const job = scheduler.job(function* () {
     const error = yield* copy.run();
     isOver = true;
-    if (error !== undefined) onRefused(error);
+    if (error !== undefined) onRejected(error);
   });
   job.start();
   while (!isOver) {
     const batch = locks.canWrite() ? next() : undefined;
-    const written = batch && submit(home.engine, batch);
+    const written = batch && submit(backend.engine, batch);
     scheduler.turn();
     await written;
     if (batch !== undefined) copy.onBatch(batch);
@@ -102,25 +102,25 @@ onEachEngine(
   async (engine) => {
     const directory = path.join(folder, engine, "1", "store");
     const file = path.join(directory, "data.mdb");
-    const home = openLmdbBackend(homeOptions(directory, { engine }));
+    const backend = openLmdbBackend(backendOptions(directory, { engine }));
     const rows = numbered(0, 20_000, 200);
     for (let i = 0; i < rows.length; i += 4_000)
-      await submit(home.engine, { puts: rows.slice(i, i + 4_000) });
-    await submit(home.engine, {
+      await submit(backend.engine, { puts: rows.slice(i, i + 4_000) });
+    await submit(backend.engine, {
       puts: numbered(0, 3, 5_000, Table.lease),
       deletes: rows.filter((_, i) => i % 4 > 0),
     });
-    const before = { bytes: fs.statSync(file).size, rows: rowsOf(home.engine) };
+    const before = { bytes: fs.statSync(file).size, rows: rowsOf(backend.engine) };
     assert.equal(before.rows.length, 5_003);
-    await copied(home, () => undefined);
-    const { allocatedBytes, inUseBytes } = home.engine.size();
+    await copied(backend, () => undefined);
+    const { allocatedBytes, inUseBytes } = backend.engine.size();
     const bytes = fs.statSync(file).size;
     assert.ok(bytes < before.bytes / 2.5, `${before.bytes} to ${bytes} bytes`);
     assert.ok(allocatedBytes < 1.3 * inUseBytes, `${inUseBytes} of ${allocatedBytes} bytes in use`);
-    assert.deepEqual(rowsOf(home.engine), before.rows);
-    await submit(home.engine, { puts: numbered(30_000, 30_001, 10) });
-    await home.close();
-    const again = openLmdbBackend(homeOptions(directory, { engine }));
+    assert.deepEqual(rowsOf(backend.engine), before.rows);
+    await submit(backend.engine, { puts: numbered(30_000, 30_001, 10) });
+    await backend.close();
+    const again = openLmdbBackend(backendOptions(directory, { engine }));
     assert.equal(rowsOf(again.engine).length, 5_004);
     assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
     await again.close();
@@ -130,8 +130,8 @@ onEachEngine(
 for (const seed of [1, 2, 3]) {
   onEachEngine(`what is written meanwhile is in the new store, seed ${seed}`, async (engine) => {
     const random = new Prng(seed);
-    const home = openLmdbBackend(
-      homeOptions(path.join(folder, engine, `random${seed}`, "store"), { engine }),
+    const backend = openLmdbBackend(
+      backendOptions(path.join(folder, engine, `random${seed}`, "store"), { engine }),
     );
     const model = new Map<string, string>();
     const tell = ({ puts, deletes }: EngineBatch): EngineBatch => {
@@ -142,11 +142,11 @@ for (const seed of [1, 2, 3]) {
       return { puts, deletes };
     };
     const first = numbered(0, 6_000, 20);
-    await submit(home.engine, tell({ puts: first, deletes: [] }));
-    await submit(home.engine, tell({ puts: numbered(0, 50, 9, Table.lease), deletes: [] }));
+    await submit(backend.engine, tell({ puts: first, deletes: [] }));
+    await submit(backend.engine, tell({ puts: numbered(0, 50, 9, Table.lease), deletes: [] }));
     let appended = 6_000;
     let batches = 0;
-    await copied(home, () => {
+    await copied(backend, () => {
       // As a member does: history grows at its end, is removed anywhere; other tables change anywhere.
       const grown = random.integer(3 * copyRowsMax);
       const puts = [
@@ -166,8 +166,8 @@ for (const seed of [1, 2, 3]) {
     });
     assert.ok(batches > 3, `${batches} batches`);
     const want = [...model].map(([name, value]) => `${name}=${value}`).sort();
-    assert.deepEqual(rowsOf(home.engine).sort(), want);
-    await home.close();
+    assert.deepEqual(rowsOf(backend.engine).sort(), want);
+    await backend.close();
   });
 }
 
@@ -176,9 +176,9 @@ onEachEngine(
   async (engine, t) => {
     const directory = path.join(folder, engine, "faults", "store");
     const file = path.join(directory, "data.mdb");
-    const home = openLmdbBackend(homeOptions(directory, { engine }));
-    await submit(home.engine, { puts: numbered(0, 100, 10) });
-    const before = rowsOf(home.engine);
+    const backend = openLmdbBackend(backendOptions(directory, { engine }));
+    await submit(backend.engine, { puts: numbered(0, 100, 10) });
+    const before = rowsOf(backend.engine);
     const [openSync, open] = [fs.openSync, fs.promises.open];
     const check = (name: unknown): void => {
       if (name === file) throw new Error("EMFILE: too many open files");
@@ -193,25 +193,25 @@ onEachEngine(
         return open(...args);
       }),
     ];
-    const refusals: string[] = [];
+    const rejections: string[] = [];
     await copied(
-      home,
+      backend,
       () => undefined,
-      ({ message }) => void refusals.push(message),
+      ({ message }) => void rejections.push(message),
     );
-    assert.equal(refusals.length, 1);
-    assert.match(refusals[0] ?? "", /EMFILE/);
-    assert.deepEqual(rowsOf(home.engine), before);
+    assert.equal(rejections.length, 1);
+    assert.match(rejections[0] ?? "", /EMFILE/);
+    assert.deepEqual(rowsOf(backend.engine), before);
     for (const { mock } of opened) mock.restore();
     const removed = t.mock.method(fs, "rmSync", () => {
       throw new Error("EIO: cannot remove");
     });
-    await copied(home, () => undefined);
+    await copied(backend, () => undefined);
     assert.equal(removed.mock.callCount(), 1);
     removed.mock.restore();
-    assert.deepEqual(rowsOf(home.engine), before);
-    await home.close();
-    const again = openLmdbBackend(homeOptions(directory, { engine }));
+    assert.deepEqual(rowsOf(backend.engine), before);
+    await backend.close();
+    const again = openLmdbBackend(backendOptions(directory, { engine }));
     assert.deepEqual(rowsOf(again.engine), before);
     assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
     await again.close();
@@ -219,10 +219,10 @@ onEachEngine(
 );
 
 onEachEngine("an empty store", async (engine) => {
-  const home = openLmdbBackend(
-    homeOptions(path.join(folder, engine, "empty", "store"), { engine }),
+  const backend = openLmdbBackend(
+    backendOptions(path.join(folder, engine, "empty", "store"), { engine }),
   );
-  await copied(home, () => undefined);
-  assert.deepEqual(rowsOf(home.engine), []);
-  await home.close();
+  await copied(backend, () => undefined);
+  assert.deepEqual(rowsOf(backend.engine), []);
+  await backend.close();
 });

@@ -10,7 +10,7 @@ import { type Engine, Table } from "../../src/storage/engine.ts";
 import { type BackendStep, openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import type { StoreMoment } from "../../src/storage/storeBackend.ts";
 import { nodeArgs } from "../support/paths.ts";
-import { homeOptions, onEachEngine } from "./storeFixture.ts";
+import { backendOptions, onEachEngine } from "./storeFixture.ts";
 
 const folder = tempDir();
 const crashing = nodeArgs(new URL("./storeCrashChild.ts", import.meta.url));
@@ -51,10 +51,10 @@ for (const [i, { at, logBase, want, anew }] of deaths.entries()) {
       assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with SIGKILL", child.output);
       // Twice: the first start may not leave anything for the second to stumble over.
       for (let start = 0; start < 2; start++) {
-        const home = openLmdbBackend(homeOptions(directory, { engine, logBase }));
-        assert.deepEqual(valuesOf(home.engine), { [`${want}.`]: 3000 });
+        const backend = openLmdbBackend(backendOptions(directory, { engine, logBase }));
+        assert.deepEqual(valuesOf(backend.engine), { [`${want}.`]: 3000 });
         assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
-        await home.close();
+        await backend.close();
       }
     },
   );

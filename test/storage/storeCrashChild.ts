@@ -5,11 +5,11 @@ import { LogIndex, Term } from "../../src/base/brand.ts";
 import { Table, type TableRow } from "../../src/storage/engine.ts";
 import { storeEngineOf } from "../../src/storage/engineNames.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
-import { finished, homeOptions } from "./storeFixture.ts";
+import { backendOptions, finished } from "./storeFixture.ts";
 
 const [, , directory = "", name = "", step = "", what = "snapshot"] = process.argv;
-const home = openLmdbBackend(
-  homeOptions(directory, {
+const backend = openLmdbBackend(
+  backendOptions(directory, {
     engine: storeEngineOf(name) ?? "auto",
     onStep: (reached) => {
       if (reached === step) process.kill(process.pid, "SIGKILL");
@@ -24,10 +24,10 @@ const rows = (value: string): TableRow[] =>
     value: Buffer.from(value.repeat(20)),
   }));
 
-await finished((done) => home.engine.submit({ puts: rows("old."), deletes: [] }, done));
-const incoming = home.begin();
+await finished((done) => backend.engine.submit({ puts: rows("old."), deletes: [] }, done));
+const incoming = backend.begin();
 await finished((done) => incoming.add(rows("new."), done));
 await finished((done) => incoming.finish({ index: LogIndex(9), term: Term(1) }, done));
 await finished((done) => (what === "anew" ? incoming.replace(done) : incoming.commit(done)));
-await home.close();
+await backend.close();
 process.stdout.write("done\n");

@@ -15,7 +15,7 @@ import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { asideStoresMax } from "../../src/storage/lmdb/lmdbBoot.ts";
 import { checkLmdbFile } from "../../src/storage/lmdb/lmdbCheck.ts";
 import { recordingLog } from "./logFixture.ts";
-import { homeOptions, numbered, onEachEngine, storeOwner, submit } from "./storeFixture.ts";
+import { backendOptions, numbered, onEachEngine, storeOwner, submit } from "./storeFixture.ts";
 
 const folder = tempDir();
 let folders = 0;
@@ -42,7 +42,7 @@ async function makeStore(
   directory: string,
   { engine, random, batches = 12 }: { engine: EngineName; random: Prng; batches?: number },
 ): Promise<string> {
-  const home = openLmdbBackend(homeOptions(directory, { engine }));
+  const backend = openLmdbBackend(backendOptions(directory, { engine }));
   for (let batch = 0; batch < batches; batch++) {
     const from = random.integer(900);
     const puts = [
@@ -53,10 +53,10 @@ async function makeStore(
     ];
     const low = random.integer(900);
     const deletes = numbered(low, low + random.integer(200), 0);
-    await submit(home.engine, { puts, deletes });
+    await submit(backend.engine, { puts, deletes });
   }
-  const rows = rowsOf(home.engine);
-  await home.close();
+  const rows = rowsOf(backend.engine);
+  await backend.close();
   return rows;
 }
 
@@ -68,7 +68,7 @@ onEachEngine("a whole store passes, whatever its past", async (engine) => {
     assert.equal(checkLmdbFile(dataOf(directory)), undefined, `seed ${seed}, round ${round}`);
   }
   const empty = freshDirectory();
-  await openLmdbBackend(homeOptions(empty, { engine })).close();
+  await openLmdbBackend(backendOptions(empty, { engine })).close();
   assert.equal(checkLmdbFile(dataOf(empty)), undefined, "without rows");
 });
 
@@ -110,7 +110,7 @@ for (const [name, harm] of Object.entries(harms)) {
     const random = new Prng(seed);
     let found = 0;
     for (let round = 0; round < 60; round++) {
-      const why = `seed ${seed}, round ${round}`;
+      const reason = `seed ${seed}, round ${round}`;
       const directory = freshDirectory();
       // One past for several harms.
       if (round % 20 === 0) {
@@ -124,11 +124,11 @@ for (const [name, harm] of Object.entries(harms)) {
         found++;
         continue;
       }
-      const home = openLmdbBackend(homeOptions(directory, { engine, mayRebuild: false }));
-      assert.equal(rowsOf(home.engine), origin.rows, why);
-      await submit(home.engine, { puts: numbered(5000, 5400, 300) });
-      await home.close();
-      assert.equal(checkLmdbFile(dataOf(directory)), undefined, `${why}, written to`);
+      const backend = openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false }));
+      assert.equal(rowsOf(backend.engine), origin.rows, reason);
+      await submit(backend.engine, { puts: numbered(5000, 5400, 300) });
+      await backend.close();
+      assert.equal(checkLmdbFile(dataOf(directory)), undefined, `${reason}, written to`);
     }
     assert.ok(found >= 5, `${found} of 60 were found`);
   });
@@ -158,9 +158,9 @@ const image = { index: LogIndex(9), term: Term(2) };
 
 async function lostStore(engine: EngineName, lose: (directory: string) => void): Promise<string> {
   const directory = freshDirectory();
-  const home = openLmdbBackend(homeOptions(directory, { engine }));
-  await submit(home.engine, { puts: numbered(0, 40, 100) });
-  await home.close();
+  const backend = openLmdbBackend(backendOptions(directory, { engine }));
+  await submit(backend.engine, { puts: numbered(0, 40, 100) });
+  await backend.close();
   lose(directory);
   return directory;
 }
@@ -190,17 +190,17 @@ describe("a lost store", () => {
     onEachEngine(`begins anew where the state can be had again: ${name}`, async (engine) => {
       const directory = await lostStore(engine, lose);
       const { log, lines } = recordingLog();
-      const home = openLmdbBackend(homeOptions(directory, { engine, logBase: image, log }));
-      assert.equal(rowsOf(home.engine), "none");
-      await submit(home.engine, { puts: numbered(0, 3, 10) });
-      await home.close();
+      const backend = openLmdbBackend(backendOptions(directory, { engine, logBase: image, log }));
+      assert.equal(rowsOf(backend.engine), "none");
+      await submit(backend.engine, { puts: numbered(0, 3, 10) });
+      await backend.close();
       const asides = fs.readdirSync(path.dirname(directory)).filter((each) => each !== "store");
       const isThere = !/missing|empty/.test(name);
       assert.deepEqual(asides, isThere ? ["store.damaged-1"] : []);
       assert.equal(lines.length, 1);
       // And is then a store as any other.
       const again = openLmdbBackend(
-        homeOptions(directory, { engine, logBase: image, mayRebuild: false }),
+        backendOptions(directory, { engine, logBase: image, mayRebuild: false }),
       );
       assert.notEqual(rowsOf(again.engine), "none");
       await again.close();
@@ -211,7 +211,7 @@ describe("a lost store", () => {
       async (engine) => {
         const directory = await lostStore(engine, lose);
         const before = treeOf(directory);
-        const options = homeOptions(directory, { engine, logBase: image, mayRebuild: false });
+        const options = backendOptions(directory, { engine, logBase: image, mayRebuild: false });
         const { kind, message } = troubleOf(() => openLmdbBackend(options));
         assert.equal(kind, /missing|empty/.test(name) ? "missing" : "damagedFile");
         assert.ok(message.includes(dataOf(directory)), message);
@@ -225,14 +225,14 @@ describe("a lost store", () => {
   onEachEngine("is no loss before anything was compacted: the log has it all", async (engine) => {
     const directory = await lostStore(engine, losses["a missing file"] ?? assert.fail());
     const { log, lines } = recordingLog();
-    await openLmdbBackend(homeOptions(directory, { engine, mayRebuild: false, log })).close();
+    await openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false, log })).close();
     assert.deepEqual(lines, [], "a first start looks the same");
   });
 
   onEachEngine("does not fill the disk with what was set aside", async (engine) => {
     const directory = await lostStore(engine, losses.garbage ?? assert.fail());
     for (let round = 1; round <= 3; round++) {
-      await openLmdbBackend(homeOptions(directory, { engine })).close();
+      await openLmdbBackend(backendOptions(directory, { engine })).close();
       const asides = fs.readdirSync(path.dirname(directory)).filter((each) => each !== "store");
       assert.deepEqual(asides, [`store.damaged-${round}`]);
       assert.equal(asides.length, asideStoresMax);
@@ -242,14 +242,14 @@ describe("a lost store", () => {
 
   onEachEngine("is replaced by an image that was complete", async (engine) => {
     const directory = await lostStore(engine, () => {});
-    const home = openLmdbBackend(homeOptions(directory, { engine }));
-    const incoming = home.begin();
+    const backend = openLmdbBackend(backendOptions(directory, { engine }));
+    const incoming = backend.begin();
     await new Promise((done) => incoming.add(numbered(0, 9, 9), done));
     await new Promise((done) => incoming.finish(image, done));
-    await home.close();
+    await backend.close();
     losses.garbage?.(directory);
     const next = openLmdbBackend(
-      homeOptions(directory, { engine, logBase: image, mayRebuild: false }),
+      backendOptions(directory, { engine, logBase: image, mayRebuild: false }),
     );
     assert.match(rowsOf(next.engine), /^9:/);
     await next.close();
@@ -265,7 +265,9 @@ describe("a store is refused that is another's", () => {
     onEachEngine(`another ${says}'s, by its id`, async (engine) => {
       const directory = await lostStore(engine, () => {});
       const before = fs.readFileSync(dataOf(directory));
-      const trouble = troubleOf(() => openLmdbBackend(homeOptions(directory, { engine, owner })));
+      const trouble = troubleOf(() =>
+        openLmdbBackend(backendOptions(directory, { engine, owner })),
+      );
       assert.equal(trouble.kind, kind);
       const found = says === "cluster" ? "00000000000000c1" : "00000000000000a1";
       assert.equal(
@@ -273,21 +275,21 @@ describe("a store is refused that is another's", () => {
         `the store belongs to ${says} ${found}, not to 0000000000000001`,
       );
       assert.ok(fs.readFileSync(dataOf(directory)).equals(before), "nothing was changed");
-      await openLmdbBackend(homeOptions(directory, { engine })).close();
+      await openLmdbBackend(backendOptions(directory, { engine })).close();
     });
   }
 
   onEachEngine("an image is signed by who receives it", async (engine) => {
     const directory = freshDirectory();
-    const home = openLmdbBackend(homeOptions(directory, { engine }));
-    const incoming = home.begin();
+    const backend = openLmdbBackend(backendOptions(directory, { engine }));
+    const incoming = backend.begin();
     await new Promise((done) => incoming.add(numbered(0, 9, 9), done));
     await new Promise((done) => incoming.finish(image, done));
     await new Promise((done) => incoming.commit(done));
-    await home.close();
+    await backend.close();
     const owner = { ...storeOwner, memberId: 1n };
     assert.equal(
-      troubleOf(() => openLmdbBackend(homeOptions(directory, { engine, owner }))).kind,
+      troubleOf(() => openLmdbBackend(backendOptions(directory, { engine, owner }))).kind,
       "foreignMember",
     );
   });

@@ -34,7 +34,7 @@ export const storeOwner = { clusterId: 0xc1n, memberId: 0xa1n };
 /** What a log begins behind that was never compacted. */
 export const beginning: StoreMoment = { index: LogIndex(0), term: Term(0) };
 
-export function homeOptions(
+export function backendOptions(
   directory: string,
   changed: Partial<LmdbBackendOptions> = {},
 ): LmdbBackendOptions {

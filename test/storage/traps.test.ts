@@ -59,9 +59,9 @@ test("trap: bit flip in an acknowledged record: repaired by peers, or rejected w
   assert.equal(alone.trouble.kind, "damaged");
   assert.match(alone.message, /entry 5 of term 1\); the entries up to 3 of term 1 are intact$/);
   assert.equal(isPermanent(alone, "start"), true);
-  const refilled = open(disk, { mayRepair: true });
-  assert.equal(refilled.lastIndex(), 3);
-  assert.deepEqual(refilled.initialState().repair, { index: 9, term: 1 });
+  const repaired = open(disk, { mayRepair: true });
+  assert.equal(repaired.lastIndex(), 3);
+  assert.deepEqual(repaired.initialState().repair, { index: 9, term: 1 });
 });
 
 test("trap: only a torn write at the end is truncated", () => {
@@ -117,12 +117,12 @@ test("trap: misdirected write: a whole record in another's place is found by its
   ] as const) {
     const strayed = disk.clone();
     strayed.patch(first, places.get(to) ?? 0, sectorAt(disk, places.get(from) ?? 0));
-    const why = `${from} over ${to}`;
+    const reason = `${from} over ${to}`;
     const trouble = troubleOf(() => open(strayed.clone()));
-    assert.equal(trouble.kind, "damaged", why);
+    assert.equal(trouble.kind, "damaged", reason);
     const log = open(strayed, { mayRepair: true });
-    assert.equal(log.initialState().repair?.index, 9, why);
-    assert.equal(log.lastIndex(), 3 * Math.floor((to - 1) / 3), why);
+    assert.equal(log.initialState().repair?.index, 9, reason);
+    assert.equal(log.lastIndex(), 3 * Math.floor((to - 1) / 3), reason);
   }
 });
 
@@ -241,7 +241,7 @@ onEachEngine("trap: a failed batch of the store stops the member permanently", a
   if (!limitFiles(engine.size().allocatedBytes)) return t.skip("needs prlimit");
   try {
     const error: unknown = await submit(engine, { puts: numbered(9, 200, 1000) }).catch(
-      (why) => why,
+      (reason) => reason,
     );
     assert.ok(error instanceof EngineFault, String(error));
     assert.equal(error.trouble.kind, "io");

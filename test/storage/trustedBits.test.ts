@@ -15,7 +15,7 @@ import { readMeta } from "../../src/storage/lmdb/lmdbPages.ts";
 import { framedBytes, RowFramer } from "../../src/storage/lmdb/lmdbRows.ts";
 import { scanLmdbFile } from "../../src/storage/lmdb/lmdbScan.ts";
 import { ownerTableName, tableNames } from "../../src/storage/tables.ts";
-import { engines, homeOptions, numbered, submit } from "./storeFixture.ts";
+import { backendOptions, engines, numbered, submit } from "./storeFixture.ts";
 
 const folder = tempDir();
 const pageBytes = 4096;
@@ -26,13 +26,13 @@ for (const engine of engines) await testBits(engine);
 async function testBits(engine: EngineName): Promise<void> {
   const directory = path.join(folder, engine, "store");
   const file = path.join(directory, "data.mdb");
-  const home = openLmdbBackend(homeOptions(directory, { engine }));
+  const backend = openLmdbBackend(backendOptions(directory, { engine }));
   const lease = numbered(0, 2, 9, Table.lease);
-  await submit(home.engine, {
+  await submit(backend.engine, {
     puts: [...numbered(0, 30, 200), ...numbered(50, 51, 9_000), ...lease],
   });
-  await submit(home.engine, { puts: numbered(0, 1, 8, Table.meta), deletes: numbered(3, 4, 0) });
-  await home.close();
+  await submit(backend.engine, { puts: numbered(0, 1, 8, Table.meta), deletes: numbered(3, 4, 0) });
+  await backend.close();
   const whole = fs.readFileSync(file);
   const { form } = readMeta(whole) ?? assert.fail("no meta page");
   const pages = Array.from({ length: whole.length / pageBytes }, (_, i) => i * pageBytes);
@@ -170,7 +170,7 @@ async function testBits(engine: EngineName): Promise<void> {
   test(`${engine}: a store that a crash left with some of its tables opens`, async () => {
     for (let count = 0; count <= all.length; count++) {
       const store = makeTables(all.slice(0, count));
-      const opened = openLmdbBackend(homeOptions(store, { engine, mayRebuild: false }));
+      const opened = openLmdbBackend(backendOptions(store, { engine, mayRebuild: false }));
       await submit(opened.engine, { puts: numbered(0, 3, 10) });
       await opened.close();
     }

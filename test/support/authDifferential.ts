@@ -2,7 +2,7 @@
 import { Prng } from "../../src/base/prng.ts";
 import { type AuthCall, AuthGenerator, authCall, users } from "./authGenerator.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
-import { type WireAnswer, WireClient } from "./wireClient.ts";
+import { WireClient, type WireResponse } from "./wireClient.ts";
 
 export interface AuthRun {
   readonly seed: number;
@@ -14,7 +14,7 @@ export interface AuthRun {
 
 /** A known difference: it counts, and is no fault. */
 export interface Known {
-  readonly why: string;
+  readonly reason: string;
   isIt(call: AuthCall, caller: string, wanted: string, got: string): boolean;
 }
 
@@ -42,7 +42,7 @@ export async function runAuthDifferential(
     count(counts, `${call.path.split("/")[2]} ${wanted.startsWith("{") ? "ok" : wanted}`);
     if (wanted === got) return;
     const listed = known.find((one) => one.isIt(call, caller, wanted, got));
-    if (listed !== undefined) return count(differences, listed.why);
+    if (listed !== undefined) return count(differences, listed.reason);
     const asked = `${caller || "nobody"}: ${call.path} ${JSON.stringify(call.fields)}`;
     const lines = [`seed ${run.seed}, call ${number}`, asked, `etcd: ${wanted}`, `here: ${got}`];
     throw new Error(lines.join("\n"));
@@ -131,11 +131,11 @@ class Side {
 }
 
 /** Answers about the server itself are told by their kind alone. */
-const ownAnswers = /Status|Hash|Member|Snapshot/;
+const ownResponses = /Status|Hash|Member|Snapshot/;
 
-function textOf(call: AuthCall, answer: WireAnswer): string {
+function textOf(call: AuthCall, answer: WireResponse): string {
   if (answer.kind === "error") return `${answer.code} ${answer.text}`;
-  if (ownAnswers.test(call.path) && !call.path.includes("AuthStatus")) return "{}";
+  if (ownResponses.test(call.path) && !call.path.includes("AuthStatus")) return "{}";
   const { header, TTL, ...fields } = decodeMessage(call.answer, answer.message);
   const { revision } = (header ?? {}) as { revision?: string };
   if (Array.isArray(fields.leases)) fields.leases.sort((a, b) => (a.ID < b.ID ? -1 : 1));

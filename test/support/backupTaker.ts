@@ -42,7 +42,7 @@ export class BackupTaker implements BackupSink {
     this.isEnded = true;
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     assert.ok(this.#isOpen);
     this.error = error;
   }

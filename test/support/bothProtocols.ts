@@ -9,7 +9,7 @@ import { serverEntry } from "./paths.ts";
 
 const startTimeoutMs = 60_000;
 
-export interface Door {
+export interface TestListener {
   readonly name: string;
   /** host:port. */
   readonly endpoint: string;
@@ -18,15 +18,15 @@ export interface Door {
   readonly caFile: string | undefined;
 }
 
-export class BothDoors implements AsyncDisposable {
-  readonly doors: readonly Door[];
+export class BothListeners implements AsyncDisposable {
+  readonly doors: readonly TestListener[];
   readonly #child: Child;
   /** Goes with it. */
   readonly folder: string;
   readonly #files: CertificateFolder;
 
   private constructor(
-    doors: readonly Door[],
+    doors: readonly TestListener[],
     child: Child,
     folder: string,
     files: CertificateFolder,
@@ -38,7 +38,7 @@ export class BothDoors implements AsyncDisposable {
   }
 
   /** @param flags besides those for addresses and certificates. */
-  static async start(flags: readonly string[] = []): Promise<BothDoors> {
+  static async start(flags: readonly string[] = []): Promise<BothListeners> {
     const folder = tempDir();
     const files = new CertificateFolder();
     const own = files.issue("localhost");
@@ -76,7 +76,7 @@ export class BothDoors implements AsyncDisposable {
       { name: "plain", endpoint: `127.0.0.1:${plain}`, port: plain, caFile: undefined },
       { name: "TLS", endpoint: `127.0.0.1:${secure}`, port: secure, caFile: files.ca.cert },
     ];
-    const both = new BothDoors(doors, child, folder, files);
+    const both = new BothListeners(doors, child, folder, files);
     try {
       await child.line({ pattern: /^ready /, timeoutMs: startTimeoutMs });
       return both;

@@ -1,9 +1,9 @@
 // Answers of two gateways as texts that are equal when the gateways agree.
-import type { GatewayAnswer } from "./gatewayClient.ts";
+import type { GatewayResponse } from "./gatewayClient.ts";
 
 // The library of etcd writes one of two spaces behind "proto:", by build, so that nobody compares it.
 /** A whole answer. */
-export function canonical({ status, contentType, text }: GatewayAnswer): string {
+export function canonical({ status, contentType, text }: GatewayResponse): string {
   return `${status} ${contentType} ${canonicalText(text).replaceAll("proto:\u00a0", "proto: ")}`;
 }
 

@@ -1,11 +1,11 @@
 // The same random requests to Quorlet and to a real etcd, one after the other, until they disagree.
 import assert from "node:assert/strict";
 import { Prng } from "../../src/base/prng.ts";
-import { canonicalAnswer, dump, encodingFault, isPlainlySame, revisionIn } from "./kvCompare.ts";
+import { canonicalResponse, dump, encodingFault, isPlainlySame, revisionIn } from "./kvCompare.ts";
 import { KvGenerator, type KvRequest } from "./kvGenerator.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import type { RunningCluster } from "./server.ts";
-import { type WireAnswer, WireClient } from "./wireClient.ts";
+import { WireClient, type WireResponse } from "./wireClient.ts";
 
 export interface DifferentialRun {
   readonly seed: number;
@@ -14,7 +14,7 @@ export interface DifferentialRun {
   readonly oracle: RunningCluster;
   readonly subject: RunningCluster;
   /** Changes the subject's answers, to prove that changes are found. */
-  readonly tamper?: (request: KvRequest, answer: WireAnswer, number: number) => WireAnswer;
+  readonly tamper?: (request: KvRequest, answer: WireResponse, number: number) => WireResponse;
 }
 
 export interface DifferentialTally {
@@ -118,14 +118,14 @@ interface Judged {
   readonly number: number;
   readonly request: KvRequest;
   readonly endpoint: string;
-  readonly wanted: WireAnswer;
-  readonly got: WireAnswer;
+  readonly wanted: WireResponse;
+  readonly got: WireResponse;
 }
 
 function judge({ run, number, request, endpoint, wanted, got }: Judged): void {
   const isSame = isPlainlySame(request, wanted, got);
-  const want = isSame ? "" : canonicalAnswer(request, wanted);
-  const have = isSame ? "" : canonicalAnswer(request, got);
+  const want = isSame ? "" : canonicalResponse(request, wanted);
+  const have = isSame ? "" : canonicalResponse(request, got);
   const fault = encodingFault(request.method, got);
   const gone = [wanted, got].some((answer) => answer.kind === "error" && answer.code === 14);
   if (want === have && fault === undefined && !gone) return;
@@ -149,7 +149,7 @@ function lastLines(output: string): string {
 function nextAim(
   aim: { readonly revision: number; readonly compacted: number },
   request: KvRequest,
-  answer: WireAnswer,
+  answer: WireResponse,
 ): { readonly revision: number; readonly compacted: number } {
   const revision = revisionIn(request, answer) ?? aim.revision;
   const compactedNow = request.method === "Compact" && answer.kind === "ok";

@@ -10,7 +10,7 @@ export interface EtcdctlBinary {
   readonly version: string;
 }
 
-export interface EtcdctlAnswer {
+export interface EtcdctlResponse {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -55,7 +55,7 @@ export function etcdctl({
   endpoints,
   args,
   input = "",
-}: EtcdctlCall): Promise<EtcdctlAnswer> {
+}: EtcdctlCall): Promise<EtcdctlResponse> {
   return new Promise((resolve) => {
     const child = execFile(
       binary.path,

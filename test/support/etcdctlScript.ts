@@ -1,5 +1,5 @@
 // One script of etcdctl commands, and its transcript without what may differ from cluster to cluster.
-import { type EtcdctlAnswer, type EtcdctlBinary, etcdctl } from "./etcdctl.ts";
+import { type EtcdctlBinary, type EtcdctlResponse, etcdctl } from "./etcdctl.ts";
 
 const formats = ["simple", "json", "table", "fields"] as const;
 /** The defaults, 2 s and 5 s, can expire on a loaded machine. */
@@ -15,7 +15,7 @@ interface Step {
 }
 
 /** What is refused looks the same in every format. */
-const refused = { formats: ["simple", "json"] };
+const rejected = { formats: ["simple", "json"] };
 
 const casTxn =
   'value("k1") = "v1"\nversion("k1") > "0"\n\nput k1 swapped\nget k1\n\nput k1 lost\nget k2\n\n';
@@ -28,10 +28,10 @@ const steps: readonly Step[] = [
   { args: ["put", "k2"], input: "from standard input" },
   { args: ["put", "k3", "three words here"] },
   { args: ["put", "k1", "--ignore-value"] },
-  { args: ["put", "none", "--ignore-value"], ...refused },
+  { args: ["put", "none", "--ignore-value"], ...rejected },
   { args: ["put", "k1", "v1", "--ignore-lease"] },
-  { args: ["put", "k1", "v1", "--lease=1234"], ...refused },
-  { args: ["put", "", "v"], ...refused },
+  { args: ["put", "k1", "v1", "--lease=1234"], ...rejected },
+  { args: ["put", "", "v"], ...rejected },
   { args: ["get", "k1"] },
   { args: ["get", "k", "--prefix"] },
   { args: ["get", "k1", "k3"] },
@@ -41,21 +41,21 @@ const steps: readonly Step[] = [
   { args: ["get", "k1", "--print-value-only", "--hex"] },
   { args: ["get", "k1", "--consistency=s"] },
   { args: ["get", "k1", "--rev=1"] },
-  { args: ["get", "k1", "--rev=1000000"], ...refused },
+  { args: ["get", "k1", "--rev=1000000"], ...rejected },
   { args: ["get", "none"] },
   { args: ["txn", "--interactive=false"], input: casTxn },
   { args: ["txn", "--interactive=false"], input: casAgain },
-  { args: ["txn", "--interactive=false"], input: "\nput a 1\nput a 2\n\n\n", ...refused },
+  { args: ["txn", "--interactive=false"], input: "\nput a 1\nput a 2\n\n\n", ...rejected },
   { args: ["del", "k1", "--prev-kv"] },
   { args: ["del", "k", "--prefix"] },
   { args: ["del", "none"] },
-  { args: ["compaction", "1000000"], ...refused },
+  { args: ["compaction", "1000000"], ...rejected },
   { args: ["member", "list"] },
   { args: ["endpoint", "status"], formats: ["json", "fields"] },
   { args: ["endpoint", "status"], formats: ["simple", "table"], everywhere: true },
   { args: ["endpoint", "health"] },
   { args: ["endpoint", "hashkv"] },
-  { args: ["defrag"], ...refused },
+  { args: ["defrag"], ...rejected },
   { args: ["defrag", "--cluster"], formats: ["simple"], everywhere: true },
 ];
 
@@ -115,7 +115,7 @@ async function compactAll(
   return sections.join("\n");
 }
 
-function section(title: string, step: Step, answer: EtcdctlAnswer): string {
+function section(title: string, step: Step, answer: EtcdctlResponse): string {
   const lines = [...streamLines("", answer.stdout), ...streamLines("! ", answer.stderr)];
   if (step.everywhere) lines.sort();
   if (answer.code !== 0) lines.push(`exit ${answer.code}`);

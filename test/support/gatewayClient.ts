@@ -9,7 +9,7 @@ export interface GatewayRequest {
   readonly body?: Buffer | string;
 }
 
-export interface GatewayAnswer {
+export interface GatewayResponse {
   readonly status: number;
   readonly contentType: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -28,7 +28,7 @@ export class GatewayClient {
     this.#port = Number(port);
   }
 
-  ask({ method, path, headers = {}, body = "" }: GatewayRequest): Promise<GatewayAnswer> {
+  ask({ method, path, headers = {}, body = "" }: GatewayRequest): Promise<GatewayResponse> {
     return new Promise((resolve, reject) => {
       const asked = request({
         host: this.#host,
@@ -58,7 +58,7 @@ export class GatewayClient {
     });
   }
 
-  post(path: string, message: object): Promise<GatewayAnswer> {
+  post(path: string, message: object): Promise<GatewayResponse> {
     return this.ask({ method: "POST", path, body: JSON.stringify(message) });
   }
 

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { type KvMethod, type KvRequest, requestTypeOf } from "./kvGenerator.ts";
 import { decodeMessage, messageType } from "./messages.ts";
-import type { WireAnswer } from "./wireClient.ts";
+import type { WireResponse } from "./wireClient.ts";
 
 type Fields = Record<string, unknown>;
 
@@ -29,7 +29,7 @@ const sortAttribute: Readonly<Record<number, string>> = {
  * An answer as text that is equal for equal answers. Left open: who answered in which term, and
  * the order of ties in a sort (with a limit also which of the last ties were cut).
  */
-export function canonicalAnswer(request: KvRequest, answer: WireAnswer): string {
+export function canonicalResponse(request: KvRequest, answer: WireResponse): string {
   if (answer.kind === "error") return `error ${answer.code} ${answer.text}`;
   const response = decodeMessage(responseTypeOf[request.method], answer.message);
   hideIdentity(response);
@@ -39,12 +39,12 @@ export function canonicalAnswer(request: KvRequest, answer: WireAnswer): string 
 }
 
 /** The same bytes behind headers that say the same: most answers, which need no text to be compared. */
-export function isPlainlySame(request: KvRequest, one: WireAnswer, other: WireAnswer): boolean {
+export function isPlainlySame(request: KvRequest, one: WireResponse, other: WireResponse): boolean {
   if (one.kind === "error" || other.kind === "error") return false;
   const [a, b] = [headerEnd(one.message), headerEnd(other.message)];
   if (!one.message.subarray(a).equals(other.message.subarray(b))) return false;
   const head = (message: Buffer, end: number): string =>
-    canonicalAnswer(request, { kind: "ok", message: message.subarray(0, end) });
+    canonicalResponse(request, { kind: "ok", message: message.subarray(0, end) });
   return head(one.message, a) === head(other.message, b);
 }
 
@@ -55,14 +55,14 @@ function headerEnd(message: Buffer): number {
 }
 
 /** The header revision, or undefined for an error. */
-export function revisionIn(request: KvRequest, answer: WireAnswer): number | undefined {
+export function revisionIn(request: KvRequest, answer: WireResponse): number | undefined {
   if (answer.kind === "error") return undefined;
   const { header } = decodeMessage(responseTypeOf[request.method], answer.message);
   return Number(asFields(header).revision ?? 0);
 }
 
 /** @returns what is wrong with the bytes of an answer: unknown fields, zeros that were written out. */
-export function encodingFault(method: KvMethod, answer: WireAnswer): string | undefined {
+export function encodingFault(method: KvMethod, answer: WireResponse): string | undefined {
   if (answer.kind === "error") return undefined;
   const type = messageType(responseTypeOf[method]);
   const again = type.encode(type.decode(answer.message)).finish();

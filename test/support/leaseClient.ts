@@ -6,7 +6,7 @@ const waitMsMax = 30_000;
 
 export class KeepAliveClient {
   /** "id for TTL", in order; last the code and text of the end. */
-  readonly answers: string[] = [];
+  readonly responses: string[] = [];
   readonly #client: Client;
   readonly #stream: ClientDuplexStream<Uint8Array, Buffer>;
   #waiting: (() => void)[] = [];
@@ -51,11 +51,11 @@ export class KeepAliveClient {
   async heard(count: number): Promise<readonly string[]> {
     const late = AbortSignal.timeout(waitMsMax);
     late.addEventListener("abort", () => this.#wake());
-    while (this.answers.length < count) {
-      if (late.aborted) throw new Error(`${this.answers.length} of ${count} answers came`);
+    while (this.responses.length < count) {
+      if (late.aborted) throw new Error(`${this.responses.length} of ${count} answers came`);
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
     }
-    return this.answers;
+    return this.responses;
   }
 
   close(): void {
@@ -64,7 +64,7 @@ export class KeepAliveClient {
   }
 
   #hear(answer: string): void {
-    this.answers.push(answer);
+    this.responses.push(answer);
     this.#wake();
   }
 

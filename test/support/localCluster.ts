@@ -32,7 +32,7 @@ export interface Frame {
 
 interface Disk {
   log: MemoryLog;
-  home: MemoryBackend;
+  backend: MemoryBackend;
   incarnation: number;
 }
 
@@ -93,7 +93,7 @@ export class LocalCluster {
     const engine = this.#options.engineOf?.({ defer }) ?? new MemoryEngine({ defer });
     return {
       log: new MemoryLog({ membership }),
-      home: new MemoryBackend({ defer }, engine),
+      backend: new MemoryBackend({ defer }, engine),
       incarnation: 0,
     };
   }
@@ -122,7 +122,7 @@ export class LocalCluster {
       id,
       incarnation: disk.incarnation,
       members: this.#first,
-      attributes: { birth: Number(id), name: `m${id}`, clientUrls: [`http://m${id}:2379`] },
+      attributes: { logId: Number(id), name: `m${id}`, clientUrls: [`http://m${id}:2379`] },
       forceAlone,
     };
     const settings = memberSettings({ ...this.#options, ...more });
@@ -134,7 +134,7 @@ export class LocalCluster {
         log: this.#options.log ?? silentLog,
         link,
         raftLog: disk.log,
-        home: disk.home,
+        backend: disk.backend,
         requestTurn: () => void this.#turnsDue.add(id),
         ...(this.#options.hasTimers && {
           requestTurnIn: (ms: number) => {
@@ -155,7 +155,7 @@ export class LocalCluster {
     const disk = this.#disks.get(id);
     if (disk === undefined) throw new Error(`no member ${id}`);
     disk.log = disk.log.afterCrash();
-    disk.home = disk.home.afterCrash(disk.log.base());
+    disk.backend = disk.backend.afterCrash(disk.log.base());
     this.#frames = this.#frames.filter((frame) => frame.from !== id && frame.to !== id);
   }
 

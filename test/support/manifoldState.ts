@@ -10,7 +10,7 @@ export const everything = { key: "AA==", range_end: "AA==" };
 const allButLong = { key: base64("c"), range_end: "AA==" };
 
 /** Of whatever was asked. */
-export interface Answer {
+export interface Response {
   readonly header: { readonly revision: string };
   readonly hash: number;
   readonly count?: string;
@@ -30,7 +30,7 @@ export class Gateway {
     this.#client = new GatewayClient(endpoint);
   }
 
-  async ask(path: string, message: object): Promise<Answer> {
+  async ask(path: string, message: object): Promise<Response> {
     const { status, text } = await this.#client.post(path, message);
     assert.equal(status, 200, `${path}: ${text}`);
     return JSON.parse(text);

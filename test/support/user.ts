@@ -1,7 +1,7 @@
 // Users of a server over plain gRPC, and their calls by name.
 import assert from "node:assert/strict";
 import { decodeMessage, encodeMessage } from "./messages.ts";
-import type { WireAnswer, WireClient } from "./wireClient.ts";
+import type { WireClient, WireResponse } from "./wireClient.ts";
 
 /** One user's way to a server. */
 export class User {
@@ -45,7 +45,7 @@ export class User {
   }
 }
 
-export const textOf = (answer: WireAnswer): string =>
+export const textOf = (answer: WireResponse): string =>
   answer.kind === "ok" ? "ok" : `${answer.code} ${answer.text}`;
 
 /** Root; "ann", who may read and write "a" alone, and write "w". */

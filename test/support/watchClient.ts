@@ -19,7 +19,7 @@ export interface WirePair {
   readonly version?: string;
 }
 
-export interface WireWatchAnswer {
+export interface WireWatchResponse {
   readonly header?: { readonly revision?: string };
   readonly watch_id?: string;
   readonly created?: boolean;
@@ -36,7 +36,7 @@ export interface WatchEnd {
 }
 
 export class WatchClient {
-  readonly answers: WireWatchAnswer[] = [];
+  readonly responses: WireWatchResponse[] = [];
   /** Set when the stream is over. */
   end: WatchEnd | undefined;
   readonly #client: Client;
@@ -59,7 +59,7 @@ export class WatchClient {
       metadata,
     );
     this.#stream.on("data", (bytes: Buffer) => {
-      this.answers.push(decodeMessage("WatchResponse", bytes) as WireWatchAnswer);
+      this.responses.push(decodeMessage("WatchResponse", bytes) as WireWatchResponse);
       this.#wake();
     });
     // The status tells it all.

@@ -4,12 +4,12 @@ import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js"
 const callTimeoutMs = 30_000;
 
 /** What became of one call: the message as it came, or the status. */
-export type WireAnswer =
+export type WireResponse =
   | { readonly kind: "ok"; readonly message: Buffer }
   | { readonly kind: "error"; readonly code: number; readonly text: string };
 
 export interface WireStream {
-  next(): Promise<WireAnswer>;
+  next(): Promise<WireResponse>;
   send(request: Uint8Array): void;
   cancel(): void;
 }
@@ -31,7 +31,7 @@ export class WireClient {
   }
 
   /** Never rejects: a failed call is an answer. */
-  call(path: string, request: Uint8Array, headers: Headers = {}): Promise<WireAnswer> {
+  call(path: string, request: Uint8Array, headers: Headers = {}): Promise<WireResponse> {
     return new Promise((resolve) => {
       const onResponse = (error: ServiceError | null, message?: Buffer) => {
         if (error) resolve({ kind: "error", code: error.code, text: error.details });
@@ -45,7 +45,7 @@ export class WireClient {
   }
 
   /** The first word of a stream; then it is cancelled. */
-  async first(path: string, request: Uint8Array, headers: Headers = {}): Promise<WireAnswer> {
+  async first(path: string, request: Uint8Array, headers: Headers = {}): Promise<WireResponse> {
     const stream = this.open(path, request, headers);
     const answer = await stream.next();
     stream.cancel();
@@ -57,9 +57,9 @@ export class WireClient {
     const metadata = metadataOf(headers);
     const deadline = Date.now() + callTimeoutMs;
     const call = this.#client.makeBidiStreamRequest(path, asBuffer, asIs, metadata, { deadline });
-    const said: WireAnswer[] = [];
-    const waiting: ((answer: WireAnswer) => void)[] = [];
-    const say = (answer: WireAnswer): void => {
+    const said: WireResponse[] = [];
+    const waiting: ((answer: WireResponse) => void)[] = [];
+    const say = (answer: WireResponse): void => {
       const next = waiting.shift();
       if (next === undefined) said.push(answer);
       else next(answer);

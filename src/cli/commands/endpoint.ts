@@ -207,10 +207,10 @@ async function callEach(
   endpoints: readonly string[],
   callOne: (endpoint: string) => Promise<MethodResult>,
 ): Promise<EndpointResults> {
-  const answers = await Promise.allSettled(endpoints.map(callOne));
+  const responses = await Promise.allSettled(endpoints.map(callOne));
   const found: EndpointResult[] = [];
   const failure: { endpoint: string; error: EtcdError }[] = [];
-  for (const [i, encoded] of answers.entries()) {
+  for (const [i, encoded] of responses.entries()) {
     const endpoint = endpoints[i] ?? "";
     if (encoded.status === "fulfilled") found.push({ endpoint, ...encoded.value });
     else if (encoded.reason instanceof EtcdError) failure.push({ endpoint, error: encoded.reason });

@@ -95,10 +95,10 @@ interface FlagArgument {
 }
 
 function setFlag(said: Map<string, string>, { name, flag, text }: FlagArgument): void {
-  const why = mistakeIn(flag, text);
-  if (why !== undefined) {
+  const reason = mistakeIn(flag, text);
+  if (reason !== undefined) {
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
-    throw usage(`invalid argument ${quoted(text)} for "${shown}" flag: ${why}`);
+    throw usage(`invalid argument ${quoted(text)} for "${shown}" flag: ${reason}`);
   }
   const before = flag.kind === "list" ? said.get(name) : undefined;
   said.set(name, before === undefined ? text : joinLists(before, text));

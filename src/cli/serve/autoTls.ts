@@ -19,9 +19,9 @@ const remainingMsMin = 90 * 86_400_000;
 /** @throws {DataDirError} if the files cannot be written. */
 export async function withStoredCertificates(
   config: ServeConfig,
-): Promise<Pick<SoloOptions, "door" | "peerTls">> {
+): Promise<Pick<SoloOptions, "listeners" | "peerTls">> {
   const { dataDir, peerTls, listenPeers } = config;
-  const { door, listen } = config.clients;
+  const { listeners, listen } = config.clients;
   const load = async (name: string, tls: AutoTls, at: readonly Address[]): Promise<AutoTls> => {
     const directory = path.join(dataDir, "fixtures", name);
     const hosts = [...new Set([...at.map(({ host }) => host), "localhost", "127.0.0.1", "::1"])];
@@ -30,13 +30,13 @@ export async function withStoredCertificates(
       (await store(directory, makeCertificate(hosts, Date.now(), tls.validYears)));
     return { ...tls, own };
   };
-  const clients = [listen, ...(door.more ?? []).map(({ at }) => at)];
+  const clients = [listen, ...(listeners.more ?? []).map(({ at }) => at)];
   const peers = listenPeers.map(({ address }) => address);
   return {
-    door:
-      door.tls && "auto" in door.tls
-        ? { ...door, tls: await load("client", door.tls, clients) }
-        : door,
+    listeners:
+      listeners.tls && "auto" in listeners.tls
+        ? { ...listeners, tls: await load("client", listeners.tls, clients) }
+        : listeners,
     peerTls: peerTls && "auto" in peerTls ? await load("peer", peerTls, peers) : peerTls,
   };
 }

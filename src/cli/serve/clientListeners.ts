@@ -10,7 +10,7 @@ import { parseServerUrl, type ServerUrl } from "./urls.ts";
 
 export interface ClientSettings {
   readonly listen: Address;
-  readonly door: ClientListeners;
+  readonly listeners: ClientListeners;
   /** As the user wrote them. */
   readonly urls: readonly string[];
 }
@@ -44,7 +44,7 @@ export function clientListeners(settings: Settings): ClientSettings {
   return {
     listen: main.at,
     urls: grpcUrls,
-    door: {
+    listeners: {
       ...(tls && { tls }),
       main: { secure: main.secure, serves: main.serves },
       more: listening
@@ -83,11 +83,11 @@ function streamsOf(settings: Settings): Pick<ClientListeners, "streamsMax"> {
 function keepAliveOf(settings: Settings): Pick<ClientListeners, "keepAlive"> {
   const flags = ["grpc-keepalive-interval", "grpc-keepalive-timeout"] as const;
   if (!flags.some((flag) => settings.isChanged(flag))) return {};
-  const [afterMs, answerMsMax] = flags.map((flag) => settings.durationMs(flag));
-  if (!afterMs || !answerMsMax || Math.min(afterMs, answerMsMax) <= 0) {
-    return { keepAlive: { afterMs: Number.POSITIVE_INFINITY, answerMsMax: 0 } };
+  const [afterMs, responseMsMax] = flags.map((flag) => settings.durationMs(flag));
+  if (!afterMs || !responseMsMax || Math.min(afterMs, responseMsMax) <= 0) {
+    return { keepAlive: { afterMs: Number.POSITIVE_INFINITY, responseMsMax: 0 } };
   }
-  return { keepAlive: { afterMs, answerMsMax } };
+  return { keepAlive: { afterMs, responseMsMax } };
 }
 
 function listeningAt(flag: string, text: string, serves: Listening["serves"]): Listening {

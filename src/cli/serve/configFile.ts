@@ -133,8 +133,8 @@ function parseYaml(
     return { errors: document.errors, root: document.toJS() };
   } catch (error) {
     if (error instanceof YAMLError) {
-      const [why] = error.message.split(/ at line \d/);
-      throw new ConfigError(`${path}: line ${lineOf(error)}: ${why}`);
+      const [reason] = error.message.split(/ at line \d/);
+      throw new ConfigError(`${path}: line ${lineOf(error)}: ${reason}`);
     }
     throw new ConfigError(`${path}: ${error instanceof Error ? error.message : error}`);
   }

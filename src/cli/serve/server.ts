@@ -199,8 +199,8 @@ function logFeeds({ log, settings }: ServeConfig): Pick<SoloOptions, "newLogFeed
     try {
       RotatedFile.check(target.path, target.rotation);
     } catch (error) {
-      const why = error instanceof Error ? error.message : `${error}`;
-      throw new StartError(`the log cannot be written: ${why}`, { cause: error });
+      const reason = error instanceof Error ? error.message : `${error}`;
+      throw new StartError(`the log cannot be written: ${reason}`, { cause: error });
     }
   }
   const thread = new LogThread();
@@ -214,8 +214,8 @@ function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
   try {
     return { tls: new PeerTls(peerTls, silentLog) };
   } catch (error) {
-    const why = error instanceof Error ? error.message : `${error}`;
-    throw new StartError(`cannot load the peer certificates: ${why}`, { cause: error });
+    const reason = error instanceof Error ? error.message : `${error}`;
+    throw new StartError(`cannot load the peer certificates: ${reason}`, { cause: error });
   }
 }
 
@@ -238,8 +238,8 @@ function asServer(): Server {
   try {
     process.cwd();
   } catch (error) {
-    const why = "the working directory no longer exists: change to another directory and retry";
-    throw new StartError(why, { cause: error });
+    const reason = "the working directory no longer exists: change to another directory and retry";
+    throw new StartError(reason, { cause: error });
   }
   process.on("SIGUSR1", requestLogReopen);
   const manager = findServiceManager(process.env, { complain: printError });
@@ -315,7 +315,7 @@ function printMember({ clientUrls }: SoloMember, options: SoloOptions, waiting: 
   );
   say("");
   say(`Data: ${dataDir}`);
-  if (options.door?.ui !== undefined) say(`Dashboard: ${clientUrls[0]}/ui/`);
+  if (options.listeners?.ui !== undefined) say(`Dashboard: ${clientUrls[0]}/ui/`);
   say(waiting);
   say("");
 }
@@ -351,12 +351,12 @@ function printCluster(cluster: Cluster, { dataDir, ui }: ClusterOptions): void {
   printReady(endpoints);
 }
 
-function report({ name, kind, why }: MemberNotice): void {
+function report({ name, kind, reason }: MemberNotice): void {
   if (kind === "serving") say(`member ${name} is serving again`);
-  else if (kind === "removed") printError(`member ${name} is no longer in the cluster: ${why}`);
+  else if (kind === "removed") printError(`member ${name} is no longer in the cluster: ${reason}`);
   else
     printError(
-      `member ${name} ${kind === "down" ? "is down" : "has failed and will not be restarted"}: ${why}`,
+      `member ${name} ${kind === "down" ? "is down" : "has failed and will not be restarted"}: ${reason}`,
     );
 }
 

@@ -100,7 +100,7 @@ export class LeaseKeeper implements LeaseHost {
           onMessage: (message: Uint8Array) => {
             stream.cancel();
             const response = decodeLeaseTtlResponse(message);
-            if (response instanceof Malformed) reject(errMalformed(response.why));
+            if (response instanceof Malformed) reject(errMalformed(response.reason));
             else resolve(response.ttlSec > 0 ? response.ttlSec : -1);
           },
           onEnd: (error: EtcdError | undefined) => reject(error ?? errStreamEnded),

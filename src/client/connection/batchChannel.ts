@@ -112,7 +112,7 @@ export interface BatchChannelOptions extends ClientOptions {
    */
   onSilent?(key: string): boolean;
   /** The error of calls while there is no connection to any member. */
-  whyNoConnection?(): EtcdError;
+  connectionFailureReason?(): EtcdError;
 }
 
 export class BatchChannel implements Channel {
@@ -385,7 +385,7 @@ export class BatchChannel implements Channel {
   }
 
   #noConnection(): EtcdError {
-    return this.#options.whyNoConnection?.() ?? errNoLeader;
+    return this.#options.connectionFailureReason?.() ?? errNoLeader;
   }
 
   #release(call: PendingCall): void {
@@ -439,7 +439,7 @@ export class BatchChannel implements Channel {
     }
     for (const stream of streams) stream.onEnd(error);
     if (this.#closed) return;
-    if (!connection.wasOpen) this.#waiting.onRefused(connection.key);
+    if (!connection.wasOpen) this.#waiting.onRejected(connection.key);
     for (const call of this.#waiting.takeHopeless([...this.#pool.connections.keys()])) {
       this.#fail(call, this.#noConnection());
     }

@@ -47,7 +47,7 @@ export class SocketChannel extends BatchChannel {
       onClose: () => {
         for (const { timer } of this.#endpoints) timer?.stop();
       },
-      whyNoConnection: () =>
+      connectionFailureReason: () =>
         new CallError(StatusCode.unavailable, `no connection: ${this.#lastError}`, {
           reason: "unavailable",
         }),

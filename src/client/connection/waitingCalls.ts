@@ -7,23 +7,23 @@ interface Waiting {
   readonly call: PendingCall;
   readonly message: Uint8Array;
   /** Value of `#refusals` when the call was added. */
-  readonly refusals: number;
+  readonly rejections: number;
 }
 
 export class WaitingCalls {
   /** In the order in which they were added. */
   readonly #calls = new Map<number, Waiting>();
-  #refusals = 0;
+  #rejections = 0;
   /** For each connection, the number of its last refusal. */
-  readonly #refused = new Map<string, number>();
+  readonly #rejected = new Map<string, number>();
 
   get count(): number {
     return this.#calls.size;
   }
 
   add(call: PendingCall, message: Uint8Array): void {
-    const refusals = this.#refusals;
-    this.#calls.set(call.id, { call, message: copyBytes(message), refusals });
+    const rejections = this.#rejections;
+    this.#calls.set(call.id, { call, message: copyBytes(message), rejections });
   }
 
   delete(id: number): void {
@@ -43,13 +43,13 @@ export class WaitingCalls {
   }
 
   /** Called when a connection could not be opened. */
-  onRefused(key: string): void {
-    this.#refusals++;
-    this.#refused.set(key, this.#refusals);
+  onRejected(key: string): void {
+    this.#rejections++;
+    this.#rejected.set(key, this.#rejections);
   }
 
   onOpened(key: string): void {
-    this.#refused.delete(key);
+    this.#rejected.delete(key);
   }
 
   /**
@@ -57,8 +57,8 @@ export class WaitingCalls {
    * attempts are unlikely to help.
    */
   takeHopeless(keys: readonly string[]): readonly PendingCall[] {
-    const since = Math.min(...keys.map((key) => this.#refused.get(key) ?? 0));
-    return this.#take((waiting) => waiting.refusals < since || keys.length === 0);
+    const since = Math.min(...keys.map((key) => this.#rejected.get(key) ?? 0));
+    return this.#take((waiting) => waiting.rejections < since || keys.length === 0);
   }
 
   takeAll(): readonly PendingCall[] {

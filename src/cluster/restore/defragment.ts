@@ -55,8 +55,9 @@ function rewrite(file: string, owner: StoreOwner, onConvert: OnProgress): void {
   const found = dataVersionOf(file);
   const addon = chooseAddon("auto", found);
   if (addon.dataVersion !== found) {
-    const why = "its storage engine cannot be loaded; use the same Node.js version as the member";
-    throw new DataDirError({ kind: "io", directory, why });
+    const reason =
+      "its storage engine cannot be loaded; use the same Node.js version as the member";
+    throw new DataDirError({ kind: "io", directory, why: reason });
   }
   clearConverted(directory);
   convertStore(addon, { directory, owner, log: silentLog, onConvert });

@@ -140,7 +140,7 @@ function hashOf(logged: { readonly password: string; readonly passwordHash: stri
 
 function wellFormed<T>(decoded: T | Malformed): T {
   if (decoded instanceof Malformed) {
-    throw new SnapshotFileError(`its log has a malformed request: ${decoded.why}`);
+    throw new SnapshotFileError(`its log has a malformed request: ${decoded.reason}`);
   }
   return decoded;
 }

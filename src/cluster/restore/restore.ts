@@ -102,20 +102,20 @@ async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number
   }
   const { clusterId, members } = seed;
   const marker = { clusterId, members: [self], peers: members, ...(begunWith && { begunWith }) };
-  const home = await openDataLocation(marker, staging, {
+  const location = await openDataLocation(marker, staging, {
     ...(storeEngine && { storeEngine }),
     ...(walDir && { logDirectoryOf: () => walDir }),
   });
   let revision: number;
   try {
-    const { folders, started } = await home.boot(self.id);
+    const { folders, started } = await location.boot(self.id);
     assert(folders !== undefined, "a data directory has folders");
     const cluster: NewCluster = {
       members: members.map(({ id, name, peerUrls }) => ({
         id,
         name,
         peerUrls,
-        birth: 0,
+        logId: 0,
         clientUrls: [],
       })),
       bumpRevision,
@@ -128,7 +128,7 @@ async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number
     await started();
     revision = rows.revision;
   } finally {
-    await home.release();
+    await location.release();
   }
   for (const file of [staging, path.join(dataDir, lockName), walDir]) {
     if (file !== undefined && existsSync(file)) giveToOwner({ file, like: dataDir });

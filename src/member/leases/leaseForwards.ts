@@ -13,8 +13,8 @@ import type { OwnQuestion } from "./leaseQuestions.ts";
  * Request ids per start of a member, so that an answer to an earlier start matches no current
  * request.
  */
-const idsPerLife = 2 ** 32;
-const livesApart = 2 ** 15;
+const idsPerIncarnation = 2 ** 32;
+const incarnationsMax = 2 ** 15;
 
 export type SendFrame = (to: MemberId, frame: Uint8Array) => void;
 
@@ -31,7 +31,7 @@ export class LeaseForwards {
 
   constructor(options: { readonly incarnation: number; readonly send: SendFrame }) {
     this.#send = options.send;
-    this.#lastRequest = (options.incarnation % livesApart) * idsPerLife;
+    this.#lastRequest = (options.incarnation % incarnationsMax) * idsPerIncarnation;
   }
 
   /** Sends questions to `leader`, each with a new id even if it is repeated. */

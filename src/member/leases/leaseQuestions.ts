@@ -8,7 +8,7 @@ import type { RenewSink, TimeToLiveCompletion } from "./leaseRequests.ts";
 interface Question {
   readonly id: LeaseId;
   readonly what: LeaseRequestFrame;
-  readonly bornTick: number;
+  readonly createdTick: number;
 }
 
 export interface RenewQuestion extends Question {
@@ -37,15 +37,15 @@ export interface LeaseTimes {
   readonly grantedTtlSec: number;
 }
 
-export function answerOwn(question: OwnQuestion, { ttlSec, grantedTtlSec }: LeaseTimes): void {
+export function respondToOwn(question: OwnQuestion, { ttlSec, grantedTtlSec }: LeaseTimes): void {
   if (question.kind === "renew") {
     question.sink.onRenewed(question.id, { ttlSec, revision: question.revision });
   } else question.completion.onResponse({ ttlSec, grantedTtlSec, keys: [] });
 }
 
-export function refuseOwn(question: OwnQuestion, error: EtcdError): void {
-  if (question.kind === "renew") question.sink.onRefused(error);
-  else question.completion.onRefused(error);
+export function rejectOwn(question: OwnQuestion, error: EtcdError): void {
+  if (question.kind === "renew") question.sink.onRejected(error);
+  else question.completion.onRejected(error);
 }
 
 export const isRenewal = ({ what }: Question): boolean => what === LeaseRequestFrame.renew;

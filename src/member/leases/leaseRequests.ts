@@ -10,7 +10,7 @@ export interface RenewSink {
    * the request.
    */
   onRenewed(id: LeaseId, answer: { readonly ttlSec: number; readonly revision: Revision }): void;
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 export interface LeaseTimeToLive {
@@ -31,7 +31,7 @@ export const listedAtOnceMax = 2_048;
 /** Exactly one of the two methods is called, once. */
 export interface TimeToLiveCompletion {
   onResponse(answer: LeaseTimeToLive): void;
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 /** A lease with its remaining time, by which it is sorted. */

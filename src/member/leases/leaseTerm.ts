@@ -117,7 +117,7 @@ export class LeaseTerm implements LeaseSink {
     this.#deadlines.set(id, this.#parts.clock.nowMs() + ttlSec * 1_000);
   }
 
-  onGone(id: LeaseId): void {
+  onExited(id: LeaseId): void {
     this.#deadlines.remove(id);
     this.#expiring.delete(id);
     this.#checkpoints.forget(id);
@@ -212,7 +212,7 @@ export class LeaseTerm implements LeaseSink {
     };
     propose(kind, bodyOf({ term, seen: applied() }), {
       onOutcome: (outcome: Outcome) => done(outcome.kind === "leaseDuty" && outcome.inTerm),
-      onRefused: () => done(false),
+      onRejected: () => done(false),
     });
   }
 }

@@ -22,13 +22,13 @@ import { graceMsOf, leaseTtlSecMinOf } from "./leaseDuty.ts";
 import { LeaseForwards } from "./leaseForwards.ts";
 import { decodeLeaseFrame, type LeaseReply, LeaseRequestFrame } from "./leaseFrames.ts";
 import {
-  answerOwn,
   isRenewal,
   type LeaseQuestion,
   type LeaseTimes,
   type OwnQuestion,
   type PeerQuestion,
-  refuseOwn,
+  rejectOwn,
+  respondToOwn,
 } from "./leaseQuestions.ts";
 import {
   type LeaseEnd,
@@ -107,7 +107,7 @@ export class Leases implements LeaseRequests {
         kind: "renew",
         what: LeaseRequestFrame.renew,
         id,
-        bornTick: this.#tick,
+        createdTick: this.#tick,
         revision,
         sink,
       });
@@ -116,7 +116,7 @@ export class Leases implements LeaseRequests {
   timeToLive(id: LeaseId, { keys }: { keys: boolean }, completion: TimeToLiveCompletion): void {
     const what = LeaseRequestFrame.timeToLive;
     const wanted = keys ? this.#withKeys(id, completion) : completion;
-    this.#addOwn({ kind: "timeToLive", what, id, bornTick: this.#tick, completion: wanted });
+    this.#addOwn({ kind: "timeToLive", what, id, createdTick: this.#tick, completion: wanted });
   }
 
   hasManyKeys(id: LeaseId): boolean {
@@ -171,7 +171,7 @@ export class Leases implements LeaseRequests {
     if (frame === undefined) return false;
     if (frame.kind === "ask") {
       for (const { what, id, request } of frame.questions) {
-        this.#onAsk({ kind: "peer", what, id, bornTick: this.#tick, peer: from, request });
+        this.#onAsk({ kind: "peer", what, id, createdTick: this.#tick, peer: from, request });
       }
     } else for (const reply of frame.replies) this.#onReply(reply);
     return true;
@@ -206,7 +206,7 @@ export class Leases implements LeaseRequests {
     const waiting = [...this.#collected, ...this.#parked, ...this.#forwards.takeAll()];
     this.#collected = [];
     this.#parked = [];
-    for (const question of waiting) this.#refuse(question, errStopped);
+    for (const question of waiting) this.#reject(question, errStopped);
   }
 
   /**
@@ -261,9 +261,9 @@ export class Leases implements LeaseRequests {
   }
 
   #addOwn(question: OwnQuestion): void {
-    if (this.#isStopped) refuseOwn(question, errStopped);
-    else if (this.#view.isRepairing) refuseOwn(question, errNoLeader);
-    else if (this.#count >= leaseRequestsMax) refuseOwn(question, errTooManyRequests);
+    if (this.#isStopped) rejectOwn(question, errStopped);
+    else if (this.#view.isRepairing) rejectOwn(question, errNoLeader);
+    else if (this.#count >= leaseRequestsMax) rejectOwn(question, errTooManyRequests);
     else {
       this.#count++;
       this.#collected.push(question);
@@ -272,9 +272,9 @@ export class Leases implements LeaseRequests {
   }
 
   #withKeys(id: LeaseId, completion: TimeToLiveCompletion): TimeToLiveCompletion {
-    const onRefused = (error: EtcdError): void => completion.onRefused(error);
+    const onRejected = (error: EtcdError): void => completion.onRejected(error);
     return {
-      onRefused,
+      onRejected,
       onResponse: (answer) => {
         if (answer.ttlSec < 0) return completion.onResponse(answer);
         // Read the keys from the local state once it is as new as the leader's answer.
@@ -284,7 +284,7 @@ export class Leases implements LeaseRequests {
             completion.onResponse({ ...answer, manyKeys: () => this.#manyKeysOf(id) });
           } else completion.onResponse({ ...answer, keys: lessor.keysOf(id).map(fromLatin1) });
         };
-        this.#admission.readIndex({ onReady, onRefused });
+        this.#admission.readIndex({ onReady, onRejected });
       },
     };
   }
@@ -306,9 +306,9 @@ export class Leases implements LeaseRequests {
         if (counted?.term === term) this.#proof.onConfirmed(counted.term, beganMs);
         for (const question of questions) this.#onConfirmed(question, term);
       },
-      onRefused: (error) => {
+      onRejected: (error) => {
         this.#proof.onRoundEnded();
-        for (const question of questions) this.#refuse(question, error);
+        for (const question of questions) this.#reject(question, error);
       },
     });
   }
@@ -338,7 +338,7 @@ export class Leases implements LeaseRequests {
    */
   #onLeadershipLost(question: LeaseQuestion): void {
     if (question.kind === "renew") this.#collectAgain(question);
-    else this.#refuse(question, errLeaderChanged);
+    else this.#reject(question, errLeaderChanged);
   }
 
   #collectAgain(question: LeaseQuestion): void {
@@ -388,13 +388,13 @@ export class Leases implements LeaseRequests {
 
   #answer(question: LeaseQuestion, times: LeaseTimes): void {
     this.#count--;
-    if (question.kind !== "peer") answerOwn(question, times);
+    if (question.kind !== "peer") respondToOwn(question, times);
     else this.#forwards.reply(question.peer, { request: question.request, led: true, ...times });
   }
 
-  #refuse(question: LeaseQuestion, error: EtcdError): void {
+  #reject(question: LeaseQuestion, error: EtcdError): void {
     this.#count--;
-    if (question.kind !== "peer") refuseOwn(question, error);
+    if (question.kind !== "peer") rejectOwn(question, error);
     else this.#forwards.reply(question.peer, { request: question.request, ...notLed });
   }
 
@@ -410,7 +410,7 @@ export class Leases implements LeaseRequests {
     // Peers send their questions to the new leader themselves.
     const asked = this.#collected.filter((question) => question.kind === "peer");
     this.#collected = this.#collected.filter((question) => question.kind !== "peer");
-    for (const question of asked) this.#refuse(question, errLeaderChanged);
+    for (const question of asked) this.#reject(question, errLeaderChanged);
   }
 
   #manyKeysOf(id: LeaseId): SortSteps<string> {
@@ -425,7 +425,7 @@ export class Leases implements LeaseRequests {
     const error = this.#leader === noMember ? errNoLeader : errTimeout;
     const kept: LeaseQuestion[] = [];
     for (const question of questions) {
-      if (this.#tick - question.bornTick >= this.#waitTicksMax) this.#refuse(question, error);
+      if (this.#tick - question.createdTick >= this.#waitTicksMax) this.#reject(question, error);
       else kept.push(question);
     }
     return kept;

@@ -39,11 +39,11 @@ export type ChangeFrame =
 
 const version = 1;
 const headBytes = 15;
-const op = { ask: 1, refuse: 2 } as const;
+const op = { ask: 1, reject: 2 } as const;
 /** The position is used on the wire: never reuse one. */
 const changes = ["none", "addVoter", "addLearner", "remove", "update", "promote"] as const;
 /** The position is used on the wire: never reuse one. */
-const refusals: readonly EtcdError[] = [
+const rejections: readonly EtcdError[] = [
   errImpossibleChange("the leader rejected it"),
   errMemberExists,
   errPeerUrlExists,
@@ -64,9 +64,9 @@ export function encodeAsk(number: ChangeNumber, request: ChangeRequest): Uint8Ar
   return frame;
 }
 
-export function encodeRefusal(number: ChangeNumber, error: EtcdError): Uint8Array {
-  const frame = frameOf(op.refuse, number, 1);
-  frame[headBytes] = Math.max(0, refusals.indexOf(error));
+export function encodeRejection(number: ChangeNumber, error: EtcdError): Uint8Array {
+  const frame = frameOf(op.reject, number, 1);
+  frame[headBytes] = Math.max(0, rejections.indexOf(error));
   return frame;
 }
 
@@ -86,8 +86,8 @@ export function decodeChangeFrame(bytes: Uint8Array): ChangeFrame | undefined {
   if (frame.length <= headBytes || frame[0] !== version) return undefined;
   const number = { incarnation: frame.readUIntBE(3, 6), sequence: frame.readUIntBE(9, 6) };
   if (frame[2] === op.ask) return decodeAsk(frame, number);
-  const error = refusals[frame[headBytes] ?? refusals.length];
-  if (frame[2] !== op.refuse || frame.length !== headBytes + 1 || !error) return undefined;
+  const error = rejections[frame[headBytes] ?? rejections.length];
+  if (frame[2] !== op.reject || frame.length !== headBytes + 1 || !error) return undefined;
   return { kind: "refuse", number, error };
 }
 

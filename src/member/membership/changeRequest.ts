@@ -45,28 +45,34 @@ export interface ClusterView {
 /** The attributes that the log entry records for the changed member. */
 export function attributesOf(request: ChangeRequest): MemberAttributes {
   const peerUrls = "peerUrls" in request ? request.peerUrls : [];
-  return { id: request.id, birth: 0, name: "", peerUrls, clientUrls: [] };
+  return { id: request.id, logId: 0, name: "", peerUrls, clientUrls: [] };
 }
 
 /** @returns the leader's reason to refuse the request now; undefined if it may be proposed. */
-export function changeRefusalOf(request: ChangeRequest, view: ClusterView): EtcdError | undefined {
+export function changeRejectionOf(
+  request: ChangeRequest,
+  view: ClusterView,
+): EtcdError | undefined {
   // A follower of an earlier release forwards such a request, and can decode only this error.
   if (lacksTls(request, view.policy)) return errMemberBadUrls;
   switch (request.kind) {
     case "addVoter":
     case "addLearner":
-      return addRefusal(request, view);
+      return addRejection(request, view);
     case "update":
-      return updateRefusal(request, view);
+      return updateRejection(request, view);
     case "remove":
-      return removeRefusal(request, view);
+      return removeRejection(request, view);
     case "promote":
-      return promoteRefusal(request, view);
+      return promoteRejection(request, view);
   }
 }
 
 /** Checks the URLs of a request. Any member can do this before it asks the leader. */
-export function shapeRefusal(request: ChangeRequest, policy: ChangePolicy): EtcdError | undefined {
+export function shapeRejection(
+  request: ChangeRequest,
+  policy: ChangePolicy,
+): EtcdError | undefined {
   if (lacksTls(request, policy)) return errPeerUrlWithoutTls;
   return fitsRecord(attributesOf(request)) ? undefined : errMemberBadUrls;
 }
@@ -80,7 +86,7 @@ function lacksTls(request: ChangeRequest, { requiresTls }: ChangePolicy): boolea
 
 type Adding = Extract<ChangeRequest, { kind: "addVoter" | "addLearner" }>;
 
-function addRefusal(request: Adding, view: ClusterView): EtcdError | undefined {
+function addRejection(request: Adding, view: ClusterView): EtcdError | undefined {
   const { members, policy } = view;
   const isLearner = request.kind === "addLearner";
   if (policy.strict && !(isLearner && policy.addsLearnersWhileDegraded)) {
@@ -97,7 +103,7 @@ function addRefusal(request: Adding, view: ClusterView): EtcdError | undefined {
   return isLearner && learners >= policy.learnersMax ? errTooManyLearners : undefined;
 }
 
-function updateRefusal(
+function updateRejection(
   { id, peerUrls }: Extract<ChangeRequest, { kind: "update" }>,
   { members }: ClusterView,
 ): EtcdError | undefined {
@@ -106,7 +112,7 @@ function updateRefusal(
   return isTaken(peerUrls, others) ? errPeerUrlExists : undefined;
 }
 
-function removeRefusal(
+function removeRejection(
   { id }: { readonly id: MemberId },
   view: ClusterView,
 ): EtcdError | undefined {
@@ -125,7 +131,7 @@ function removeRefusal(
   return voters.every((voter) => voter.id === id) ? errNotEnoughStarted : undefined;
 }
 
-function promoteRefusal(
+function promoteRejection(
   { id }: { readonly id: MemberId },
   view: ClusterView,
 ): EtcdError | undefined {

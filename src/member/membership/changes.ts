@@ -17,13 +17,18 @@ import { encodeContext } from "../../state/apply/memberRecord.ts";
 import type { MemberContext } from "../context.ts";
 import { requestTicksMax } from "../events.ts";
 import type { Completion } from "../service.ts";
-import { type ChangeNumber, decodeChangeFrame, encodeAsk, encodeRefusal } from "./changeFrames.ts";
+import {
+  type ChangeNumber,
+  decodeChangeFrame,
+  encodeAsk,
+  encodeRejection,
+} from "./changeFrames.ts";
 import {
   attributesOf,
   type ChangeRequest,
   type ClusterView,
-  changeRefusalOf,
-  shapeRefusal,
+  changeRejectionOf,
+  shapeRejection,
 } from "./changeRequest.ts";
 import type { MemberDirectory } from "./memberDirectory.ts";
 import type { MemberInfo } from "./memberInfo.ts";
@@ -38,7 +43,7 @@ const repeatMs = 500;
 interface Waiting {
   readonly request: ChangeRequest;
   readonly completion: Completion<readonly MemberInfo[]>;
-  readonly bornTick: number;
+  readonly createdTick: number;
 }
 
 interface Asked {
@@ -48,7 +53,7 @@ interface Asked {
 
 export class Changes {
   readonly #context: MemberContext;
-  readonly #roster: MemberDirectory;
+  readonly #directory: MemberDirectory;
   readonly #waitTicksMax: number;
   readonly #repeatTicks: number;
   #waiting: Waiting[] = [];
@@ -67,20 +72,20 @@ export class Changes {
   #ledSinceTick = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
 
-  constructor(context: MemberContext, roster: MemberDirectory) {
+  constructor(context: MemberContext, directory: MemberDirectory) {
     const { timing } = context.settings;
     this.#context = context;
-    this.#roster = roster;
+    this.#directory = directory;
     this.#waitTicksMax = requestTicksMax(timing);
     this.#repeatTicks = Math.max(1, Math.ceil(repeatMs / timing.tickMs));
   }
 
   /** Refuses within the call if the request is invalid or too many are waiting. */
   add(request: ChangeRequest, completion: Completion<readonly MemberInfo[]>): void {
-    const refusal = shapeRefusal(request, this.#context.settings.changePolicy);
-    if (refusal !== undefined) completion.onRefused(refusal);
-    else if (this.#waiting.length >= changesWaitingMax) completion.onRefused(errTooManyRequests);
-    else this.#waiting.push({ request, completion, bornTick: this.#tick });
+    const rejection = shapeRejection(request, this.#context.settings.changePolicy);
+    if (rejection !== undefined) completion.onRejected(rejection);
+    else if (this.#waiting.length >= changesWaitingMax) completion.onRejected(errTooManyRequests);
+    else this.#waiting.push({ request, completion, createdTick: this.#tick });
   }
 
   /** Sends requests that are due. A leader also proposes a change if possible. */
@@ -90,7 +95,7 @@ export class Changes {
     const isLeader = raft.role === "leader";
     if (!isLeader && this.#inbox.size > 0) this.#inbox.clear();
     this.#ask(isLeader ? self : raft.leader);
-    if (!isLeader || !raft.mayChangeMembership || !this.#roster.isKnown) return;
+    if (!isLeader || !raft.mayChangeMembership || !this.#directory.isKnown) return;
     if (this.#inbox.size > 0) this.#work();
     else if (this.#mayPromote) this.#promote();
   }
@@ -98,13 +103,13 @@ export class Changes {
   tick(): void {
     this.#tick++;
     const late = this.#waiting.filter(
-      ({ bornTick }) => this.#tick - bornTick >= this.#waitTicksMax,
+      ({ createdTick }) => this.#tick - createdTick >= this.#waitTicksMax,
     );
     if (late.length > 0) {
       // The oldest are first, and only the very first was sent.
       this.#waiting = this.#waiting.slice(late.length);
       this.#isAsked = false;
-      for (const one of late) one.completion.onRefused(this.#timeoutError(one));
+      for (const one of late) one.completion.onRejected(this.#timeoutError(one));
     }
     this.#mayPromote = this.#context.settings.changePolicy.promoteLearners;
     if (this.#mayPromote) this.#observeLearners();
@@ -131,10 +136,10 @@ export class Changes {
     const { raft } = this.#context;
     const { incarnation } = this.#context.identity;
     if (frame.kind === "ask") {
-      const isMember = this.#roster.get(from) !== undefined;
+      const isMember = this.#directory.get(from) !== undefined;
       if (isMember && raft.role === "leader") this.#inbox.set(from, frame);
     } else if (frame.number.incarnation === incarnation) {
-      this.#onRefused(frame.number.sequence, frame.error);
+      this.#onRejected(frame.number.sequence, frame.error);
     }
     return true;
   }
@@ -149,11 +154,11 @@ export class Changes {
     if (this.#isAsked && isOwn && origin.sequence === this.#sequence) this.#onDone();
   }
 
-  refuseAll(error: EtcdError): void {
+  rejectAll(error: EtcdError): void {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#isAsked = false;
-    for (const { completion } of waiting) completion.onRefused(error);
+    for (const { completion } of waiting) completion.onRejected(error);
   }
 
   #ask(leader: MemberId): void {
@@ -182,13 +187,13 @@ export class Changes {
   #carryOut(from: MemberId, { number, request }: Asked): boolean {
     const { raft } = this.#context;
     const { timing } = this.#context.settings;
-    const refusal = changeRefusalOf(request, this.#view());
+    const rejection = changeRejectionOf(request, this.#view());
     // A new leader has not heard from every member yet. Wait before refusing.
     const isFresh = this.#tick - this.#ledSinceTick < timing.electionTicks;
-    if (refusal === errUnhealthy && isFresh) return false;
+    if (rejection === errUnhealthy && isFresh) return false;
     const origin = { member: from, ...number };
     const result =
-      refusal === undefined
+      rejection === undefined
         ? raft.proposeMembership(changeOf(request), contextOf({ request, origin }))
         : "refused";
     if (result === "accepted") {
@@ -197,9 +202,9 @@ export class Changes {
     }
     if (result === "busy" || result === "transferring" || result === "notLeader") return false;
     this.#inbox.delete(from);
-    const error = refusal ?? errImpossibleChange("too many members");
+    const error = rejection ?? errImpossibleChange("too many members");
     if (request.kind === "promote") this.#count(error);
-    this.#refuse(from, number, error);
+    this.#reject(from, number, error);
     return false;
   }
 
@@ -208,19 +213,19 @@ export class Changes {
     promoteFailures.set(message, (promoteFailures.get(message) ?? 0) + 1);
   }
 
-  #refuse(to: MemberId, number: ChangeNumber, error: EtcdError): void {
+  #reject(to: MemberId, number: ChangeNumber, error: EtcdError): void {
     const { id: self } = this.#context.identity;
-    if (to === self) this.#onRefused(number.sequence, error);
-    else this.#context.ports.link.send(to, encodeRefusal(number, error));
+    if (to === self) this.#onRejected(number.sequence, error);
+    else this.#context.ports.link.send(to, encodeRejection(number, error));
   }
 
-  #onRefused(sequence: number, error: EtcdError): void {
+  #onRejected(sequence: number, error: EtcdError): void {
     if (!this.#isAsked || sequence !== this.#sequence) return;
-    this.#takeFirst()?.completion.onRefused(error);
+    this.#takeFirst()?.completion.onRejected(error);
   }
 
   #onDone(): void {
-    this.#takeFirst()?.completion.onResult(this.#roster.list());
+    this.#takeFirst()?.completion.onResult(this.#directory.list());
   }
 
   onReplica(id: MemberId): void {
@@ -246,7 +251,7 @@ export class Changes {
       if ((this.#promotableTicks.get(id) ?? 0) < this.#context.settings.timing.electionTicks)
         continue;
       const isReady = isLearner && name !== "" && view.isActive(id);
-      if (!isReady || changeRefusalOf({ kind: "promote", id }, view) !== undefined) continue;
+      if (!isReady || changeRejectionOf({ kind: "promote", id }, view) !== undefined) continue;
       this.#context.raft.proposeMembership({ kind: "promote", id }, contextOf(undefined));
       return;
     }
@@ -258,7 +263,7 @@ export class Changes {
   }
 
   #isDone(member: MemberId, { incarnation, sequence }: ChangeNumber): boolean {
-    const last = this.#roster.lastChange(member);
+    const last = this.#directory.lastChange(member);
     if (last === undefined) return false;
     if (last.incarnation !== incarnation) return last.incarnation > incarnation;
     return last.sequence >= sequence;
@@ -273,8 +278,8 @@ export class Changes {
     return {
       self,
       policy,
-      members: this.#roster.list(),
-      isRemoved: (id) => this.#roster.isRemoved(id),
+      members: this.#directory.list(),
+      isRemoved: (id) => this.#directory.isRemoved(id),
       isActive: (id) =>
         id === self ||
         (peers.get(id)?.silentTicks ?? Number.POSITIVE_INFINITY) < timing.electionTicks,
@@ -282,8 +287,8 @@ export class Changes {
     };
   }
 
-  #timeoutError({ bornTick }: Waiting): EtcdError {
-    return bornTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
+  #timeoutError({ createdTick }: Waiting): EtcdError {
+    return createdTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
   }
 }
 

@@ -55,7 +55,7 @@ export function forceAlone(
 export class NotForcedError extends Error {
   override readonly name = "NotForcedError";
 
-  constructor(why: string) {
-    super(`--force-new-cluster failed: ${why}`);
+  constructor(reason: string) {
+    super(`--force-new-cluster failed: ${reason}`);
   }
 }

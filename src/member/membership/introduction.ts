@@ -15,19 +15,19 @@ import type { PublishedAttributes } from "./memberInfo.ts";
 
 export class Introduction implements ProposalCompletion {
   readonly #context: MemberContext;
-  readonly #roster: MemberDirectory;
+  readonly #directory: MemberDirectory;
   readonly #propose: Propose;
   #isPublishing = false;
   #mayPublish = true;
 
-  constructor(context: MemberContext, roster: MemberDirectory, propose: Propose) {
+  constructor(context: MemberContext, directory: MemberDirectory, propose: Propose) {
     this.#context = context;
-    this.#roster = roster;
+    this.#directory = directory;
     this.#propose = propose;
   }
 
   turn(): void {
-    if (this.#roster.isKnown) this.#publish();
+    if (this.#directory.isKnown) this.#publish();
     else if (this.#context.raft.mayChangeMembership) this.#begin();
   }
 
@@ -38,10 +38,10 @@ export class Introduction implements ProposalCompletion {
   onOutcome(): void {
     this.#isPublishing = false;
     this.#mayPublish = false;
-    this.#roster.onPublished();
+    this.#directory.onPublished();
   }
 
-  onRefused(): void {
+  onRejected(): void {
     this.#isPublishing = false;
     this.#mayPublish = false;
   }
@@ -50,7 +50,7 @@ export class Introduction implements ProposalCompletion {
   #begin(): void {
     const { raft, identity } = this.#context;
     const { voters, learners } = raft.latestMembership;
-    const members = identity.members.map((member) => ({ birth: 0, ...member }));
+    const members = identity.members.map((member) => ({ logId: 0, ...member }));
     const context = encodeContext({ origin: undefined, members });
     raft.proposeMembership({ kind: "initial", voters, learners }, context);
   }
@@ -61,7 +61,7 @@ export class Introduction implements ProposalCompletion {
       raft,
     } = this.#context;
     if (attributes === undefined || this.#isPublishing || !this.#mayPublish) return;
-    const known = this.#roster.get(self);
+    const known = this.#directory.get(self);
     if (known === undefined || raft.leader === noMember) return;
     // Compare once per tick, not in every turn.
     this.#mayPublish = false;
@@ -73,9 +73,9 @@ export class Introduction implements ProposalCompletion {
 }
 
 function isSame(known: MemberAttributes, attributes: PublishedAttributes): boolean {
-  const { birth, name, clientUrls } = attributes;
+  const { logId, name, clientUrls } = attributes;
   return (
-    known.birth === birth &&
+    known.logId === logId &&
     known.name === name &&
     known.clientUrls.length === clientUrls.length &&
     known.clientUrls.every((url, i) => url === clientUrls[i])

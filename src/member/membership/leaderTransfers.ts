@@ -18,7 +18,7 @@ export const leaderTransfersMax = 64;
 interface Waiting {
   readonly to: MemberId;
   readonly completion: Completion<void>;
-  readonly bornTick: number;
+  readonly createdTick: number;
 }
 
 export class Transfers {
@@ -50,11 +50,11 @@ export class Transfers {
   /** Refuses within the call if the transfer is impossible. */
   add(to: MemberId, completion: Completion<void>): void {
     const raft = this.#raft;
-    if (raft.role !== "leader") completion.onRefused(errNotLeader);
+    if (raft.role !== "leader") completion.onRejected(errNotLeader);
     else if (to === raft.leader) completion.onResult();
-    else if (this.#waiting.length >= leaderTransfersMax) completion.onRefused(errTooManyRequests);
-    else if (!raft.transferLeadership(to)) completion.onRefused(errBadLeaderTransferee);
-    else this.#waiting.push({ to, completion, bornTick: this.#tick });
+    else if (this.#waiting.length >= leaderTransfersMax) completion.onRejected(errTooManyRequests);
+    else if (!raft.transferLeadership(to)) completion.onRejected(errBadLeaderTransferee);
+    else this.#waiting.push({ to, completion, createdTick: this.#tick });
   }
 
   onLeader(leader: MemberId): void {
@@ -68,16 +68,16 @@ export class Transfers {
 
   tick(): void {
     this.#tick++;
-    const late = this.#waiting.filter(({ bornTick }) => this.#isLate(bornTick));
+    const late = this.#waiting.filter(({ createdTick }) => this.#isLate(createdTick));
     if (late.length === 0) return;
-    this.#waiting = this.#waiting.filter(({ bornTick }) => !this.#isLate(bornTick));
-    for (const { completion } of late) completion.onRefused(errTimeoutLeaderTransfer);
+    this.#waiting = this.#waiting.filter(({ createdTick }) => !this.#isLate(createdTick));
+    for (const { completion } of late) completion.onRejected(errTimeoutLeaderTransfer);
   }
 
-  refuseAll(error: EtcdError): void {
+  rejectAll(error: EtcdError): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const { completion } of waiting) completion.onRefused(error);
+    for (const { completion } of waiting) completion.onRejected(error);
   }
 
   #ledByOther(): void {
@@ -95,7 +95,7 @@ export class Transfers {
     return fit.toSorted((a, b) => b.match - a.match)[0]?.id;
   }
 
-  #isLate(bornTick: number): boolean {
-    return this.#tick - bornTick >= requestTicksMax(this.#timing);
+  #isLate(createdTick: number): boolean {
+    return this.#tick - createdTick >= requestTicksMax(this.#timing);
   }
 }

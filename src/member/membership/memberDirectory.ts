@@ -34,7 +34,7 @@ export class MemberDirectory {
    * The members from the configuration, used until the entry with the initial members is applied.
    */
   readonly #given: readonly MemberInfo[];
-  readonly #births: PeerLogIds;
+  readonly #peerLogIds: PeerLogIds;
   #isLearner = false;
   /** Whether the list may have changed since the last `takeNews`. */
   #isNews = true;
@@ -45,7 +45,7 @@ export class MemberDirectory {
     this.#raft = raft;
     this.#state = state;
     this.#given = identity.members;
-    this.#births = ports.births ?? new Map<MemberId, number>();
+    this.#peerLogIds = ports.peerLogIds ?? new Map<MemberId, number>();
     this.#onChanged();
     state.onReplaced(() => this.#onChanged());
   }
@@ -70,9 +70,9 @@ export class MemberDirectory {
     const learners = this.#membership()?.learners ?? [];
     // List the fields instead of spreading the object: a spread creates a different object shape,
     // which is slow.
-    return members.all().map(({ id, birth, name, peerUrls, clientUrls }) => {
+    return members.all().map(({ id, logId, name, peerUrls, clientUrls }) => {
       const isLearner = learners.includes(id);
-      return { id, birth, name, peerUrls, clientUrls, isLearner };
+      return { id, logId, name, peerUrls, clientUrls, isLearner };
     });
   }
 
@@ -95,11 +95,11 @@ export class MemberDirectory {
   }
 
   /** @param birth identity of the member's log; 0 if it did not report one. */
-  standingOf(id: MemberId, birth: number): PeerAdmission {
+  peerStatus(id: MemberId, logId: number): PeerAdmission {
     if (this.isRemoved(id)) return "removed";
     const known = this.links().find((member) => member.id === id);
     if (known === undefined) return "stranger";
-    return birth === 0 || birth === this.#birthOf(known, birth) ? "member" : "reborn";
+    return logId === 0 || logId === this.#logIdOf(known, logId) ? "member" : "reborn";
   }
 
   /**
@@ -107,11 +107,11 @@ export class MemberDirectory {
    * reported counts. The member may have voted with that log; if it has lost its directory since,
    * it must not vote again, whichever other members have restarted.
    */
-  #birthOf({ id, birth }: MemberAttributes, told: number): number {
-    if (birth !== 0) return birth;
-    const first = this.#births.get(id);
+  #logIdOf({ id, logId }: MemberAttributes, told: number): number {
+    if (logId !== 0) return logId;
+    const first = this.#peerLogIds.get(id);
     if (first !== undefined) return first;
-    this.#births.set(id, told);
+    this.#peerLogIds.set(id, told);
     return told;
   }
 
@@ -138,7 +138,7 @@ export class MemberDirectory {
   }
 
   /** @returns whether the result of `links` may have changed since the last call. */
-  takeNews(): boolean {
+  takeChanged(): boolean {
     const index = this.#raft.latestMembershipIndex;
     const isNews = this.#isNews || index !== this.#seenIndex;
     this.#isNews = false;
@@ -155,8 +155,8 @@ export class MemberDirectory {
     // A joining member uses the list that it was given until the log contains its own addition.
     const isListed = this.#state.current.members.get(this.#self) !== undefined;
     if (!isListed && !this.isRemoved(this.#self))
-      for (const member of this.#given) found.set(member.id, { birth: 0, ...member });
-    for (const member of this.list()) found.set(member.id, { birth: 0, ...member });
+      for (const member of this.#given) found.set(member.id, { logId: 0, ...member });
+    for (const member of this.list()) found.set(member.id, { logId: 0, ...member });
     for (const { context, membership } of this.#raft.unappliedConfigurations()) {
       for (const member of decodeContext(context)?.members ?? []) {
         const isLearner = membership.learners.includes(member.id);

@@ -15,7 +15,7 @@ export interface MemberInfo {
 export interface PeerLogIds {
   get(peer: MemberId): number | undefined;
   /** Returns when the value is as durable as this member's own log. */
-  set(peer: MemberId, birth: number): void;
+  set(peer: MemberId, logId: number): void;
 }
 
 /** A member to which a connection may be needed. */

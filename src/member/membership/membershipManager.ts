@@ -12,7 +12,7 @@ import { Transfers } from "./leaderTransfers.ts";
 import { MemberDirectory } from "./memberDirectory.ts";
 
 export class MembershipManager {
-  readonly roster: MemberDirectory;
+  readonly directory: MemberDirectory;
   readonly changes: Changes;
   readonly transfers: Transfers;
   readonly #introduction: Introduction;
@@ -20,10 +20,10 @@ export class MembershipManager {
 
   constructor(context: MemberContext, propose: Propose) {
     this.#context = context;
-    this.roster = new MemberDirectory(context);
-    this.changes = new Changes(context, this.roster);
+    this.directory = new MemberDirectory(context);
+    this.changes = new Changes(context, this.directory);
     this.transfers = new Transfers(context);
-    this.#introduction = new Introduction(context, this.roster, propose);
+    this.#introduction = new Introduction(context, this.directory, propose);
   }
 
   turn(): void {
@@ -44,8 +44,8 @@ export class MembershipManager {
 
   /** Applies an entry of kind membership. */
   apply(entry: Entry): void {
-    const learners = this.roster.list().filter(({ isLearner }) => isLearner);
-    const origin = this.roster.apply(entry);
+    const learners = this.directory.list().filter(({ isLearner }) => isLearner);
+    const origin = this.directory.apply(entry);
     if (this.#context.raft.role === "leader") {
       this.#context.counters.promotions += learners.filter(({ id }) => this.#isVoter(id)).length;
     }
@@ -53,11 +53,11 @@ export class MembershipManager {
   }
 
   #isVoter(id: MemberId): boolean {
-    return this.roster.list().some((member) => member.id === id && !member.isLearner);
+    return this.directory.list().some((member) => member.id === id && !member.isLearner);
   }
 
-  refuseAll(error: EtcdError): void {
-    this.changes.refuseAll(error);
-    this.transfers.refuseAll(error);
+  rejectAll(error: EtcdError): void {
+    this.changes.rejectAll(error);
+    this.transfers.rejectAll(error);
   }
 }

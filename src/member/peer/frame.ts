@@ -65,7 +65,7 @@ export const defaultFrameLimits: FrameLimits = {
 export type DecodedFrame =
   | { readonly kind: "messages"; readonly messages: readonly Message[] }
   /** Drop and count it: no member sends such bytes. */
-  | { readonly kind: "bad"; readonly why: string };
+  | { readonly kind: "bad"; readonly reason: string };
 
 const formatVersion = 1;
 const prefixBytes = 6;
@@ -190,7 +190,7 @@ export function decodeFrame(
   try {
     return { kind: "messages", messages: readMessages(frame, limits) };
   } catch (error) {
-    if (error instanceof FrameFault) return { kind: "bad", why: error.message };
+    if (error instanceof FrameFault) return { kind: "bad", reason: error.message };
     throw error;
   }
 }

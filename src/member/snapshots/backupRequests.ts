@@ -19,7 +19,7 @@ export interface BackupSink {
    * The last call after a failure, which may happen within `open`, before `onBegin` or in the
    * middle of the file.
    */
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 export interface BackupRun {

@@ -70,9 +70,9 @@ export class Backups implements BackupRequests {
       isPaused: false,
       stalledTicks: 0,
     };
-    if (this.#isStopped) sink.onRefused(errStopped);
-    else if (this.#context.raft.isRepairing) sink.onRefused(errNoLeader);
-    else if (this.#runs.size >= backupsMax) sink.onRefused(errTooManyRequests);
+    if (this.#isStopped) sink.onRejected(errStopped);
+    else if (this.#context.raft.isRepairing) sink.onRejected(errNoLeader);
+    else if (this.#runs.size >= backupsMax) sink.onRejected(errTooManyRequests);
     else {
       this.#runs.add(run);
       job.start();
@@ -99,7 +99,7 @@ export class Backups implements BackupRequests {
   limitGrowth(bytesMax: number, ticks: number): void {
     for (const run of this.#runs) {
       if (run.stalledTicks <= ticks || run.rows?.isOpen !== true) continue;
-      const { allocatedBytes } = this.#context.ports.home.engine.size();
+      const { allocatedBytes } = this.#context.ports.backend.engine.size();
       if (allocatedBytes > Math.max(bytesMax, run.storeBytes)) this.#fail(run, errBackupCut);
     }
   }
@@ -120,15 +120,15 @@ export class Backups implements BackupRequests {
   *#run(run: Run, wanted: LogIndex): Task {
     const { state, counters } = this.#context;
     const locks = this.#locks;
-    const { clock, home } = this.#context.ports;
+    const { clock, backend } = this.#context.ports;
     const canPin = (): boolean =>
       locks.canPin() && !locks.isReceiving() && state.current.store.savedApplied.index >= wanted;
     while (this.#runs.has(run)) {
       if (!canPin()) yield canPin;
       const sinceMs = clock.nowMs();
-      const rows = home.engine.pin();
+      const rows = backend.engine.pin();
       run.rows = rows;
-      run.storeBytes = home.engine.size().allocatedBytes;
+      run.storeBytes = backend.engine.size().allocatedBytes;
       try {
         yield* this.#send(run, rows);
       } finally {
@@ -162,7 +162,7 @@ export class Backups implements BackupRequests {
   }
 
   #fail(run: Run, error: EtcdError): void {
-    if (this.#close(run)) run.sink.onRefused(error);
+    if (this.#close(run)) run.sink.onRejected(error);
   }
 
   /** @returns false if it was closed before. */

@@ -30,10 +30,10 @@ const typeOffset = 6;
 const transferOffset = 8;
 const sequenceOffset = 16;
 
-const Type = { offer: 1, chunk: 2, end: 3, ack: 4, refuse: 5, abort: 6 } as const;
+const Type = { offer: 1, chunk: 2, end: 3, ack: 4, reject: 5, abort: 6 } as const;
 
 /** Reasons of a peer to end a transfer. The numbers are used on the wire: never reuse one. */
-export const Refusal = {
+export const Rejection = {
   /** The peer does not know the transfer: it has restarted or cancelled it. */
   unknown: 1,
   /** The chunks arrived undamaged, but their rows are invalid or differ from those sent. */
@@ -45,7 +45,7 @@ export const Refusal = {
   /** The peer knows a newer term. */
   stale: 5,
 } as const;
-export type Refusal = (typeof Refusal)[keyof typeof Refusal];
+export type Rejection = (typeof Rejection)[keyof typeof Rejection];
 
 export interface OfferFrame {
   readonly kind: "offer";
@@ -85,10 +85,10 @@ export interface AckFrame {
   readonly done: boolean;
 }
 
-export interface RefuseFrame {
+export interface RejectFrame {
   readonly kind: "refuse";
   readonly transfer: number;
-  readonly why: Refusal;
+  readonly reason: Rejection;
 }
 
 export interface AbortFrame {
@@ -101,7 +101,7 @@ export type SnapshotFrame =
   | ChunkFrame
   | EndFrame
   | AckFrame
-  | RefuseFrame
+  | RejectFrame
   | AbortFrame;
 
 /** @returns an array that owns its memory, so that it can be transferred. */
@@ -118,7 +118,7 @@ export function encodeSnapshotFrame(frame: Exclude<SnapshotFrame, ChunkFrame>): 
       return sealed(Type.ack, { ...frame, sequence: frame.next }, body);
     }
     case "refuse":
-      return sealed(Type.refuse, { ...frame, sequence: 0 }, Buffer.of(frame.why));
+      return sealed(Type.reject, { ...frame, sequence: 0 }, Buffer.of(frame.reason));
     case "abort":
       return sealed(Type.abort, { ...frame, sequence: 0 }, Buffer.alloc(0));
   }
@@ -180,8 +180,8 @@ function decodeBody(
       return sequence === 0 ? undefined : decodeEnd(body, { transfer, sequence });
     case Type.ack:
       return decodeAck(body, { transfer, sequence });
-    case Type.refuse:
-      return sequence === 0 ? decodeRefusal(body, transfer) : undefined;
+    case Type.reject:
+      return sequence === 0 ? decodeRejection(body, transfer) : undefined;
     case Type.abort:
       return sequence === 0 && body.length === 0 ? { kind: "abort", transfer } : undefined;
     default:
@@ -255,9 +255,11 @@ function decodeAck(body: Buffer, { transfer, sequence }: Place): AckFrame | unde
   return { kind: "ack", transfer, next: sequence, got, done: done === 1 };
 }
 
-function decodeRefusal(body: Buffer, transfer: number): RefuseFrame | undefined {
-  const why = Object.values(Refusal).find((each) => each === body[0]);
-  return body.length === 1 && why !== undefined ? { kind: "refuse", transfer, why } : undefined;
+function decodeRejection(body: Buffer, transfer: number): RejectFrame | undefined {
+  const reason = Object.values(Rejection).find((each) => each === body[0]);
+  return body.length === 1 && reason !== undefined
+    ? { kind: "refuse", transfer, reason }
+    : undefined;
 }
 
 /** @returns undefined if the value is not a safe integer. */

@@ -15,7 +15,7 @@ import {
   type EndFrame,
   encodeSnapshotFrame,
   type OfferFrame,
-  Refusal,
+  Rejection,
 } from "./snapshotFrames.ts";
 import { ChunksToRows, RowsFault } from "./snapshotRows.ts";
 import { ackTicks, stalledTicksMax, windowFramesMax } from "./snapshotSender.ts";
@@ -64,7 +64,7 @@ export class SnapshotReceiver {
   #isAckDue = true;
   #ackedTicks = 0;
   #silentTicks = 0;
-  #why = "";
+  #reason = "";
   readonly #startMs: number;
   #endMs = 0;
   /**
@@ -92,8 +92,8 @@ export class SnapshotReceiver {
   }
 
   /** Reason why the transfer ended, for the log; empty after success. */
-  get why(): string {
-    return this.#why;
+  get reason(): string {
+    return this.#reason;
   }
 
   /** The leader's term at the end of the transfer, which raft needs. */
@@ -159,15 +159,15 @@ export class SnapshotReceiver {
   }
 
   /** Cancels the transfer and removes the new store. Must not be called after `take`. */
-  giveUp(why: string, refusal?: Refusal): void {
+  giveUp(reason: string, rejection?: Rejection): void {
     if (this.#step === "over") return;
     this.#step = "over";
-    this.#why = why;
+    this.#reason = reason;
     this.#chunks = [];
     this.#ports.incoming.abandon();
     const { transfer } = this;
-    if (refusal !== undefined) {
-      this.#ports.send(encodeSnapshotFrame({ kind: "refuse", transfer, why: refusal }));
+    if (rejection !== undefined) {
+      this.#ports.send(encodeSnapshotFrame({ kind: "refuse", transfer, reason: rejection }));
     }
   }
 
@@ -184,7 +184,7 @@ export class SnapshotReceiver {
       rows = this.#decode();
     } catch (error) {
       if (!(error instanceof RowsFault)) throw error;
-      this.giveUp(error.message, Refusal.damaged);
+      this.giveUp(error.message, Rejection.damaged);
       return;
     }
     if (rows.length > 0) this.#add(rows);
@@ -220,7 +220,7 @@ export class SnapshotReceiver {
     this.#ports.incoming.add(rows, (error) => {
       if (this.#step === "over") return;
       this.#isAdding = false;
-      if (error !== undefined) this.giveUp(error.message, Refusal.failed);
+      if (error !== undefined) this.giveUp(error.message, Rejection.failed);
       else this.#note(decoded);
       this.#ports.wake();
     });
@@ -244,7 +244,7 @@ export class SnapshotReceiver {
     const { rows, bytes, digest } = this.#rows.totals;
     const isWhole = rows === end.rows && bytes === end.bytes && digest === end.digest;
     if (!isWhole || !this.#rows.isBetweenRows) {
-      this.giveUp("the received rows differ from those that the leader sent", Refusal.damaged);
+      this.giveUp("the received rows differ from those that the leader sent", Rejection.damaged);
       return;
     }
     if (this.state.step()) {
@@ -257,7 +257,7 @@ export class SnapshotReceiver {
     const { index, term } = this.meta;
     this.#ports.incoming.finish({ index, term }, (error) => {
       if (this.#step === "over") return;
-      if (error !== undefined) this.giveUp(error.message, Refusal.failed);
+      if (error !== undefined) this.giveUp(error.message, Rejection.failed);
       else this.#onFinished();
       this.#ports.wake();
     });

@@ -8,7 +8,7 @@ import type { SnapshotMeta } from "../../raft/types.ts";
 import {
   type AckFrame,
   encodeSnapshotFrame,
-  type RefuseFrame,
+  type RejectFrame,
   sealChunk,
 } from "./snapshotFrames.ts";
 import { RowsToChunks } from "./snapshotRows.ts";
@@ -47,7 +47,7 @@ export const stalledTicksMax = 600;
 
 export type TransferEnd =
   /** The peer has this state or a newer one. */
-  { readonly kind: "done" } | { readonly kind: "failed"; readonly why: string };
+  { readonly kind: "done" } | { readonly kind: "failed"; readonly reason: string };
 
 export interface SenderPorts {
   readonly peer: MemberId;
@@ -187,8 +187,8 @@ export class SnapshotSender {
     this.#resendTicks = resendTicksMin;
   }
 
-  onRefuse({ why }: RefuseFrame): void {
-    this.#fail(`the peer refused it (${why})`);
+  onReject({ reason }: RejectFrame): void {
+    this.#fail(`the peer refused it (${reason})`);
   }
 
   /** Releases the pinned rows. */
@@ -251,7 +251,7 @@ export class SnapshotSender {
     this.#cursor = Math.min(this.#cursor, from);
   }
 
-  #fail(why: string): void {
-    this.#end ??= { kind: "failed", why };
+  #fail(reason: string): void {
+    this.#end ??= { kind: "failed", reason };
   }
 }

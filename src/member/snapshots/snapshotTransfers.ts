@@ -14,7 +14,7 @@ import {
   decodeSnapshotFrame,
   encodeSnapshotFrame,
   type OfferFrame,
-  Refusal,
+  Rejection,
   type SnapshotFrame,
 } from "./snapshotFrames.ts";
 import { SnapshotReceiver } from "./snapshotReceiver.ts";
@@ -25,8 +25,8 @@ import { takeSnapshot } from "./stateSnapshot.ts";
 const snapshotTransfersMax = 2;
 
 /** Transfer numbers per start of a member. They repeat after `livesApart` starts. */
-const idsPerLife = 2 ** 32;
-const livesApart = 2 ** 20;
+const idsPerIncarnation = 2 ** 32;
+const incarnationsMax = 2 ** 20;
 /**
  * While calls are waiting, no turn is requested for a transfer with this many frames in transit.
  */
@@ -64,7 +64,7 @@ export class SnapshotTransfers {
     this.#context = context;
     this.#parts = parts;
     this.#job = context.scheduler.job(() => this.#run());
-    this.#lastTransfer = (context.identity.incarnation % livesApart) * idsPerLife;
+    this.#lastTransfer = (context.identity.incarnation % incarnationsMax) * idsPerIncarnation;
   }
 
   /** Peers to which snapshots are being sent. Each transfer reads a state of its own. */
@@ -165,13 +165,13 @@ export class SnapshotTransfers {
     const {
       raft,
       identity: { id: self },
-      ports: { home, link, log, clock },
+      ports: { backend, link, log, clock },
     } = this.#context;
     for (const peer of this.#wanted) {
       this.#wanted.delete(peer);
       if (raft.role !== "leader" || this.#senders.has(peer)) continue;
       const snapshot =
-        this.#senders.size < snapshotTransfersMax ? takeSnapshot(home.engine, raft) : undefined;
+        this.#senders.size < snapshotTransfersMax ? takeSnapshot(backend.engine, raft) : undefined;
       if (snapshot === undefined) {
         raft.reportSnapshot(peer, false);
         continue;
@@ -217,10 +217,10 @@ export class SnapshotTransfers {
     if (end === undefined || !this.#senders.has(peer)) return false;
     const seconds = this.#close(sender);
     this.#context.raft.reportSnapshot(peer, end.kind === "done");
-    const tally = this.#context.counters.snapshots;
-    SnapshotCounters.add(end.kind === "done" ? tally.sent : tally.sendFailures, peer);
+    const counters = this.#context.counters.snapshots;
+    SnapshotCounters.add(end.kind === "done" ? counters.sent : counters.sendFailures, peer);
     if (end.kind === "done") {
-      SnapshotCounters.observe(tally.sendSec, peer, seconds);
+      SnapshotCounters.observe(counters.sendSec, peer, seconds);
       this.#context.ports.log.info("sent a snapshot", {
         peer,
         index: meta.index,
@@ -231,7 +231,7 @@ export class SnapshotTransfers {
     this.#context.ports.log.warn("failed to send a snapshot", {
       peer,
       index: meta.index,
-      why: end.why,
+      why: end.reason,
     });
     this.#context.ports.link.send(peer, encodeSnapshotFrame({ kind: "abort", transfer }));
     return true;
@@ -241,7 +241,7 @@ export class SnapshotTransfers {
     const sender = this.#senders.get(from);
     if (sender === undefined || sender.transfer !== frame.transfer) return;
     if (frame.kind === "ack") sender.onAck(frame);
-    else sender.onRefuse(frame);
+    else sender.onReject(frame);
   }
 
   #onOffer(from: MemberId, offer: OfferFrame): void {
@@ -249,9 +249,9 @@ export class SnapshotTransfers {
     const { raft } = this.#context;
     if (this.#isReceiving(from, transfer)) this.#receiver?.onRepeat();
     else if (raft.status().commit >= offer.meta.index) this.#answerDone(from, transfer);
-    else if (!this.#mayLead(from, offer)) this.#refuse(from, { transfer, why: Refusal.stale });
+    else if (!this.#mayLead(from, offer)) this.#reject(from, { transfer, reason: Rejection.stale });
     else if (this.#receiver?.step === "taken" || !this.#parts.freeDirectory()) {
-      this.#refuse(from, { transfer, why: Refusal.busy });
+      this.#reject(from, { transfer, reason: Rejection.busy });
     } else this.#begin(from, offer);
   }
 
@@ -262,13 +262,13 @@ export class SnapshotTransfers {
   }
 
   #begin(from: MemberId, offer: OfferFrame): void {
-    const { home, link, log, requestTurn: wake, clock } = this.#context.ports;
+    const { backend, link, log, requestTurn: wake, clock } = this.#context.ports;
     this.#receiver?.giveUp("another snapshot was offered");
     this.#receiver = undefined;
-    const incoming = beginIncoming(home);
+    const incoming = beginIncoming(backend);
     if (incoming instanceof Error) {
       log.warn("cannot build a store from a snapshot", { why: incoming.message });
-      this.#refuse(from, { transfer: offer.transfer, why: Refusal.failed });
+      this.#reject(from, { transfer: offer.transfer, reason: Rejection.failed });
       return;
     }
     const send = (frame: Uint8Array): void => link.send(from, frame);
@@ -289,7 +289,7 @@ export class SnapshotTransfers {
     } else if (frame.kind === "abort") return;
     else if (this.#lastDone?.from === from && this.#lastDone.transfer === transfer) {
       this.#answerDone(from, transfer);
-    } else this.#refuse(from, { transfer, why: Refusal.unknown });
+    } else this.#reject(from, { transfer, reason: Rejection.unknown });
   }
 
   #isReceiving(from: MemberId, transfer: number): boolean {
@@ -307,12 +307,12 @@ export class SnapshotTransfers {
     const isFinished = receiver.step === "finished";
     if (isFinished) this.#tellRaft(receiver);
     if (receiver.step === "over") {
-      const { from, why } = receiver;
+      const { from, reason } = receiver;
       SnapshotCounters.add(this.#context.counters.snapshots.receiveFailures, from);
-      if (why !== "") {
-        this.#context.rateLimitedLog.warn(`${from} ${why}`, "failed to receive a snapshot", {
+      if (reason !== "") {
+        this.#context.rateLimitedLog.warn(`${from} ${reason}`, "failed to receive a snapshot", {
           from,
-          why,
+          why: reason,
         });
       }
       this.#receiver = undefined;
@@ -334,11 +334,11 @@ export class SnapshotTransfers {
   #endReceiving(receiver: SnapshotReceiver): void {
     const { from, transfer } = receiver;
     receiver.close();
-    const tally = this.#context.counters.snapshots;
-    SnapshotCounters.add(tally.received, from);
-    SnapshotCounters.observe(tally.receiveSec, from, receiver.savedSec);
-    tally.saveSec.observe(receiver.savedSec);
-    tally.syncSec.observe(receiver.finishedSec);
+    const counters = this.#context.counters.snapshots;
+    SnapshotCounters.add(counters.received, from);
+    SnapshotCounters.observe(counters.receiveSec, from, receiver.savedSec);
+    counters.saveSec.observe(receiver.savedSec);
+    counters.syncSec.observe(receiver.finishedSec);
     this.#lastDone = { from, transfer };
     this.#receiver = undefined;
   }
@@ -348,7 +348,7 @@ export class SnapshotTransfers {
     this.#context.ports.link.send(from, encodeSnapshotFrame(ack));
   }
 
-  #refuse(from: MemberId, { transfer, why }: { transfer: number; why: Refusal }): void {
-    this.#context.ports.link.send(from, encodeSnapshotFrame({ kind: "refuse", transfer, why }));
+  #reject(from: MemberId, { transfer, reason }: { transfer: number; reason: Rejection }): void {
+    this.#context.ports.link.send(from, encodeSnapshotFrame({ kind: "refuse", transfer, reason }));
   }
 }

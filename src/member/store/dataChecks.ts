@@ -9,7 +9,7 @@ import type { DataCheckSettings } from "../settings.ts";
 import { type ComparedHash, decodeHashFrame, encodeHashFrame } from "./hashFrames.ts";
 
 /** Longest wait for the answers. */
-const answerMsMax = 30_000;
+const responseMsMax = 30_000;
 /** Longest time for which a member delays its answer until it has applied the revision. */
 const catchUpMsMax = 1_000;
 /** Attempts of a starting member to find another one that can answer. */
@@ -45,7 +45,7 @@ interface Comparison {
   readonly untilMs: number;
   readonly own: ComparedHash;
   readonly waiting: Set<MemberId>;
-  readonly answers: Map<MemberId, ComparedHash>;
+  readonly responses: Map<MemberId, ComparedHash>;
 }
 
 interface Question {
@@ -104,7 +104,7 @@ export class DataChecks {
     else {
       const comparison = this.#comparison;
       if (comparison?.request !== frame.request || !comparison.waiting.delete(from)) return true;
-      if (frame.found !== undefined) comparison.answers.set(from, frame.found);
+      if (frame.found !== undefined) comparison.responses.set(from, frame.found);
       if (comparison.waiting.size === 0) this.#evaluate(comparison);
     }
     return true;
@@ -140,7 +140,7 @@ export class DataChecks {
         this.#isHashing = false;
         this.#ask(cause, comparedOf(own));
       },
-      onRefused: () => {
+      onRejected: () => {
         this.#isHashing = false;
       },
     });
@@ -150,8 +150,8 @@ export class DataChecks {
     const { clock, peers, isConnected, send } = this.#parts;
     const request = ++this.#request;
     const waiting = new Set(peers().filter(isConnected));
-    const untilMs = clock.nowMs() + answerMsMax;
-    this.#comparison = { cause, request, untilMs, own, waiting, answers: new Map() };
+    const untilMs = clock.nowMs() + responseMsMax;
+    this.#comparison = { cause, request, untilMs, own, waiting, responses: new Map() };
     for (const peer of waiting) {
       send(peer, encodeHashFrame({ kind: "ask", request, revision: own.revision }));
     }
@@ -165,16 +165,16 @@ export class DataChecks {
       send(to, encodeHashFrame({ kind: "answer", request, found }));
     hash(revision, {
       onResult: (own) => reply(comparedOf(own)),
-      onRefused: (error) => {
+      onRejected: (error) => {
         if (error === errFutureRevision && clock.nowMs() < untilMs) this.#early.set(to, question);
         else reply(undefined);
       },
     });
   }
 
-  #evaluate({ cause, own, answers }: Comparison): void {
+  #evaluate({ cause, own, responses }: Comparison): void {
     this.#comparison = undefined;
-    const comparable = [...answers].filter(([, { revision, compactRevision }]) => {
+    const comparable = [...responses].filter(([, { revision, compactRevision }]) => {
       return revision === own.revision && compactRevision === own.compactRevision;
     });
     if (comparable.length > 0) this.#startTries = 0;

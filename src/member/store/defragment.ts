@@ -21,7 +21,7 @@ export const defragmentsMax = 64;
 export const copyRestartsMax = 3;
 
 interface DefragmentParts extends Omit<StoreCopyParts, "engine" | "incoming"> {
-  readonly home: StoreBackend;
+  readonly backend: StoreBackend;
   readonly log: Log;
   readonly state: {
     readonly current: { readonly store: Pick<Store, "compactedRevision" | "sweptRevision"> };
@@ -54,7 +54,7 @@ export class Defragment {
 
   /** A request shares the copy in progress, unless there was a compaction since its start. */
   add(completion: Completion<void>): void {
-    if (this.#requests.length >= defragmentsMax) completion.onRefused(errTooManyRequests);
+    if (this.#requests.length >= defragmentsMax) completion.onRejected(errTooManyRequests);
     else
       this.#requests.push({
         compacted: this.#parts.state.current.store.compactedRevision,
@@ -81,7 +81,7 @@ export class Defragment {
   }
 
   stop(): void {
-    for (const { completion } of this.#requests.splice(0)) completion.onRefused(errStopped);
+    for (const { completion } of this.#requests.splice(0)) completion.onRejected(errStopped);
   }
 
   *#run(): Task {
@@ -98,18 +98,18 @@ export class Defragment {
       this.#restarts = 0;
       for (const { completion } of served) {
         if (error === undefined) completion.onResult();
-        else completion.onRefused(errDefragmentFailed(error.message));
+        else completion.onRejected(errDefragmentFailed(error.message));
       }
     }
   }
 
   *#rebuild(): Task<Error | undefined> {
-    const { home, clock, log, tookSec } = this.#parts;
+    const { backend, clock, log, tookSec } = this.#parts;
     const startMs = clock.nowMs();
-    const incoming = beginIncoming(home);
+    const incoming = beginIncoming(backend);
     if (incoming instanceof Error) return incoming;
     try {
-      this.#copy = new StoreCopy({ ...this.#parts, engine: home.engine, incoming });
+      this.#copy = new StoreCopy({ ...this.#parts, engine: backend.engine, incoming });
       const error = yield* this.#copy.run();
       if (error !== undefined) return error;
     } finally {
@@ -117,16 +117,16 @@ export class Defragment {
     }
     const tookMs = clock.nowMs() - startMs;
     tookSec.observe(tookMs / 1000);
-    const bytes = home.engine.size().allocatedBytes;
+    const bytes = backend.engine.size().allocatedBytes;
     log.info("finished defragmenting", { bytes, took: `${tookMs}ms` });
     return undefined;
   }
 }
 
 /** Starts a new store. The member can continue with the old one if the disk fails here. */
-export function beginIncoming(home: StoreBackend): IncomingStore | Error {
+export function beginIncoming(backend: StoreBackend): IncomingStore | Error {
   try {
-    return home.begin();
+    return backend.begin();
   } catch (error) {
     if (!(error instanceof Error) || error instanceof AssertionFailure) throw error;
     return error;

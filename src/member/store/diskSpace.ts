@@ -5,7 +5,7 @@ import type { RaftLog } from "../../storage/wal/log.ts";
 import type { AppliedState } from "../appliedState.ts";
 
 interface DiskSpaceParts {
-  readonly raftLog: Pick<RaftLog, "isOutOfSpace" | "hasRoom" | "lookForRoom">;
+  readonly raftLog: Pick<RaftLog, "isOutOfSpace" | "hasSpace" | "checkSpace">;
   readonly store: { readonly isOutOfSpace: boolean };
   readonly state: Pick<AppliedState, "isBacklogFull">;
   readonly log: Log;
@@ -28,13 +28,13 @@ export class DiskSpace {
     if (!this.isFull || datas.length === 0) return true;
     const { raftLog, store, state } = this.#parts;
     const bytes = datas.reduce((sum, { length }) => sum + length, 0);
-    return raftLog.hasRoom(bytes) && !(store.isOutOfSpace && state.isBacklogFull);
+    return raftLog.hasSpace(bytes) && !(store.isOutOfSpace && state.isBacklogFull);
   }
 
   /** @returns the new condition of the disk, if it has changed. */
   tick(): "full" | "available" | undefined {
     const { raftLog, log } = this.#parts;
-    raftLog.lookForRoom();
+    raftLog.checkSpace();
     const { isFull } = this;
     if (isFull === this.#wasFull) return undefined;
     this.#wasFull = isFull;

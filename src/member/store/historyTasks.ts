@@ -65,7 +65,7 @@ export class HistoryTasks {
       this.#hashing.start();
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      completion.onRefused(error);
+      completion.onRejected(error);
     }
   }
 
@@ -96,7 +96,7 @@ export class HistoryTasks {
   stop(): void {
     for (const { run, completion } of this.#hashes.splice(0)) {
       run.end();
-      completion.onRefused(errStopped);
+      completion.onRejected(errStopped);
     }
     // These compactions are committed, so their callers get a normal response.
     for (const { done } of this.#waiters) done();

@@ -20,7 +20,7 @@ const recoveryShare = 0.9;
  */
 const remarkableBytes = 2 ** 31;
 /** How many calls may wait until the alarm is active. More are refused at once. */
-export const refusedMax = 10_000;
+export const rejectedMax = 10_000;
 /** How long before the quota is reached a warning is logged. */
 const forecastSec = 3_600;
 
@@ -65,7 +65,7 @@ export class Quota {
   /** Whether the alarm is from an earlier start with a quota, while there is none now. */
   #isOutdated: boolean;
   /** Refusals that wait until the alarm is active, so that the refused clients can see it. */
-  #refused: (() => void)[] = [];
+  #rejected: (() => void)[] = [];
 
   constructor(settings: QuotaSettings, parts: QuotaParts) {
     this.#settings = settings;
@@ -83,7 +83,7 @@ export class Quota {
   }
 
   /** Whether the store has space for a request of `bytes`. */
-  hasRoom(bytes: number): boolean {
+  hasSpace(bytes: number): boolean {
     return this.#usedBytes + bytes < this.#settings.bytes;
   }
 
@@ -91,14 +91,14 @@ export class Quota {
    * Refuses a request for which there is no space.
    * @param refuse called once, within the call or when the alarm is active.
    */
-  refuse(refuse: (error: EtcdError) => void): void {
+  reject(reject: (error: EtcdError) => void): void {
     // Do not raise the alarm if only this request is too large for the free space.
     const isTooLarge = this.#clearsAutomatically && this.#isBelowRecoveryShare;
-    if (isTooLarge || this.#isRaised || this.#refused.length >= refusedMax) {
-      refuse(errNoSpace);
+    if (isTooLarge || this.#isRaised || this.#rejected.length >= rejectedMax) {
+      reject(errNoSpace);
       return;
     }
-    this.#refused.push(() => refuse(errNoSpace));
+    this.#rejected.push(() => reject(errNoSpace));
     this.#change(true);
   }
 
@@ -116,16 +116,16 @@ export class Quota {
       return;
     }
     if (!this.#isRaised) {
-      if (!this.hasRoom(0)) this.#change(true);
+      if (!this.hasSpace(0)) this.#change(true);
     } else if (this.#clearsAutomatically && this.#isBelowRecoveryShare) this.#change(false);
     if (this.#clearsAutomatically) this.#endLeftBehind();
   }
 
   /** Called when the member stops. */
-  refuseAll(): void {
-    const refused = this.#refused;
-    this.#refused = [];
-    for (const refuse of refused) refuse();
+  rejectAll(): void {
+    const rejected = this.#rejected;
+    this.#rejected = [];
+    for (const reject of rejected) reject();
   }
 
   get #hasQuota(): boolean {
@@ -161,7 +161,7 @@ export class Quota {
         log.debug("failed to update the NOSPACE alarm", { why: error.message });
       else if (isOn) log.warn("database space exceeded: raised the NOSPACE alarm", numbers);
       else log.warn("database is below its quota: cleared the NOSPACE alarm", numbers);
-      this.refuseAll();
+      this.rejectAll();
     });
   }
 
@@ -195,7 +195,7 @@ export class Quota {
 
   #forecast(bytes: number, usedBytes: number): void {
     const secondsLeft = this.#growth.secondsUntil(bytes);
-    if (secondsLeft > forecastSec || !this.hasRoom(0)) return;
+    if (secondsLeft > forecastSec || !this.hasSpace(0)) return;
     this.#warnings.warn("forecast", "at this rate the database reaches its quota within the hour", {
       in: `${Math.ceil(secondsLeft / 60)}m`,
       quota: bytes,

@@ -93,7 +93,7 @@ export class StoreMaintenance {
   }
 
   hash(revision: number, completion: Completion<KeySpaceHash>, kind: HashKind): void {
-    if (this.#context.raft.isRepairing) completion.onRefused(errNoLeader);
+    if (this.#context.raft.isRepairing) completion.onRejected(errNoLeader);
     else this.history.addHash(revision, completion, kind);
   }
 
@@ -126,7 +126,7 @@ export class StoreMaintenance {
     const { ports, raft, state, scheduler, counters } = this.#context;
     return new StoreWriter({
       clock: ports.clock,
-      engine: ports.home.engine,
+      engine: ports.backend.engine,
       source: state.current,
       log: raft,
       onDone: (error, batch) => (error === undefined ? this.#onBatch(batch) : ports.fail(error)),

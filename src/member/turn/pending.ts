@@ -50,8 +50,8 @@ interface Batch {
   readonly completions: readonly ProposalCompletion[];
   /** Size of the commands' bodies, for the limit. */
   readonly bodyBytes: number;
-  readonly bornTick: number;
-  readonly bornMs: number;
+  readonly createdTick: number;
+  readonly createdMs: number;
   sentTick: number;
   resendTicks: number;
   /**
@@ -134,7 +134,7 @@ export class Pending {
    */
   add(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
     if (this.#bodyBytes >= pendingBytesMax || this.#commands >= pendingCommandsMax) {
-      completion.onRefused(errTooManyRequests);
+      completion.onRejected(errTooManyRequests);
       return;
     }
     if (this.#builder.count > 0 && this.#builder.byteLength + body.length > batchBytesMax)
@@ -166,7 +166,7 @@ export class Pending {
   isOverdue(ticks: number, bytesPerTick = forwardBytesPerTick): boolean {
     const [oldest] = this.#waiting.values();
     if (oldest === undefined) return false;
-    const sinceTick = Math.max(oldest.bornTick, this.#electionTick);
+    const sinceTick = Math.max(oldest.createdTick, this.#electionTick);
     return this.#tick - sinceTick >= ticks + oldest.bodyBytes / bytesPerTick;
   }
 
@@ -181,12 +181,12 @@ export class Pending {
    * @param sinceMs time since the start of the last round.
    */
   canPropose(sinceMs: number): boolean {
-    return this.#sealed.length > 0 || (this.#builder.count > 0 && this.#hasRoom(sinceMs));
+    return this.#sealed.length > 0 || (this.#builder.count > 0 && this.#hasSpace(sinceMs));
   }
 
   /** Closes the open batch, unless too many are in progress, and proposes all closed batches. */
   proposeTurn(sinceMs = 0): void {
-    if (this.#builder.count > 0 && this.#hasRoom(sinceMs)) this.#seal();
+    if (this.#builder.count > 0 && this.#hasSpace(sinceMs)) this.#seal();
     if (this.#sealed.length === 0) return;
     const batches = this.#sealed;
     this.#sealed = [];
@@ -206,7 +206,7 @@ export class Pending {
     if (batch === undefined) return undefined;
     this.#waiting.delete(batch.sequence);
     this.#uncount(batch, { isApplied: true });
-    this.#onOutcome?.(batch.completions.length, this.#tick - batch.bornTick);
+    this.#onOutcome?.(batch.completions.length, this.#tick - batch.createdTick);
     this.observer?.onOutcome(batch.sequence);
     return batch.completions;
   }
@@ -245,7 +245,7 @@ export class Pending {
       if (batch.sequence > last.sequence) continue;
       this.#waiting.delete(batch.sequence);
       this.#uncount(batch, { isApplied: false });
-      refuseAll(batch.completions, errTimeoutLeaderFail);
+      rejectAll(batch.completions, errTimeoutLeaderFail);
     }
   }
 
@@ -268,16 +268,16 @@ export class Pending {
     this.#tick++;
     let resend = false;
     for (const batch of this.#waiting.values()) {
-      if (this.#isLate(batch.bornTick)) {
+      if (this.#isLate(batch.createdTick)) {
         this.#waiting.delete(batch.sequence);
-        this.#refuseLate(batch);
+        this.#rejectLate(batch);
       } else if (!batch.isKept && this.#tick - batch.sentTick >= batch.resendTicks) {
         resend = true;
       }
     }
     // The timeout also applies to commands that wait for a free batch.
     if (this.#builder.count > 0 && this.#isLate(this.#openTick))
-      this.#refuseLate(this.#closeOpen());
+      this.#rejectLate(this.#closeOpen());
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isKept }) => !isKept);
       for (const batch of lost) batch.resendTicks *= 2;
@@ -286,17 +286,17 @@ export class Pending {
   }
 
   /** Refuses all commands, including those not proposed yet. */
-  refuseAll(error: EtcdError): void {
+  rejectAll(error: EtcdError): void {
     if (this.#builder.count > 0) this.#seal();
     const batches = [...this.#waiting.values(), ...this.#sealed];
     this.#waiting.clear();
     this.#sealed = [];
     this.#bodyBytes = 0;
     this.#commands = 0;
-    for (const batch of batches) refuseAll(batch.completions, error);
+    for (const batch of batches) rejectAll(batch.completions, error);
   }
 
-  #hasRoom(sinceMs: number): boolean {
+  #hasSpace(sinceMs: number): boolean {
     if (this.#waiting.size < batchesInFlightMax) return true;
     if (this.#waiting.size >= batchesOverlappingMax) return false;
     return sinceMs >= overlapsAfterMs(this.#openBodyBytes, this.underWayBytes);
@@ -320,8 +320,8 @@ export class Pending {
       data: this.#builder.finish(origin),
       completions: this.#collected,
       bodyBytes: this.#openBodyBytes,
-      bornTick: this.#openTick,
-      bornMs: this.#openMs,
+      createdTick: this.#openTick,
+      createdMs: this.#openMs,
       sentTick: this.#tick,
       resendTicks: this.#resendTicksMin + Math.floor(this.#bodyBytes / forwardBytesPerTick),
       isKept: false,
@@ -337,18 +337,18 @@ export class Pending {
     return this.#waiting.get(origin.sequence);
   }
 
-  #isLate(bornTick: number): boolean {
-    return this.#tick - bornTick >= this.#waitTicksMax;
+  #isLate(createdTick: number): boolean {
+    return this.#tick - createdTick >= this.#waitTicksMax;
   }
 
-  #refuseLate(batch: Batch): void {
+  #rejectLate(batch: Batch): void {
     this.#failedCount += batch.completions.length;
     this.#uncount(batch, { isApplied: false });
-    refuseAll(batch.completions, this.#timeoutError(batch));
+    rejectAll(batch.completions, this.#timeoutError(batch));
   }
 
   #uncount(batch: Batch, { isApplied }: { readonly isApplied: boolean }): void {
-    this.#times?.requests.onBatch(batch.data, this.#times.nowMs() - batch.bornMs, isApplied);
+    this.#times?.requests.onBatch(batch.data, this.#times.nowMs() - batch.createdMs, isApplied);
     this.#commands -= batch.completions.length;
     this.#bodyBytes -= batch.bodyBytes;
   }
@@ -359,7 +359,7 @@ export class Pending {
   }
 
   #timeoutError(batch: Batch): EtcdError {
-    return batch.bornTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
+    return batch.createdTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
   }
 }
 
@@ -384,7 +384,7 @@ function proposeInPieces(batches: readonly Batch[], propose: ProposeBatches): vo
 }
 
 /** Passes the outcomes to the callers, which are in the same order. */
-export function answerAll(
+export function completeAll(
   completions: readonly ProposalCompletion[],
   outcomes: readonly Outcome[],
 ): void {
@@ -394,6 +394,6 @@ export function answerAll(
   }
 }
 
-function refuseAll(completions: readonly ProposalCompletion[], error: EtcdError): void {
-  for (const completion of completions) completion.onRefused(error);
+function rejectAll(completions: readonly ProposalCompletion[], error: EtcdError): void {
+  for (const completion of completions) completion.onRejected(error);
 }

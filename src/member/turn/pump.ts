@@ -107,8 +107,8 @@ export class Pump {
   }
 
   #persist(ready: Ready): void {
-    const { hardState, entries, snapshot, repair, refilled } = ready;
-    const isEmpty = entries.length === 0 && snapshot === undefined && !repair && !refilled;
+    const { hardState, entries, snapshot, repair, repaired } = ready;
+    const isEmpty = entries.length === 0 && snapshot === undefined && !repair && !repaired;
     if (hardState === undefined && isEmpty) {
       // There is nothing to write, but the messages may depend on an earlier write.
       const last = this.#unsaved.at(-1);
@@ -126,7 +126,7 @@ export class Pump {
       done: false,
     };
     this.#unsaved.push(unsaved);
-    const write = { hardState, entries, snapshot, repair, refilled };
+    const write = { hardState, entries, snapshot, repair, repaired };
     unsaved.done = this.#log.save(write, ready.mustSync, (error) => {
       if (error !== undefined) {
         this.#hooks.fail(error);

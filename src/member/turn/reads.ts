@@ -13,18 +13,18 @@ const readsMax = 200_000;
  * Ids per start of a member. They repeat after `livesApart` starts. A leader may still have a round
  * from an earlier start; with the same id, its older index could be used for a new read.
  */
-const idsPerLife = 2 ** 32;
-const livesApart = 2 ** 20;
+const idsPerIncarnation = 2 ** 32;
+const incarnationsMax = 2 ** 20;
 
 interface Round {
   readonly completions: readonly ReadCompletion[];
-  readonly bornTick: number;
+  readonly createdTick: number;
   askedTick: number;
 }
 
 interface Confirmed {
   readonly index: LogIndex;
-  readonly bornTick: number;
+  readonly createdTick: number;
   readonly completions: readonly ReadCompletion[];
 }
 
@@ -64,7 +64,7 @@ export class Reads {
     ask: AskReadIndex;
   }) {
     this.#askReadIndex = options.ask;
-    this.#lastRequestId = (options.incarnation % livesApart) * idsPerLife;
+    this.#lastRequestId = (options.incarnation % incarnationsMax) * idsPerIncarnation;
     this.#waitTicksMax = options.waitTicksMax;
     this.#retryTicks = options.retryTicks;
   }
@@ -96,7 +96,7 @@ export class Reads {
 
   add(completion: ReadCompletion): void {
     if (this.#count >= readsMax) {
-      completion.onRefused(errTooManyRequests);
+      completion.onRejected(errTooManyRequests);
       return;
     }
     this.#count++;
@@ -106,7 +106,7 @@ export class Reads {
   /** Adds a read that has already started and needs no quorum round. */
   addLong(completion: ReadCompletion): void {
     if (this.#count >= readsMax) {
-      completion.onRefused(errTooManyRequests);
+      completion.onRejected(errTooManyRequests);
       return;
     }
     this.#count++;
@@ -114,11 +114,11 @@ export class Reads {
   }
 
   /** Starts one round for all reads requested since the last turn. */
-  askTurn(): void {
+  startRound(): void {
     if (this.#collected.length === 0) return;
     const completions = this.#collected;
     this.#collected = [];
-    this.#ask({ completions, bornTick: this.#tick, askedTick: this.#tick });
+    this.#ask({ completions, createdTick: this.#tick, askedTick: this.#tick });
   }
 
   /** Called when a round has succeeded. Its reads can be served when its index is applied. */
@@ -126,9 +126,9 @@ export class Reads {
     const round = this.#rounds.get(state.requestId);
     if (round === undefined) return;
     this.#rounds.delete(state.requestId);
-    const { completions, bornTick } = round;
+    const { completions, createdTick } = round;
     if (state.index <= applied) this.#makeDue(completions);
-    else this.#confirmed.push({ index: state.index, bornTick, completions });
+    else this.#confirmed.push({ index: state.index, createdTick, completions });
   }
 
   /**
@@ -185,11 +185,11 @@ export class Reads {
    */
   tick(): void {
     this.#tick++;
-    this.#refuseLate();
+    this.#rejectLate();
     for (const [requestId, round] of [...this.#rounds]) {
       if (this.#isLate(round)) {
         this.#rounds.delete(requestId);
-        this.#refuse(round.completions, errTimeout);
+        this.#reject(round.completions, errTimeout);
       } else if (this.#tick - round.askedTick >= this.#retryTicks) {
         this.#rounds.delete(requestId);
         this.#slowCount++;
@@ -202,19 +202,19 @@ export class Reads {
    * Refuses the reads that wait for a quorum round, except patient ones, since no round can succeed
    * at the moment.
    */
-  refuseAsking(error: EtcdError): void {
-    const refused = this.#collected.filter(isHasty);
-    this.#collected = this.#collected.filter((read) => !isHasty(read));
+  rejectUnconfirmed(error: EtcdError): void {
+    const rejected = this.#collected.filter(failsWithoutLeader);
+    this.#collected = this.#collected.filter((read) => !failsWithoutLeader(read));
     for (const [id, round] of [...this.#rounds]) {
-      for (const read of round.completions) if (isHasty(read)) refused.push(read);
-      const completions = round.completions.filter((read) => !isHasty(read));
+      for (const read of round.completions) if (failsWithoutLeader(read)) rejected.push(read);
+      const completions = round.completions.filter((read) => !failsWithoutLeader(read));
       if (completions.length === 0) this.#rounds.delete(id);
       else this.#rounds.set(id, { ...round, completions });
     }
-    this.#refuse(refused, error);
+    this.#reject(rejected, error);
   }
 
-  refuseAll(error: EtcdError = errLeaderChanged): void {
+  rejectAll(error: EtcdError = errLeaderChanged): void {
     const waiting = [
       this.#collected,
       ...[...this.#rounds.values()].map((round) => round.completions),
@@ -228,7 +228,7 @@ export class Reads {
     this.#due = [];
     this.#dueFrom = 0;
     this.#long = [];
-    for (const completions of waiting) this.#refuse(completions, error);
+    for (const completions of waiting) this.#reject(completions, error);
   }
 
   #serveShort(hasTime: () => boolean): void {
@@ -244,19 +244,19 @@ export class Reads {
     this.#dueFrom = 0;
   }
 
-  #isLate({ bornTick }: { readonly bornTick: number }): boolean {
-    return this.#tick - bornTick >= this.#waitTicksMax;
+  #isLate({ createdTick }: { readonly createdTick: number }): boolean {
+    return this.#tick - createdTick >= this.#waitTicksMax;
   }
 
   /**
    * Refuses confirmed reads after their timeout: a blocked disk may keep their index from being
    * applied.
    */
-  #refuseLate(): void {
+  #rejectLate(): void {
     const late = this.#confirmed.filter((read) => this.#isLate(read));
     if (late.length === 0) return;
     this.#confirmed = this.#confirmed.filter((read) => !this.#isLate(read));
-    for (const read of late) this.#refuse(read.completions, errTimeout);
+    for (const read of late) this.#reject(read.completions, errTimeout);
   }
 
   #ask(round: Round): void {
@@ -271,14 +271,14 @@ export class Reads {
     for (const completion of completions) this.#due.push(completion);
   }
 
-  #refuse(completions: readonly ReadCompletion[], error: EtcdError): void {
+  #reject(completions: readonly ReadCompletion[], error: EtcdError): void {
     this.#failedCount += completions.length;
     this.#count -= completions.length;
-    for (const completion of completions) completion.onRefused(error);
+    for (const completion of completions) completion.onRejected(error);
   }
 }
 
-const isHasty = ({ isPatient }: ReadCompletion): boolean => isPatient !== true;
+const failsWithoutLeader = ({ waitsForLeader }: ReadCompletion): boolean => waitsForLeader !== true;
 
 /** Serves a read. Errors such as missing permission refuse it. */
 function serve(read: ReadCompletion): void {
@@ -286,6 +286,6 @@ function serve(read: ReadCompletion): void {
     read.onReady();
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    read.onRefused(error);
+    read.onRejected(error);
   }
 }

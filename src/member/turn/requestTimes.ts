@@ -14,20 +14,20 @@ export class RequestTimes implements ReadTimes {
   readonly slowMsMin: number;
   readonly requests: RequestCounters;
   readonly #log: PacedLog;
-  readonly #tally: { slowApplies: number };
+  readonly #counters: { slowApplies: number };
   /** Duration of the commands in this group of entries that are already logged. */
   #toldMs = 0;
 
   constructor(
     { clock, log }: { clock: Clock; log: Log },
-    tally: { slowApplies: number; readonly requests: RequestCounters },
+    counters: { slowApplies: number; readonly requests: RequestCounters },
     slowMsMin: number,
   ) {
     this.slowMsMin = slowMsMin;
     this.clock = clock;
     this.#log = new PacedLog(log, clock);
-    this.#tally = tally;
-    this.requests = tally.requests;
+    this.#counters = counters;
+    this.requests = counters.requests;
   }
 
   nowMs(): number {
@@ -35,7 +35,7 @@ export class RequestTimes implements ReadTimes {
   }
 
   tell(tookMs: number, facts: () => RequestFacts): void {
-    this.#tally.slowApplies++;
+    this.#counters.slowApplies++;
     this.#log.warn(message, () => {
       const { prefix, request, response, error } = facts();
       return {

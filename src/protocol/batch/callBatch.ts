@@ -344,12 +344,12 @@ function readRareCall(reader: BatchReader, shape: number, visitor: CallVisitor):
 export function readResponses(batch: Uint8Array, visitor: ResponseVisitor): boolean {
   const reader = new BatchReader(batch);
   for (let shape = reader.record(); shape !== 0; shape = reader.record()) {
-    readAnswer(reader, shape, visitor);
+    readResponse(reader, shape, visitor);
   }
   return !reader.failed;
 }
 
-function readAnswer(reader: BatchReader, shape: number, visitor: ResponseVisitor): void {
+function readResponse(reader: BatchReader, shape: number, visitor: ResponseVisitor): void {
   switch (shape) {
     case shapeOf(3, Kind.answer): {
       const id = reader.u32();

@@ -22,7 +22,7 @@ import {
   ByteBudget,
   type Http2Limits,
   promptBytesMax,
-  smallAnswerBytes,
+  smallResponseBytes,
 } from "./limits.ts";
 import { type ChunkPool, Output } from "./output.ts";
 import { Requests } from "./requests.ts";
@@ -39,7 +39,7 @@ export interface ConnectionHost {
   readonly usual: UsualFields;
   readonly pool: ChunkPool;
   readonly timers: Timers;
-  readonly answers: ResponseCapacity;
+  readonly responses: ResponseCapacity;
   readonly held: ByteBudget;
   readonly heldPings: HeldPings;
   /** Requests a `flush` at the end of this turn; called once until then. */
@@ -62,7 +62,7 @@ export class Connection {
   readonly #limits: Http2Limits;
   readonly #reader = new Http2FrameReader();
   readonly #out: Output;
-  readonly #answers: ResponseCapacity;
+  readonly #responses: ResponseCapacity;
   readonly #sender: Sender;
   readonly #requests: Requests;
   readonly #idleFrames: Allowance;
@@ -99,7 +99,7 @@ export class Connection {
       burstMax: limits.idleFramesBurstMax,
       perSecMax: limits.idleFramesPerSecMax,
     });
-    this.#answers = new ResponseCapacity(limits.queuedBytesPerConnectionMax, host.answers);
+    this.#responses = new ResponseCapacity(limits.queuedBytesPerConnectionMax, host.responses);
     this.#sender = new Sender({
       out: this.#out,
       blocks: new ResponseBlocks(host.usual),
@@ -108,7 +108,7 @@ export class Connection {
         onOutput: () => this.#markDirty(),
       },
       limits,
-      answers: this.#answers,
+      responses: this.#responses,
       idleFrames: this.#idleFrames,
     });
     this.#requests = new Requests({
@@ -119,7 +119,7 @@ export class Connection {
       caller: { name: callerName, address: socket instanceof Socket ? addressOf(socket) : "" },
       limits,
       held: new ByteBudget(limits.heldBytesPerConnectionMax, host.held),
-      answers: this.#answers,
+      responses: this.#responses,
       idleFrames: this.#idleFrames,
       onOutput: () => this.#markDirty(),
     });
@@ -132,7 +132,7 @@ export class Connection {
 
   /** Whether responses wait for flow control or the socket, or may still be in the kernel. */
   get hasOutputInTransit(): boolean {
-    return this.#answers.bytes > 0 || this.#blocked || this.#unreadBytes > promptBytesMax;
+    return this.#responses.bytes > 0 || this.#blocked || this.#unreadBytes > promptBytesMax;
   }
 
   /** Starts to serve the socket; `first` was already read from it. */
@@ -152,7 +152,7 @@ export class Connection {
     if (this.#phase === "closed" || this.#blocked) return;
     this.#requests.giveWindow();
     this.#sender.pump();
-    this.#answerPing();
+    this.#respondToPing();
     this.#write();
     if (this.#finalGoaway && this.#requests.size === 0) this.#end();
     else if (!this.#blocked && this.#sender.hasWork) this.#markDirty();
@@ -199,7 +199,7 @@ export class Connection {
   }
 
   #askWhoIsSilent(nowMs: number): void {
-    const { pingAfterMs, pingAnswerMsMax } = this.#limits;
+    const { pingAfterMs, pingResponseMsMax } = this.#limits;
     if (this.#isHeard) {
       this.#isHeard = false;
       this.#isAsked = false;
@@ -211,20 +211,21 @@ export class Connection {
       this.#isAsked = true;
       this.#out.frame(FrameType.ping, 0, 0, aliveProbe);
       this.#markDirty();
-    } else if (silentMs >= pingAfterMs + pingAnswerMsMax) this.destroy();
+    } else if (silentMs >= pingAfterMs + pingResponseMsMax) this.destroy();
   }
 
   // A client has less time if its unread answers take much of the room for which others wait.
   get #stallMsMax(): number {
     const { stallMsMax, crowdedStallMsMax } = this.#limits;
-    const isHeavy = this.#answers.bytes > smallAnswerBytes;
-    return isHeavy && this.#answers.isCrowded ? crowdedStallMsMax : stallMsMax;
+    const isHeavy = this.#responses.bytes > smallResponseBytes;
+    return isHeavy && this.#responses.isCrowded ? crowdedStallMsMax : stallMsMax;
   }
 
   #sendSettings(): void {
-    const { headerListBytesMax, streamsToldMax } = this.#limits;
+    const { headerListBytesMax, advertisedStreamsMax } = this.#limits;
     const settings = [[Setting.maxHeaderListSize, headerListBytesMax]];
-    if (streamsToldMax > 0) settings.push([Setting.maxConcurrentStreams, streamsToldMax]);
+    if (advertisedStreamsMax > 0)
+      settings.push([Setting.maxConcurrentStreams, advertisedStreamsMax]);
     let at = this.#out.begin(FrameType.settings, 0, 0, 6 * settings.length);
     for (const [id = 0, value = 0] of settings) {
       this.#out.chunk.writeUInt16BE(id, at);
@@ -357,7 +358,7 @@ export class Connection {
 
   // Send the answer after other output of the turn: a separate one would only trigger the next
   // PING.
-  #answerPing(): void {
+  #respondToPing(): void {
     if (!this.#ping.holds) return;
     if (this.#out.bytes > 0 || this.#requests.size === 0) this.#writePing();
     else this.#host.heldPings.hold(this.#ping, this);
@@ -377,7 +378,7 @@ export class Connection {
   #onDrained(): void {
     if (this.#finalGoaway) return;
     this.#finalGoaway = true;
-    this.#requests.refuseNew();
+    this.#requests.rejectNew();
     this.#out.goaway(this.#requests.lastId, ErrorCode.noError, "shutting down");
     this.#markDirty();
   }

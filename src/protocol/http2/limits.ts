@@ -4,11 +4,11 @@ export interface Http2Limits {
   /** Open streams of one connection. Further ones are refused. */
   readonly streamsPerConnectionMax: number;
   /** Limit of open streams that the peer is told; it delays calls beyond it. 0: tell no limit. */
-  readonly streamsToldMax: number;
+  readonly advertisedStreamsMax: number;
   /** Silence before the connection sends a ping, in whole seconds. Infinity: it sends none. */
   readonly pingAfterMs: number;
   /** Time for the answer to a ping before the connection ends. */
-  readonly pingAnswerMsMax: number;
+  readonly pingResponseMsMax: number;
   /**
    * Size of the decoded header list (RFC 9113, 6.5.2), which the peer is told. A larger one resets
    * the stream with ENHANCE_YOUR_CALM.
@@ -65,7 +65,7 @@ export interface Http2Limits {
   /**
    * Time without window for a complete answer. Its client does not read it, so the stream is reset.
    */
-  readonly answerStallMsMax: number;
+  readonly responseStallMsMax: number;
   /**
    * Replaces the last two limits for clients with more than `smallAnswerBytes` unread, while other
    * connections wait for room.
@@ -80,9 +80,9 @@ const mib = 1024 * kib;
 
 export const defaultHttp2Limits: Http2Limits = {
   streamsPerConnectionMax: 262_144,
-  streamsToldMax: 0,
+  advertisedStreamsMax: 0,
   pingAfterMs: 7_200_000,
-  pingAnswerMsMax: 20_000,
+  pingResponseMsMax: 20_000,
   headerListBytesMax: mib,
   headerBlockBytesMax: 2 * mib,
   continuationFramesMax: 256,
@@ -101,13 +101,13 @@ export const defaultHttp2Limits: Http2Limits = {
   handshakeMsMax: 10_000,
   pingHoldMs: 25,
   stallMsMax: 600_000,
-  answerStallMsMax: 600_000,
+  responseStallMsMax: 600_000,
   crowdedStallMsMax: 60_000,
   lingerMsMax: 1_000,
 };
 
 /** Answers up to this size take too little room to matter. */
-export const smallAnswerBytes = mib;
+export const smallResponseBytes = mib;
 
 /**
  * So much output reaches even a slow client at once. More may wait in the kernel, which discards it

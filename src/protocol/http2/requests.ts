@@ -17,7 +17,7 @@ import { Allowance, type ByteBudget, type Http2Limits } from "./limits.ts";
 import type { Output } from "./output.ts";
 import { RequestHead, trailersFault } from "./requestHead.ts";
 import type { ResponseCapacity } from "./responseCapacity.ts";
-import type { InLine } from "./responseQueue.ts";
+import type { CapacityWaiter } from "./responseQueue.ts";
 import type { Sender } from "./sender.ts";
 import {
   type ConnectionCaller,
@@ -38,7 +38,7 @@ export interface RequestsParts {
   readonly caller: ConnectionCaller;
   readonly limits: Http2Limits;
   readonly held: ByteBudget;
-  readonly answers: ResponseCapacity;
+  readonly responses: ResponseCapacity;
   readonly idleFrames: Allowance;
   readonly onOutput: () => void;
 }
@@ -70,7 +70,7 @@ export class Requests implements StreamHost {
   readonly #recent: RoutedRequest[] = [];
   #recentNext = 0;
   #request = noRequest;
-  #refusing = false;
+  #rejecting = false;
 
   constructor(parts: RequestsParts) {
     const { limits } = parts;
@@ -87,7 +87,7 @@ export class Requests implements StreamHost {
     });
   }
 
-  get answerBytesMax(): number {
+  get responseBytesMax(): number {
     return this.#parts.limits.queuedBytesPerConnectionMax;
   }
 
@@ -106,8 +106,8 @@ export class Requests implements StreamHost {
   }
 
   /** Refuses new streams from now on. */
-  refuseNew(): void {
-    this.#refusing = true;
+  rejectNew(): void {
+    this.#rejecting = true;
   }
 
   /** Between HEADERS and END_HEADERS, only CONTINUATION frames of the same stream are allowed. */
@@ -284,8 +284,8 @@ export class Requests implements StreamHost {
     return true;
   }
 
-  mustWait(stream: Http2Stream, isLong: boolean, read: InLine): boolean {
-    stream.waitsForRoom = this.#parts.answers.mustWait(stream, isLong, read);
+  mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
+    stream.waitsForRoom = this.#parts.responses.mustWait(stream, isLong, read);
     return stream.waitsForRoom;
   }
 
@@ -301,10 +301,10 @@ export class Requests implements StreamHost {
 
   #onRequest(id: number, inList: boolean, ended: boolean): void {
     this.#streams.lastId = id;
-    const refusal = this.#refusalOf(inList);
-    if (refusal !== undefined) {
+    const rejection = this.#rejectionOf(inList);
+    if (rejection !== undefined) {
       this.#countReset();
-      this.#sendReset(id, refusal);
+      this.#sendReset(id, rejection);
       this.#streams.close(id, ClosedBy.ourReset);
       return;
     }
@@ -312,7 +312,7 @@ export class Requests implements StreamHost {
     const stream = new Http2Stream(id, this, ended);
     stream.headBytes = this.#headBytes;
     if (this.#streams.size >= this.#parts.limits.streamsPerConnectionMax) {
-      this.#parts.handler.refuse(this.#request.head, stream);
+      this.#parts.handler.reject(this.#request.head, stream);
       return;
     }
     this.#streams.add(stream);
@@ -327,8 +327,8 @@ export class Requests implements StreamHost {
   }
 
   // Sets `#request` for the decoded block, unless it is refused.
-  #refusalOf(inList: boolean): ErrorCode | undefined {
-    if (this.#refusing) return ErrorCode.refusedStream;
+  #rejectionOf(inList: boolean): ErrorCode | undefined {
+    if (this.#rejecting) return ErrorCode.refusedStream;
     if (!inList) return ErrorCode.enhanceYourCalm;
     this.#request = this.#knownRequest() ?? this.#newRequest();
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
@@ -424,10 +424,10 @@ export class Requests implements StreamHost {
     this.settle(stream);
     this.#parts.held.give(stream.headBytes);
     if (stream.waitsForLoan) this.#lender.release(stream);
-    if (stream.waitsForRoom) this.#parts.answers.leave(stream);
+    if (stream.waitsForRoom) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);
     // After its last stream, a draining connection closes in the flush that this requests.
-    if (this.#refusing) this.#parts.onOutput();
+    if (this.#rejecting) this.#parts.onOutput();
   }
 
   #sendReset(id: number, code: ErrorCode): void {

@@ -1,7 +1,7 @@
 // Limits the buffered response bytes, per connection and in total.
 
 import { ByteBudget } from "./limits.ts";
-import { type InLine, ResponseQueue, takenTimes } from "./responseQueue.ts";
+import { type CapacityWaiter, ResponseQueue, takenTimes } from "./responseQueue.ts";
 import type { Http2Stream } from "./stream.ts";
 
 export class ResponseCapacity {
@@ -27,7 +27,7 @@ export class ResponseCapacity {
   }
 
   /** Like `UnaryCall.mustWait`. */
-  mustWait(stream: Http2Stream, isLong: boolean, read: InLine): boolean {
+  mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
     const waits = this.#line.join(stream, isLong, read);
     return waits || this.#parent?.mustWait(stream, isLong, read) === true;
   }

@@ -8,15 +8,15 @@ export const takenTimes = 2;
 const longShare = 1 / 4;
 
 /** A read that waits for room. */
-export interface InLine {
+export interface CapacityWaiter {
   /** The read may ask for room again. */
-  onRoom(): void;
+  onCapacity(): void;
 }
 
 interface Waiting<Key> {
   readonly bytesMax: number;
   /** Longest-waiting first. */
-  readonly reads: Map<Key, InLine>;
+  readonly reads: Map<Key, CapacityWaiter>;
 }
 
 export class ResponseQueue<Key> {
@@ -40,7 +40,7 @@ export class ResponseQueue<Key> {
   }
 
   /** @returns true if the call's read must wait. */
-  join(call: Key, isLong: boolean, read: InLine): boolean {
+  join(call: Key, isLong: boolean, read: CapacityWaiter): boolean {
     const { bytesMax, reads } = isLong ? this.#long : this.#short;
     if (this.#bytes() < bytesMax) return false;
     reads.set(call, read);
@@ -69,7 +69,7 @@ export class ResponseQueue<Key> {
     // A read that finds no room again moves to the end, and is not asked twice.
     for (const [call, read] of [...reads]) {
       if (this.#bytes() >= bytesMax) return;
-      if (reads.delete(call)) read.onRoom();
+      if (reads.delete(call)) read.onCapacity();
     }
   }
 }

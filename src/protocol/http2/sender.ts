@@ -13,7 +13,7 @@ import {
   initialWindowBytes,
   windowBytesMax,
 } from "./frames.ts";
-import { type Allowance, type Http2Limits, smallAnswerBytes } from "./limits.ts";
+import { type Allowance, type Http2Limits, smallResponseBytes } from "./limits.ts";
 import { type Output, writeFrameHeader } from "./output.ts";
 import type { ResponseBlocks } from "./responseBlocks.ts";
 import type { ResponseCapacity } from "./responseCapacity.ts";
@@ -43,7 +43,7 @@ export class Sender {
   readonly #blocks: ResponseBlocks;
   readonly #host: SenderHost;
   readonly #limits: Http2Limits;
-  readonly #answers: ResponseCapacity;
+  readonly #responses: ResponseCapacity;
   readonly #idleFrames: Allowance;
   readonly #ready = new Fifo<Http2Stream>();
   readonly #parked = new Set<Http2Stream>();
@@ -60,14 +60,14 @@ export class Sender {
     readonly blocks: ResponseBlocks;
     readonly host: SenderHost;
     readonly limits: Http2Limits;
-    readonly answers: ResponseCapacity;
+    readonly responses: ResponseCapacity;
     readonly idleFrames: Allowance;
   }) {
     this.#out = parts.out;
     this.#blocks = parts.blocks;
     this.#host = parts.host;
     this.#limits = parts.limits;
-    this.#answers = parts.answers;
+    this.#responses = parts.responses;
     this.#idleFrames = parts.idleFrames;
   }
 
@@ -89,7 +89,7 @@ export class Sender {
   /** Always queued: the answer is too long for one turn. */
   writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
     const length = prefix.length + totalBytes(parts);
-    if (!this.#answers.take(length)) return false;
+    if (!this.#responses.take(length)) return false;
     this.#sendHead(stream);
     const queue = this.#queueOf(stream);
     queue.push(prefix);
@@ -108,7 +108,7 @@ export class Sender {
       this.#out.chunk.set(body, at + prefix.length);
       this.#spend(stream, length);
     } else {
-      if (!this.#answers.take(length)) return false;
+      if (!this.#responses.take(length)) return false;
       this.#sendHead(stream);
       this.#enqueue(stream, prefix, body);
     }
@@ -133,7 +133,7 @@ export class Sender {
   /** Drops the queue of a stream, which must then be ended or closed. */
   discard(stream: Http2Stream): void {
     if (stream.queue === undefined) return;
-    this.#answers.give(stream.queue.length);
+    this.#responses.give(stream.queue.length);
     stream.queue.clear();
     this.#parked.delete(stream);
   }
@@ -186,8 +186,8 @@ export class Sender {
    */
   unread(nowMs: number, elapsedMs: number): readonly Unread[] {
     const unread: Unread[] = [];
-    const { isCrowded } = this.#answers;
-    const { answerStallMsMax, crowdedStallMsMax } = this.#limits;
+    const { isCrowded } = this.#responses;
+    const { responseStallMsMax, crowdedStallMsMax } = this.#limits;
     const look = (stream: Http2Stream, isStarved: boolean): void => {
       if (stream.closed || stream.ending === undefined) return;
       const hasMoved = !isStarved || stream.backlogBytes !== stream.starvedBytes;
@@ -195,8 +195,8 @@ export class Sender {
       stream.starvedBytes = stream.backlogBytes;
       if (nowMs >= stream.readByMs) unread.push({ stream, code: ErrorCode.cancel });
       else {
-        const isInTheWay = isCrowded && stream.backlogBytes > smallAnswerBytes;
-        if (stream.starvedMs > (isInTheWay ? crowdedStallMsMax : answerStallMsMax))
+        const isInTheWay = isCrowded && stream.backlogBytes > smallResponseBytes;
+        if (stream.starvedMs > (isInTheWay ? crowdedStallMsMax : responseStallMsMax))
           unread.push({ stream, code: ErrorCode.enhanceYourCalm });
       }
     };
@@ -289,7 +289,7 @@ export class Sender {
     if (length > 0) {
       const at = this.#out.begin(FrameType.data, 0, stream.id, length);
       queue.moveTo(this.#out.chunk, at, length);
-      this.#answers.give(length);
+      this.#responses.give(length);
       this.#spend(stream, length);
     }
     if (queue.length <= stream.notifyAtBytes) this.#drained.push(stream);

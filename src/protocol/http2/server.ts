@@ -38,7 +38,7 @@ export class Http2Server {
       usual: options.usual,
       pool: new ChunkPool(),
       timers: options.timers,
-      answers: new ResponseCapacity(limits.queuedBytesServerMax),
+      responses: new ResponseCapacity(limits.queuedBytesServerMax),
       held: new ByteBudget(limits.heldBytesServerMax),
       heldPings: new HeldPings(options.timers, limits.pingHoldMs),
       onDirty: (connection) => this.#onDirty(connection),

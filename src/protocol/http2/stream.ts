@@ -4,7 +4,7 @@
 import type { ByteQueue } from "./byteQueue.ts";
 import { type ErrorCode, initialWindowBytes } from "./frames.ts";
 import type { RequestHead } from "./requestHead.ts";
-import type { InLine } from "./responseQueue.ts";
+import type { CapacityWaiter } from "./responseQueue.ts";
 
 /** The client of a connection. */
 export interface ConnectionCaller {
@@ -18,7 +18,7 @@ export interface RequestHandler {
   /** @param isSecure whether the connection uses TLS. */
   route(head: RequestHead, isSecure: boolean, caller: ConnectionCaller): Route;
   /** Answers a request at once that exceeds the limit of streams. */
-  refuse(head: RequestHead, stream: Http2Stream): void;
+  reject(head: RequestHead, stream: Http2Stream): void;
 }
 
 export interface Route {
@@ -53,7 +53,7 @@ export interface Unfinished {
 /** The connection as its streams see it. */
 export interface StreamHost {
   /** Limit for a queued answer. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   respond(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
   writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean;
   write(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
@@ -64,7 +64,7 @@ export interface StreamHost {
   expect(stream: Http2Stream, unfinished: Unfinished): void;
   hold(stream: Http2Stream, bytes: number): boolean;
   settle(stream: Http2Stream): void;
-  mustWait(stream: Http2Stream, isLong: boolean, read: InLine): boolean;
+  mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean;
 }
 
 /**
@@ -116,8 +116,8 @@ export class Http2Stream {
     this.remoteEnded = remoteEnded;
   }
 
-  get answerBytesMax(): number {
-    return this.#host.answerBytesMax;
+  get responseBytesMax(): number {
+    return this.#host.responseBytesMax;
   }
 
   /** Bytes written and not yet framed. */
@@ -150,7 +150,7 @@ export class Http2Stream {
   }
 
   /** @returns true if the read must wait until clients have received more of their answers. */
-  mustWait(isLong: boolean, read: InLine): boolean {
+  mustWait(isLong: boolean, read: CapacityWaiter): boolean {
     return !this.closed && this.#host.mustWait(this, isLong, read);
   }
 

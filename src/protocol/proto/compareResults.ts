@@ -9,29 +9,32 @@ import { joinBytes } from "../../base/bytes.ts";
 import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";
 
-export interface Finding {
+export interface CompareResult {
   /** Keys that failed the compare at the revision, unless they were deleted before it. */
   readonly failed: readonly Uint8Array[];
   /** Whether all other keys passed. */
   readonly isComplete: boolean;
 }
 
-export interface Findings {
+export interface CompareResults {
   readonly revision: number;
   /** In the order of `comparesOf`; the last ones may be missing. */
-  readonly compares: readonly Finding[];
+  readonly compares: readonly CompareResult[];
 }
 
-export const findingsTag = 0x7a;
+export const compareResultsTag = 0x7a;
 const failureTag = 0x1a;
 
 /** A command may exceed the limit of requests by this; frames between members have room for it. */
-export const findingsBytesMax = 262_144;
+export const compareResultsBytesMax = 262_144;
 /** Most bytes of a finding without its keys, and of a key's tag and length. */
 const fieldBytesMax = 8;
 
 /** @returns the request with as many of the findings as fit. */
-export function withFindings(request: Uint8Array, { revision, compares }: Findings): Uint8Array {
+export function withCompareResults(
+  request: Uint8Array,
+  { revision, compares }: CompareResults,
+): Uint8Array {
   const writer = new Writer();
   for (const { failed, isComplete } of fitting(compares).toReversed()) {
     const mark = writer.mark();
@@ -40,23 +43,23 @@ export function withFindings(request: Uint8Array, { revision, compares }: Findin
     writer.message(0x12, mark);
   }
   writer.integer(0x08, revision);
-  writer.message(findingsTag, 0);
+  writer.message(compareResultsTag, 0);
   writer.message(failureTag, 0);
   return joinBytes([request, writer.finish()]);
 }
 
-function fitting(compares: readonly Finding[]): readonly Finding[] {
+function fitting(compares: readonly CompareResult[]): readonly CompareResult[] {
   let bytes = 0;
   return compares.filter(({ failed }) => {
     bytes += failed.reduce((sum, key) => sum + fieldBytesMax + key.length, fieldBytesMax);
-    return bytes <= findingsBytesMax;
+    return bytes <= compareResultsBytesMax;
   });
 }
 
 /** @returns undefined for anything that this release does not understand completely. */
-export function decodeFindings(bytes: Uint8Array): Findings | undefined {
+export function decodeCompareResults(bytes: Uint8Array): CompareResults | undefined {
   const reader = new Reader(bytes);
-  const compares: Finding[] = [];
+  const compares: CompareResult[] = [];
   let revision = 0;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) revision = reader.uint64();
@@ -66,7 +69,7 @@ export function decodeFindings(bytes: Uint8Array): Findings | undefined {
   return reader.fault === undefined ? { revision, compares } : undefined;
 }
 
-function readFinding(reader: Reader): Finding {
+function readFinding(reader: Reader): CompareResult {
   const outer = reader.enter();
   const failed: Uint8Array[] = [];
   let isComplete = false;

@@ -3,7 +3,7 @@
 
 import { noLease } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
-import { findingsTag } from "./compareResults.ts";
+import { compareResultsTag } from "./compareResults.ts";
 import type {
   CompactionRequest,
   Compare,
@@ -170,7 +170,7 @@ function readOp(reader: Reader): RequestOp {
   let op = noOp;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag !== 0x0a && tag !== 0x12 && tag !== 0x1a && tag !== 0x22) {
-      if (tag === findingsTag && op === noOp) op = { kind: "none", findings: reader.bytes() };
+      if (tag === compareResultsTag && op === noOp) op = { kind: "none", findings: reader.bytes() };
       else reader.skip(tag, 4);
       continue;
     }

@@ -6,10 +6,10 @@ import { base64Of, emptyBytes } from "../../base/bytes.ts";
 
 /** Result of decoding bytes that are not a message of the expected type. */
 export class Malformed {
-  readonly why: string;
+  readonly reason: string;
 
-  constructor(why: string) {
-    this.why = why;
+  constructor(reason: string) {
+    this.reason = reason;
   }
 }
 

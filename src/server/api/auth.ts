@@ -62,7 +62,7 @@ export class AuthService {
 
   readonly status: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
     this.#read(call, () => {
       const { isEnabled, revision } = this.#member.auth;
       const answer = { enabled: isEnabled, authRevision: revision };
@@ -79,10 +79,10 @@ export class AuthService {
 
   readonly userGet: UnaryMethod = (call, message) => {
     const name = decodeNameRequest(message);
-    if (name instanceof Malformed) return call.fail(errMalformed(name.why));
+    if (name instanceof Malformed) return call.fail(errMalformed(name.reason));
     this.#read(call, () => {
-      const refusal = this.#access.user(name);
-      if (refusal !== undefined) return refusal;
+      const rejection = this.#access.user(name);
+      if (rejection !== undefined) return rejection;
       const user = this.#member.auth.users.get(name);
       return user === undefined ? errUserNotFound : this.#encodeNames(user.roles);
     });
@@ -90,10 +90,10 @@ export class AuthService {
 
   readonly roleGet: UnaryMethod = (call, message) => {
     const name = decodeNameRequest(message);
-    if (name instanceof Malformed) return call.fail(errMalformed(name.why));
+    if (name instanceof Malformed) return call.fail(errMalformed(name.reason));
     this.#read(call, () => {
-      const refusal = this.#access.role(name);
-      if (refusal !== undefined) return refusal;
+      const rejection = this.#access.role(name);
+      if (rejection !== undefined) return rejection;
       const role = this.#member.auth.roles.get(name);
       if (role === undefined) return errRoleNotFound;
       return encodeRoleGetResponse(this.#writer, this.#headers.current(), role.permissions);
@@ -104,7 +104,7 @@ export class AuthService {
   change(action: AuthAction): UnaryMethod {
     return (call, message) => {
       const change = readChange(action, message);
-      if (change instanceof Malformed) return call.fail(errMalformed(change.why));
+      if (change instanceof Malformed) return call.fail(errMalformed(change.reason));
       const body = encodeAuthChange(action, message);
       this.#ifAllowed(call, change, () => this.#propose(call, body));
     };
@@ -112,7 +112,7 @@ export class AuthService {
 
   readonly userAdd: UnaryMethod = (call, message) => {
     const change = readChange(AuthAction.userAdd, message);
-    if (change instanceof Malformed) return call.fail(errMalformed(change.why));
+    if (change instanceof Malformed) return call.fail(errMalformed(change.reason));
     if (change.kind !== "userAdd") return;
     const { name, password, passwordHash: encodedHash, hasNoPassword } = change.request;
     const add = (passwordHash: string): void => {
@@ -129,7 +129,7 @@ export class AuthService {
 
   readonly userChangePassword: UnaryMethod = (call, message) => {
     const request = decodePasswordRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const { name, password, passwordHash: encodedHash } = request;
     const store = (hash: string): void => {
       const body = encodePairRequest(this.#writer, [name, hash]);
@@ -145,7 +145,7 @@ export class AuthService {
 
   readonly authenticate: UnaryMethod = (call, message) => {
     const request = decodePairRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     this.#logIn(call, request, logInsMax);
   };
 
@@ -158,14 +158,14 @@ export class AuthService {
    */
   #logIn(call: UnaryCall, request: readonly [string, string], triesLeft: number): void {
     const [name, password] = request;
-    const onRefused = (error: EtcdError): void => {
+    const onRejected = (error: EtcdError): void => {
       if (error === errAuthOldRevision && triesLeft > 1) this.#logIn(call, request, triesLeft - 1);
       else call.fail(error === errUserNotFound ? errAuthFailed : error);
     };
     const issue = (revision: number): void =>
       this.#parts.tokens.issue(name, revision, {
         onToken: (token) => call.respond(this.#encodeNames([token])),
-        onRefused,
+        onRejected,
       });
     const check = (): void => {
       const { isEnabled, users, revision } = this.#member.auth;
@@ -181,7 +181,7 @@ export class AuthService {
         });
       }
     };
-    this.#member.readIndex({ onReady: check, onRefused });
+    this.#member.readIndex({ onReady: check, onRejected });
   }
 
   #hash(call: UnaryCall, password: string, use: (hash: string) => void): void {
@@ -200,7 +200,7 @@ export class AuthService {
         else if (edit === nothingToDo) call.respond(this.#encodeHeader());
         else proceed();
       },
-      onRefused: (error) => call.fail(error),
+      onRejected: (error) => call.fail(error),
     });
   }
 
@@ -210,27 +210,27 @@ export class AuthService {
         if (outcome.kind === "refused") call.fail(outcome.error);
         else call.respond(this.#encodeHeader());
       },
-      onRefused: (error) => call.fail(error),
+      onRejected: (error) => call.fail(error),
     });
   }
 
   #list(call: UnaryCall, message: Uint8Array, names: () => Iterable<string>): void {
     const fault = decodeEmptyRequest(message);
-    const answerOf = (): Uint8Array | EtcdError =>
+    const responseOf = (): Uint8Array | EtcdError =>
       this.#access.root() ?? this.#encodeNames([...names()].sort(byBytes));
-    if (fault !== undefined) call.fail(errMalformed(fault.why));
-    else this.#read(call, answerOf);
+    if (fault !== undefined) call.fail(errMalformed(fault.reason));
+    else this.#read(call, responseOf);
   }
 
   /** Answers from a state that is at least as new as the call. */
-  #read(call: UnaryCall, answerOf: () => Uint8Array | EtcdError): void {
+  #read(call: UnaryCall, responseOf: () => Uint8Array | EtcdError): void {
     this.#member.readIndex({
       onReady: () => {
-        const answer = answerOf();
+        const answer = responseOf();
         if (answer instanceof EtcdError) call.fail(answer);
         else call.respond(answer);
       },
-      onRefused: (error) => call.fail(error),
+      onRejected: (error) => call.fail(error),
     });
   }
 

@@ -22,7 +22,7 @@ export const wholeBytesMax = 131_072;
 
 export interface UnaryCall extends CallMetadata {
   /** Size limit of the answer. A read that would exceed it can be refused before it starts. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /**
    * True once the client has cancelled the call, its deadline has passed or the connection is lost.
    */
@@ -33,7 +33,7 @@ export interface UnaryCall extends CallMetadata {
    * @returns whether the read has to wait. Then `read.onRoom` is called when it can ask again,
    * unless the call has ended.
    */
-  mustWait(isLong: boolean, read: { onRoom(): void }): boolean;
+  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean;
   /**
    * Calls back when `cancelled` becomes true, unless the call is already answered or cancelled.
    * Only one listener is supported.

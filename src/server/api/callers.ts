@@ -147,7 +147,7 @@ export class Callers {
    * answered before the call.
    */
   #whenCurrent(call: UnaryCall | StreamCall, onReady: () => void): void {
-    this.#member.readIndex({ onReady, onRefused: (error) => call.fail(error) });
+    this.#member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
   }
 
   #tableNow(call: CallMetadata): MethodTable | undefined {
@@ -176,11 +176,11 @@ export class Callers {
   }
 
   /** Methods that fail with this error, each in the form that its clients expect. */
-  #rejecting(refusal: EtcdError): MethodTable {
+  #rejecting(rejection: EtcdError): MethodTable {
     const table =
-      this.#rejectingTables.get(refusal) ??
-      this.#methodsOf(this.#member.as({ ...anonymous, refusal }));
-    this.#rejectingTables.set(refusal, table);
+      this.#rejectingTables.get(rejection) ??
+      this.#methodsOf(this.#member.as({ ...anonymous, rejection }));
+    this.#rejectingTables.set(rejection, table);
     return table;
   }
 
@@ -243,7 +243,7 @@ class EarlyStream implements StreamHandler {
     this.#bytes += message.length;
     if (this.#messages.length < earlyMessagesMax && this.#bytes <= earlyBytesMax) {
       this.#messages.push(Buffer.from(message));
-    } else this.#refuse(errInvalidAuthToken);
+    } else this.#reject(errInvalidAuthToken);
   }
 
   onHalfClose(): void {
@@ -260,7 +260,7 @@ class EarlyStream implements StreamHandler {
     this.#handler?.onCancel();
   }
 
-  #refuse(error: EtcdError): void {
+  #reject(error: EtcdError): void {
     this.#isOver = true;
     this.#call.fail(error);
   }

@@ -4,13 +4,13 @@
 import { unreachable } from "../../base/assert.ts";
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
 import type { MemberService, ProposalCompletion, ReadCompletion } from "../../member/service.ts";
-import { withFindings } from "../../protocol/proto/compareResults.ts";
+import { withCompareResults } from "../../protocol/proto/compareResults.ts";
 import { decodeTxnRequest } from "../../protocol/proto/decodeRequests.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import { LongCompares } from "../../state/apply/longCompares.ts";
 import type { UnaryCall } from "./call.ts";
-import { refusalOf } from "./read.ts";
+import { rejectionOf } from "./read.ts";
 
 interface CheckedTxnParts {
   readonly member: MemberService;
@@ -36,13 +36,13 @@ export class CheckedTxn implements ReadCompletion {
       // The first call only joins the long reads, since no turn may be left out between two steps.
       this.hasMore = !this.hasMore || this.#step();
     } catch (error) {
-      this.onRefused(refusalOf(error));
+      this.onRejected(rejectionOf(error));
     }
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     this.hasMore = false;
-    this.#parts.completion.onRefused(error);
+    this.#parts.completion.onRejected(error);
   }
 
   /** @returns whether there is more to check. */
@@ -51,7 +51,7 @@ export class CheckedTxn implements ReadCompletion {
     this.#compares ??= longComparesOf(message);
     const findings = member.state.step(this.#compares);
     if (findings === undefined) return true;
-    member.propose(CommandKind.txn, withFindings(message, findings), completion);
+    member.propose(CommandKind.txn, withCompareResults(message, findings), completion);
     return false;
   }
 }

@@ -32,18 +32,18 @@ export class ClusterService {
   /** Answers from the local state, unless the caller requests a linearizable list. */
   readonly memberList: UnaryMethod = (call, message) => {
     const request = decodeMemberListRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     if (!request.linearizable) return this.#answer(call, this.#member.members());
     const completion: ReadCompletion = {
       onReady: () => this.#answer(call, this.#member.members()),
-      onRefused: (error: EtcdError) => call.fail(error),
+      onRejected: (error: EtcdError) => call.fail(error),
     };
     this.#member.readIndex(completion);
   };
 
   readonly memberAdd: UnaryMethod = (call, message) => {
     const request = decodeMemberAddRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const peerUrls = checkPeerUrls(request.peerUrls);
     if (peerUrls === undefined) return call.fail(errMemberBadUrls);
     const id = newMemberId(peerUrls, Math.floor(Date.now() / 1000));
@@ -52,26 +52,26 @@ export class ClusterService {
       { kind, id, peerUrls },
       {
         onResult: (members) => this.#answerAdd(call, id, members),
-        onRefused: (error: EtcdError) => call.fail(error),
+        onRejected: (error: EtcdError) => call.fail(error),
       },
     );
   };
 
   readonly memberRemove: UnaryMethod = (call, message) => {
     const request = decodeMemberIdRequest(message);
-    if (request instanceof Malformed) call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) call.fail(errMalformed(request.reason));
     else this.#change(call, { kind: "remove", id: MemberId(request.id) });
   };
 
   readonly memberPromote: UnaryMethod = (call, message) => {
     const request = decodeMemberIdRequest(message);
-    if (request instanceof Malformed) call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) call.fail(errMalformed(request.reason));
     else this.#change(call, { kind: "promote", id: MemberId(request.id) });
   };
 
   readonly memberUpdate: UnaryMethod = (call, message) => {
     const request = decodeMemberIdRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const { peerUrls } = request;
     this.#change(call, { kind: "update", id: MemberId(request.id), peerUrls });
   };
@@ -79,7 +79,7 @@ export class ClusterService {
   #change(call: UnaryCall, request: ChangeRequest): void {
     const completion: Completion<readonly MemberInfo[]> = {
       onResult: (members) => this.#answer(call, members),
-      onRefused: (error: EtcdError) => call.fail(error),
+      onRejected: (error: EtcdError) => call.fail(error),
     };
     this.#member.changeMembership(request, completion);
   }

@@ -6,7 +6,7 @@ import {
   errElectionExpired,
   errElectionNoLeader,
   errElectionNotLeader,
-  errLearnerRefuses,
+  errLearnerRejects,
   errMalformed,
   errNoLeaderKey,
 } from "../../base/errors.ts";
@@ -46,7 +46,7 @@ export class ElectionService {
   readonly campaign: UnaryMethod = (call, message) => {
     // Copy the request, since name and value are needed while the call waits.
     const request = decodeCampaignRequest(Buffer.from(message));
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const { name } = request;
     this.#queue.enter(
       call,
@@ -62,7 +62,7 @@ export class ElectionService {
               lease,
             }),
           ),
-        onRefused: (error) => call.fail(error),
+        onRejected: (error) => call.fail(error),
       },
     );
   };
@@ -70,38 +70,38 @@ export class ElectionService {
   readonly proclaim: UnaryMethod = (call, message) => {
     // Copy the request, since a lease may have to be granted first.
     const request = decodeProclaimRequest(Buffer.from(message));
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const { leader, value } = request;
     if (leader === undefined) return call.fail(errNoLeaderKey);
     if (leader.lease !== noLease) return this.#proclaim(call, leader, value);
     // As in etcd, a proclamation without a lease gets one that nobody renews.
     this.#queue.commands.grant({
       onDone: ({ id: lease }) => this.#proclaim(call, { ...leader, lease }, value),
-      onRefused: (error) => call.fail(letOut(error)),
+      onRejected: (error) => call.fail(letOut(error)),
     });
   };
 
   readonly leader: UnaryMethod = (call, message) => {
     const request = decodeLeaderRequest(Buffer.from(message));
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     this.#member.readIndex({
       onReady: () => {
         const first = firstOf(this.#member.state, request.name);
         if (first === undefined) call.fail(errElectionNoLeader);
         else this.#answerLeader(call, first);
       },
-      onRefused: (error) => call.fail(letOut(error)),
+      onRejected: (error) => call.fail(letOut(error)),
     });
   };
 
   /** Succeeds even if the caller is no longer the leader. */
   readonly resign: UnaryMethod = (call, message) => {
     const request = decodeResignRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     if (request.leader === undefined) return call.fail(errNoLeaderKey);
     this.#queue.commands.stepOut(lifeOf(request.leader), {
-      onDone: ({ revision }) => this.#answerHeader(call, revision),
-      onRefused: (error) => call.fail(letOut(error)),
+      onDone: ({ revision }) => this.#responseHeader(call, revision),
+      onRejected: (error) => call.fail(letOut(error)),
     });
   };
 
@@ -111,7 +111,7 @@ export class ElectionService {
         encodeLeaderResponse(this.#writer, this.#headers.at(revision), row),
       );
     }
-    call.fail(errLearnerRefuses);
+    call.fail(errLearnerRejects);
     return deaf;
   };
 
@@ -122,10 +122,10 @@ export class ElectionService {
       { value, lease },
       {
         onDone: ({ succeeded, revision }) => {
-          if (succeeded) this.#answerHeader(call, revision);
+          if (succeeded) this.#responseHeader(call, revision);
           else call.fail(errElectionNotLeader);
         },
-        onRefused: (error) => call.fail(letOut(error)),
+        onRejected: (error) => call.fail(letOut(error)),
       },
     );
   }
@@ -140,7 +140,7 @@ export class ElectionService {
     }
   }
 
-  #answerHeader(call: UnaryCall, revision: number): void {
+  #responseHeader(call: UnaryCall, revision: number): void {
     call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision)));
   }
 }

@@ -21,7 +21,7 @@ export class HealthService {
 
   readonly check: UnaryMethod = (call, message) => {
     const request = decodeHealthCheckRequest(message);
-    if (request instanceof Malformed) call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) call.fail(errMalformed(request.reason));
     else if (request.service !== wholeServer) call.fail(errUnknownService);
     else call.respond(encodeHealthCheckResponse(this.#writer, ServingStatus.serving));
   };
@@ -48,7 +48,7 @@ export class HealthService {
   #watch(call: StreamCall, message: Uint8Array): void {
     const request = decodeHealthCheckRequest(message);
     if (request instanceof Malformed) {
-      call.fail(errMalformed(request.why));
+      call.fail(errMalformed(request.reason));
       return;
     }
     const known = request.service === wholeServer;

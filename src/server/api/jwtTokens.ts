@@ -58,9 +58,9 @@ export class JwtTokens implements Tokens {
     }
   }
 
-  issue(username: string, revision: number, { onToken, onRefused }: TokenCompletion): void {
+  issue(username: string, revision: number, { onToken, onRejected }: TokenCompletion): void {
     const exp = Math.floor(this.#nowMs() / 1000) + this.#options.ttlSec;
-    if (this.#sign === undefined) onRefused(errAuthUnsigned);
+    if (this.#sign === undefined) onRejected(errAuthUnsigned);
     else onToken(this.#sign({ exp, revision, username }));
   }
 

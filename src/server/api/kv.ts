@@ -7,7 +7,7 @@ import { totalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
   errCompacted,
-  errLearnerRefuses,
+  errLearnerRejects,
   errMalformed,
   errResponseTooLarge,
   errTooManyOps,
@@ -36,7 +36,7 @@ import { mayHaveLongCompares } from "../../state/apply/longCompares.ts";
 import {
   type DeleteRangeOutcome,
   type Outcome,
-  type RefusedResult,
+  type RejectedResult,
   rowBytesOf,
   type TxnOutcome,
   unreadOf,
@@ -46,13 +46,13 @@ import { CheckedTxn } from "./checkedTxn.ts";
 import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
-import { type Reading, readNow, refusalOf } from "./read.ts";
+import { type Reading, readNow, rejectionOf } from "./read.ts";
 import { type RowsCallback, UnreadOutcome } from "./unreadOutcome.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
 
 export class KvService {
   readonly #member: MemberService;
-  readonly #answers: ResponseEncoder;
+  readonly #responses: ResponseEncoder;
   readonly #reading: Reading;
   readonly #limits: RequestLimits;
 
@@ -65,18 +65,18 @@ export class KvService {
     this.#member = member;
     this.#limits = limits;
     this.#reading = { member, headers, writer };
-    this.#answers = new ResponseEncoder(this.#reading);
+    this.#responses = new ResponseEncoder(this.#reading);
   }
 
   readonly range: UnaryMethod = (call, message) => {
     // Copy the request, since it may be needed after this method returns.
     const request = decodeRangeRequest(Buffer.from(message));
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
-    const refusal = checkRange(request);
-    if (refusal !== undefined) return call.fail(refusal);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const rejection = checkRange(request);
+    if (rejection !== undefined) return call.fail(rejection);
     const read = new RangeRead(this.#reading, call, request);
     if (request.serializable) readNow(read, this.#reading);
-    else if (this.#member.rejectsClients) call.fail(errLearnerRefuses);
+    else if (this.#member.rejectsClients) call.fail(errLearnerRejects);
     else this.#member.readIndex(read);
   };
 
@@ -84,13 +84,13 @@ export class KvService {
 
   readonly put: UnaryMethod = (call, message) => {
     const request = decodePutRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     this.#propose(call, CommandKind.put, message, checkPut(request));
   };
 
   readonly deleteRange: UnaryMethod = (call, message) => {
     const request = decodeDeleteRangeRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     this.#propose(call, CommandKind.deleteRange, message, checkDeleteRange(request));
   };
 
@@ -98,9 +98,9 @@ export class KvService {
     const request = decodeTxnRequest(message);
     // Nesting this deep exceeds the limit of operations, so refuse it as etcd does.
     if (request === nestedTooDeep) return call.fail(errTooManyOps);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
-    const refusal = checkTxn(request, this.#limits.txnOpsMax);
-    if (refusal !== undefined) return call.fail(refusal);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const rejection = checkTxn(request, this.#limits.txnOpsMax);
+    if (rejection !== undefined) return call.fail(rejection);
     if (!isReadOnly(request)) {
       this.#proposeTxn(call, request, message);
     } else if (isSerializable(request)) {
@@ -112,24 +112,24 @@ export class KvService {
 
   readonly compact: UnaryMethod = (call, message) => {
     const request = decodeCompactionRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
-    const refusal = checkSize(message, this.#limits.requestBytesMax);
-    if (refusal !== undefined) return call.fail(refusal);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const rejection = checkSize(message, this.#limits.requestBytesMax);
+    if (rejection !== undefined) return call.fail(rejection);
     const completion = request.physical
       ? new PhysicalCompaction(
           (done) => this.#member.compactionSettled(request.revision, done),
-          this.#answers,
+          this.#responses,
           call,
         )
-      : new Proposal(this.#answers, call);
+      : new Proposal(this.#responses, call);
     this.#member.propose(CommandKind.compact, message, completion);
   };
 
   #proposeTxn(call: UnaryCall, request: TxnRequest, message: Uint8Array): void {
     const member = this.#member;
-    const refusal = checkSize(message, this.#limits.requestBytesMax);
-    const completion = new Proposal(this.#answers, call);
-    if (refusal !== undefined) call.fail(refusal);
+    const rejection = checkSize(message, this.#limits.requestBytesMax);
+    const completion = new Proposal(this.#responses, call);
+    if (rejection !== undefined) call.fail(rejection);
     else if (mayHaveLongCompares(request) && member.state.hasLongCompares(request))
       member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
     else member.propose(CommandKind.txn, message, completion);
@@ -139,28 +139,28 @@ export class KvService {
     call: UnaryCall,
     kind: CommandKind,
     message: Uint8Array,
-    refusal: EtcdError | undefined,
+    rejection: EtcdError | undefined,
   ): void {
-    const first = refusal ?? checkSize(message, this.#limits.requestBytesMax);
+    const first = rejection ?? checkSize(message, this.#limits.requestBytesMax);
     if (first !== undefined) call.fail(first);
-    else this.#member.propose(kind, message, new Proposal(this.#answers, call));
+    else this.#member.propose(kind, message, new Proposal(this.#responses, call));
   }
 }
 
 class Proposal implements ProposalCompletion {
-  readonly #answers: ResponseEncoder;
+  readonly #responses: ResponseEncoder;
   readonly #call: UnaryCall;
 
-  constructor(answers: ResponseEncoder, call: UnaryCall) {
-    this.#answers = answers;
+  constructor(responses: ResponseEncoder, call: UnaryCall) {
+    this.#responses = responses;
     this.#call = call;
   }
 
   onOutcome(outcome: Outcome): void {
-    this.#answers.outcome(this.#call, outcome);
+    this.#responses.outcome(this.#call, outcome);
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     this.#call.fail(error);
   }
 }
@@ -170,22 +170,26 @@ class Proposal implements ProposalCompletion {
  */
 class PhysicalCompaction implements ProposalCompletion {
   readonly #whenSettled: (done: () => void) => void;
-  readonly #answers: ResponseEncoder;
+  readonly #responses: ResponseEncoder;
   readonly #call: UnaryCall;
 
-  constructor(whenSettled: (done: () => void) => void, answers: ResponseEncoder, call: UnaryCall) {
+  constructor(
+    whenSettled: (done: () => void) => void,
+    responses: ResponseEncoder,
+    call: UnaryCall,
+  ) {
     this.#whenSettled = whenSettled;
-    this.#answers = answers;
+    this.#responses = responses;
     this.#call = call;
   }
 
   onOutcome(outcome: Outcome): void {
-    const settled = () => this.#answers.outcome(this.#call, outcome);
+    const settled = () => this.#responses.outcome(this.#call, outcome);
     if (outcome.kind === "refused" && outcome.error !== errCompacted) settled();
     else this.#whenSettled(settled);
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     this.#call.fail(error);
   }
 }
@@ -217,7 +221,7 @@ class ResponseEncoder {
         rows,
       );
       const bytes = totalBytes(parts);
-      if (bytes > call.answerBytesMax) throw errResponseTooLarge(bytes, call.answerBytesMax);
+      if (bytes > call.responseBytesMax) throw errResponseTooLarge(bytes, call.responseBytesMax);
       call.respondInParts(parts);
     };
     this.#member.readOn(new UnreadOutcome(call, outcome, tell));
@@ -231,15 +235,15 @@ class ResponseEncoder {
       }
       // The command is already executed, since the log does not know the listener's limit.
       const rowBytes = outcome.kind === "txn" ? rowBytesOf(outcome) : 0;
-      const { answerBytesMax } = call;
-      if (rowBytes > answerBytesMax) call.fail(errResponseTooLarge(rowBytes, answerBytesMax));
+      const { responseBytesMax } = call;
+      if (rowBytes > responseBytesMax) call.fail(errResponseTooLarge(rowBytes, responseBytesMax));
       else call.respond(this.#encode(outcome));
     } catch (error) {
-      call.fail(refusalOf(error));
+      call.fail(rejectionOf(error));
     }
   }
 
-  #encode(outcome: Exclude<Outcome, RefusedResult>): Uint8Array {
+  #encode(outcome: Exclude<Outcome, RejectedResult>): Uint8Array {
     const writer = this.#writer;
     switch (outcome.kind) {
       case "put":

@@ -28,7 +28,7 @@ export class RangeRead extends Read {
 
   protected override begin(): ReadReply | LongRead {
     const { headers, writer, member } = this.reading;
-    const begun = member.state.beginRange(this.#request, this.call.answerBytesMax);
+    const begun = member.state.beginRange(this.#request, this.call.responseBytesMax);
     if ("kind" in begun) return this.#encode(begun);
     const step = (): ReadReply | undefined => {
       const result = member.state.step(begun);
@@ -73,7 +73,7 @@ export class TxnRead extends Read {
 
   protected override begin(): ReadReply | LongRead {
     const { member, headers, writer } = this.reading;
-    const begun = member.state.beginTxn(this.#decoded(), this.call.answerBytesMax);
+    const begun = member.state.beginTxn(this.#decoded(), this.call.responseBytesMax);
     if ("kind" in begun) {
       const bytes = encodeTxnResponse(writer, headers.at(begun.revision), begun);
       return { bytes, counts: () => countsText(txnCounts(begun)) };

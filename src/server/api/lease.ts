@@ -3,7 +3,7 @@
 
 import { unreachable } from "../../base/assert.ts";
 import { type LeaseId, noLease, type Revision } from "../../base/brand.ts";
-import { EtcdError, errLearnerRefuses, errMalformed } from "../../base/errors.ts";
+import { EtcdError, errLearnerRejects, errMalformed } from "../../base/errors.ts";
 import type { LeaseTimeToLive, RenewSink } from "../../member/leases/leaseRequests.ts";
 import type { MemberService } from "../../member/service.ts";
 import { encodeCompactionResponse as encodeHeaderOnly } from "../../protocol/proto/encodeResponses.ts";
@@ -24,7 +24,7 @@ import { CommandKind } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
 import type { StreamCall, StreamHandler, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
-import { LeaseKeysRead, LeaseListRead, refuseUnread } from "./leaseReads.ts";
+import { LeaseKeysRead, LeaseListRead, rejectUnread } from "./leaseReads.ts";
 import { type Reading, readNow } from "./read.ts";
 
 export class LeaseService {
@@ -42,7 +42,7 @@ export class LeaseService {
 
   readonly grant: UnaryMethod = (call, message) => {
     const request = decodeLeaseGrantRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const { leases } = this.#member;
     // Record the chosen id and the raised TTL in the log, so that all members use the same ones.
     const id = request.id === noLease ? leases.pickId() : request.id;
@@ -53,16 +53,16 @@ export class LeaseService {
 
   readonly revoke: UnaryMethod = (call, message) => {
     const request = decodeLeaseIdRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     this.#propose(call, CommandKind.leaseRevoke, encodeLeaseIdRequest(this.#writer, request));
   };
 
   readonly timeToLive: UnaryMethod = (call, message) => {
     const request = decodeLeaseTimeToLiveRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const { id, keys } = request;
     const { access, leases } = this.#reading.member;
-    const onRefused = (error: EtcdError): void => call.fail(error);
+    const onRejected = (error: EtcdError): void => call.fail(error);
     const onResponse = ({ manyKeys, ...times }: LeaseTimeToLive): void => {
       if (manyKeys !== undefined) {
         const answer = { id, ...times };
@@ -70,8 +70,8 @@ export class LeaseService {
         return;
       }
       // Check again: keys may have been attached or permissions revoked in the meantime.
-      const refusal = keys ? access.readLease(id) : undefined;
-      if (refusal !== undefined) call.fail(refusal);
+      const rejection = keys ? access.readLease(id) : undefined;
+      if (rejection !== undefined) call.fail(rejection);
       else {
         respond(call, () =>
           encodeLeaseTimeToLiveResponse(this.#writer, this.#headers.current(), { id, ...times }),
@@ -81,13 +81,13 @@ export class LeaseService {
     // If there are many keys, permissions are checked while they are listed.
     const denied = keys && !leases.hasManyKeys(id) ? access.readLease(id) : undefined;
     if (denied !== undefined) call.fail(denied);
-    else leases.timeToLive(id, { keys }, { onResponse, onRefused });
+    else leases.timeToLive(id, { keys }, { onResponse, onRejected });
   };
 
   /** Answers from the local state even without a leader, as etcd does. */
   readonly leases: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
     const { access, leases } = this.#reading.member;
     const many = leases.longList();
     if (many !== undefined) {
@@ -96,7 +96,7 @@ export class LeaseService {
     }
     respond(call, () => {
       const ids = leases.list();
-      refuseUnread(access, ids);
+      rejectUnread(access, ids);
       return encodeLeaseLeasesResponse(this.#writer, this.#headers.current(), ids);
     });
   };
@@ -104,7 +104,7 @@ export class LeaseService {
   readonly keepAlive: StreamMethod = (call) => {
     if (!this.#member.rejectsClients)
       return new KeepAliveCall(call, this.#member, this.#answerRenewal);
-    call.fail(errLearnerRefuses);
+    call.fail(errLearnerRejects);
     return deaf;
   };
 
@@ -117,7 +117,7 @@ export class LeaseService {
         if (outcome.kind === "refused") call.fail(outcome.error);
         else call.respond(this.#encode(outcome));
       },
-      onRefused: (error) => call.fail(error),
+      onRejected: (error) => call.fail(error),
     });
   }
 
@@ -168,7 +168,7 @@ class KeepAliveCall implements StreamHandler, RenewSink {
     if (this.#isOver) return;
     const request = decodeLeaseIdRequest(message);
     if (request instanceof Malformed) {
-      this.#end(errMalformed(request.why));
+      this.#end(errMalformed(request.reason));
       return;
     }
     const denied = this.#member.access.anyUser() ?? this.#member.access.writeLease(request.id);
@@ -200,7 +200,7 @@ class KeepAliveCall implements StreamHandler, RenewSink {
     this.#endIfDone();
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     this.#unanswered--;
     if (!this.#isOver) this.#end(error);
   }

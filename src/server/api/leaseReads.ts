@@ -20,7 +20,7 @@ import { type LongRead, Read, type Reading, type ReadReply } from "./read.ts";
 const listedPerStep = 1_024;
 
 /** @throws {EtcdError} if the caller may not read the keys of all these leases. */
-export function refuseUnread(access: Access, ids: readonly LeaseId[]): void {
+export function rejectUnread(access: Access, ids: readonly LeaseId[]): void {
   if (access.isOpen) return;
   for (const id of ids) {
     const denied = access.readLease(id);
@@ -69,7 +69,7 @@ export class LeaseListRead extends ListRead<LeaseEnd> {
   protected override part(items: readonly LeaseEnd[]): Uint8Array {
     const { writer, member } = this.reading;
     const ids = items.map(({ id }) => id);
-    refuseUnread(member.access, ids);
+    rejectUnread(member.access, ids);
     return encodeLeases(writer, ids);
   }
 }

@@ -31,24 +31,24 @@ export class LockService {
   readonly lock: UnaryMethod = (call, message) => {
     // Copy the request, since the name is needed while the call waits.
     const request = decodeLockRequest(Buffer.from(message));
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const { name, lease } = request;
     const spec = { name, lease, value: undefined, errExpired: errMutexExpired };
     this.#queue.enter(call, spec, {
       onFirst: ({ key }, revision) =>
         call.respond(encodeLockResponse(this.#writer, this.#headers.at(revision), key)),
-      onRefused: (error) => call.fail(error),
+      onRejected: (error) => call.fail(error),
     });
   };
 
   /** Deletes the key, whoever owns it. Succeeds even if the key does not exist, as in etcd. */
   readonly unlock: UnaryMethod = (call, message) => {
     const request = decodeUnlockRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     this.#queue.commands.remove(request.key, {
       onDone: ({ revision }) =>
         call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision))),
-      onRefused: (error) => call.fail(letOut(error)),
+      onRejected: (error) => call.fail(letOut(error)),
     });
   };
 }

@@ -49,15 +49,15 @@ export class LoggedCall extends CallWrapper<UnaryCall> implements UnaryCall {
     this.#asked = asked;
   }
 
-  get answerBytesMax(): number {
-    return this.call.answerBytesMax;
+  get responseBytesMax(): number {
+    return this.call.responseBytesMax;
   }
 
   get cancelled(): boolean {
     return this.call.cancelled;
   }
 
-  mustWait(isLong: boolean, read: { onRoom(): void }): boolean {
+  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
     return this.call.mustWait(isLong, read);
   }
 

@@ -57,7 +57,7 @@ export class MaintenanceService {
   /** Answers from the local state, even without a leader. */
   readonly status: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
     const status = this.#member.status();
     const answer = {
       version: etcdVersion,
@@ -82,7 +82,7 @@ export class MaintenanceService {
    */
   readonly alarm: UnaryMethod = (call, message) => {
     const request = decodeAlarmRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     if (!isKnownAlarm(request)) return call.fail(errUnknownAlarm);
     this.#member.propose(CommandKind.alarm, message, {
       onOutcome: (outcome) => {
@@ -91,33 +91,33 @@ export class MaintenanceService {
         const header = this.#headers.at(outcome.revision);
         call.respond(encodeAlarmResponse(this.#writer, header, outcome.alarms));
       },
-      onRefused: (error) => call.fail(error),
+      onRejected: (error) => call.fail(error),
     });
   };
 
   /** Works only on the leader. As in etcd, the answer is empty and has no header. */
   readonly moveLeader: UnaryMethod = (call, message) => {
     const target = decodeMoveLeaderRequest(message);
-    if (target instanceof Malformed) return call.fail(errMalformed(target.why));
+    if (target instanceof Malformed) return call.fail(errMalformed(target.reason));
     this.#member.transferLeadership(MemberId(target), {
       onResult: () => call.respond(emptyBytes),
-      onRefused: (error: EtcdError) => call.fail(error),
+      onRejected: (error: EtcdError) => call.fail(error),
     });
   };
 
   /** Affects only this member. As in etcd, the answer is empty and has no header. */
   readonly defragment: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
     this.#member.defragment({
       onResult: () => call.respond(emptyBytes),
-      onRefused: (error: EtcdError) => call.fail(error),
+      onRejected: (error: EtcdError) => call.fail(error),
     });
   };
 
   readonly hashKv: UnaryMethod = (call, message) => {
     const request = decodeHashKvRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     // As in etcd, a negative revision means the current one.
     this.#hash(call, Math.max(0, request.revision), (result) => result);
   };
@@ -128,7 +128,7 @@ export class MaintenanceService {
    */
   readonly hash: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.why));
+    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
     this.#hash(call, 0, ({ hash }) => ({ hash, compactRevision: 0, hashRevision: 0 }));
   };
 
@@ -139,31 +139,35 @@ export class MaintenanceService {
   /** Queries for downgrades also enter the log, so the answer reflects that position of the log. */
   readonly downgrade: UnaryMethod = (call, message) => {
     const request = decodeDowngradeRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.why));
-    const refusal = refusalOf(request);
-    if (refusal !== undefined) return call.fail(refusal);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const rejection = rejectionOf(request);
+    if (rejection !== undefined) return call.fail(rejection);
     this.#member.propose(CommandKind.downgrade, message, {
       onOutcome: (outcome) => {
         if (outcome.kind === "refused") return call.fail(outcome.error);
         const header = this.#headers.at(this.#member.state.revision);
         call.respond(encodeDowngradeResponse(this.#writer, header, clusterVersion));
       },
-      onRefused: (error) => call.fail(error),
+      onRejected: (error) => call.fail(error),
     });
   };
 
-  #hash(call: UnaryCall, revision: number, answerOf: (result: KeySpaceHash) => HashKvReply): void {
+  #hash(
+    call: UnaryCall,
+    revision: number,
+    responseOf: (result: KeySpaceHash) => HashKvReply,
+  ): void {
     this.#member.hashKv(revision, {
       onResult: (result: KeySpaceHash) => {
         const header = this.#headers.at(result.revision);
-        call.respond(encodeHashKvResponse(this.#writer, header, answerOf(result)));
+        call.respond(encodeHashKvResponse(this.#writer, header, responseOf(result)));
       },
-      onRefused: (error: EtcdError) => call.fail(error),
+      onRejected: (error: EtcdError) => call.fail(error),
     });
   }
 }
 
-function refusalOf({ action, version }: DowngradeRequest): EtcdError | undefined {
+function rejectionOf({ action, version }: DowngradeRequest): EtcdError | undefined {
   if (action === DowngradeAction.cancel) return undefined;
   if (action !== DowngradeAction.validate && action !== DowngradeAction.enable) {
     return errDowngradeAction;

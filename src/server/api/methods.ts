@@ -1,7 +1,7 @@
 // Maps the paths of calls to the methods of api/.
 
 import { noMember } from "../../base/brand.ts";
-import { errLearnerRefuses, errNoLeader } from "../../base/errors.ts";
+import { errLearnerRejects, errNoLeader } from "../../base/errors.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService } from "../../member/service.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
@@ -175,7 +175,7 @@ const learnerPaths: ReadonlySet<string> = new Set([
 
 function withLearnerRule(member: MemberService, method: UnaryMethod): UnaryMethod {
   return (call, message) => {
-    if (member.rejectsClients) call.fail(errLearnerRefuses);
+    if (member.rejectsClients) call.fail(errLearnerRejects);
     else method(call, message);
   };
 }
@@ -217,17 +217,17 @@ function withAccessRule(member: MemberService, path: string, method: UnaryMethod
   const isForRoot = rootPaths.has(path);
   if (!isForRoot && !userPaths.has(path)) return method;
   return (call, message) => {
-    const refusal = isForRoot ? member.access.root() : member.access.anyUser();
-    if (refusal === undefined) method(call, message);
-    else call.fail(refusal);
+    const rejection = isForRoot ? member.access.root() : member.access.anyUser();
+    if (rejection === undefined) method(call, message);
+    else call.fail(rejection);
   };
 }
 
 function forRoot(member: MemberService, method: StreamMethod): StreamMethod {
   return (call) => {
-    const refusal = member.access.root();
-    if (refusal !== undefined) {
-      call.fail(refusal);
+    const rejection = member.access.root();
+    if (rejection !== undefined) {
+      call.fail(rejection);
       return deaf;
     }
     let handler = method(call);

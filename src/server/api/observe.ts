@@ -67,13 +67,13 @@ export class ObserveCall implements StreamHandler, WatchSink {
     if (this.#name !== undefined || this.#isOver) return;
     const request = decodeLeaderRequest(message);
     if (request instanceof Malformed) {
-      this.#end(errMalformed(request.why));
+      this.#end(errMalformed(request.reason));
       return;
     }
     this.#name = copyBytes(request.name);
     this.#member.readIndex({
       onReady: () => this.#look(),
-      onRefused: (error) => this.#end(letOut(error)),
+      onRejected: (error) => this.#end(letOut(error)),
     });
   }
 

@@ -30,7 +30,7 @@ const sessionTtlSec = 60;
 /** Exactly one of the two methods is called, once. Errors are those of the member; see `letOut`. */
 export interface CommandCompletion<Kind extends Outcome["kind"]> {
   onDone(outcome: OutcomeOf<Kind>): void;
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 /** A key in the incarnation that this revision created. Commands have no effect on a later one. */
@@ -97,9 +97,9 @@ export class QueueCommands {
   /** Deletes the key, whichever revision created it. */
   remove(key: Uint8Array, completion: CommandCompletion<"deleteRange">): void {
     const request = { key, rangeEnd: emptyBytes, prevKv: false };
-    const refusal = checkDeleteRange(request);
-    if (refusal !== undefined) {
-      completion.onRefused(refusal);
+    const rejection = checkDeleteRange(request);
+    if (rejection !== undefined) {
+      completion.onRejected(rejection);
       return;
     }
     const body = encodeDeleteRangeRequest(this.#writer, request);
@@ -121,8 +121,8 @@ export class QueueCommands {
   }
 
   #propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
-    const refusal = checkSize(body, this.#requestBytesMax);
-    if (refusal !== undefined) completion.onRefused(refusal);
+    const rejection = checkSize(body, this.#requestBytesMax);
+    if (rejection !== undefined) completion.onRejected(rejection);
     else this.#member.propose(kind, body, completion);
   }
 }
@@ -136,11 +136,11 @@ function only<Kind extends Outcome["kind"]>(
 ): ProposalCompletion {
   return {
     onOutcome: (outcome) => {
-      if (outcome.kind === "refused") completion.onRefused(outcome.error);
+      if (outcome.kind === "refused") completion.onRejected(outcome.error);
       else if (isOf(kind, outcome)) completion.onDone(outcome);
       else unreachable("outcome does not match the command");
     },
-    onRefused: (error) => completion.onRefused(error),
+    onRejected: (error) => completion.onRejected(error),
   };
 }
 

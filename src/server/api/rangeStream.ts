@@ -4,7 +4,7 @@
 import {
   type EtcdError,
   errInvalidSortOption,
-  errLearnerRefusesStream,
+  errLearnerRejectsStream,
   errMalformed,
   errStreamFilter,
   errStreamOrder,
@@ -17,7 +17,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import type { RangePart } from "../../state/apply/outcome.ts";
 import { StreamedRange } from "../../state/apply/streamedRange.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
-import { type Reading, refusalOf } from "./read.ts";
+import { type Reading, rejectionOf } from "./read.ts";
 import { checkRange } from "./validate.ts";
 
 export class RangeStream implements StreamHandler, ReadCompletion {
@@ -39,8 +39,8 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     if (this.#next !== undefined || this.#isOver) return;
     const { member } = this.#reading;
     const request = decodeRangeRequest(Buffer.from(message));
-    const refusal = member.rejectsClients ? errLearnerRefusesStream : refusalOfStream(request);
-    if (refusal !== undefined) this.onRefused(refusal);
+    const rejection = member.rejectsClients ? errLearnerRejectsStream : rejectionOfStream(request);
+    if (rejection !== undefined) this.onRejected(rejection);
     else if (!(request instanceof Malformed)) {
       const range = new StreamedRange(request);
       this.#next = () => member.state.step(range);
@@ -59,7 +59,7 @@ export class RangeStream implements StreamHandler, ReadCompletion {
       times.requests.rangeReads.observe(times.nowMs() - sinceMs, true);
     } catch (error) {
       times.requests.rangeReads.observe(times.nowMs() - sinceMs, false);
-      this.onRefused(refusalOf(error));
+      this.onRejected(rejectionOf(error));
     }
   }
 
@@ -75,7 +75,7 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     this.#isOver = true;
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#call.fail(error);
@@ -86,21 +86,21 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     const last = end && { ...end, header: headers.at(end.revision) };
     // Do not send a message for a step that has only counted.
     const isEmpty = rows.length === 0 && last === undefined;
-    const hasRoom = isEmpty || this.#call.write(encodeRangeStreamResponse(writer, rows, last));
+    const hasSpace = isEmpty || this.#call.write(encodeRangeStreamResponse(writer, rows, last));
     if (last !== undefined) {
       this.#isOver = true;
       this.#call.end();
-    } else if (hasRoom) this.hasMore = true;
+    } else if (hasSpace) this.hasMore = true;
     else this.#isWaiting = true;
   }
 }
 
 /** Checks the request in etcd's order. */
-function refusalOfStream(request: RangeRequest | Malformed): EtcdError | undefined {
-  if (request instanceof Malformed) return errMalformed(request.why);
+function rejectionOfStream(request: RangeRequest | Malformed): EtcdError | undefined {
+  if (request instanceof Malformed) return errMalformed(request.reason);
   const { sortOrder, sortTarget } = request;
-  const refusal = checkRange(request);
-  if (refusal !== undefined) return refusal;
+  const rejection = checkRange(request);
+  if (rejection !== undefined) return rejection;
   // etcd refuses an unknown order since 3.6. Range still accepts it, for clients of 3.5.
   if (sortOrder < SortOrder.none || sortOrder > SortOrder.descend) return errInvalidSortOption;
   const isByKey = sortOrder === SortOrder.ascend && sortTarget === SortTarget.key;

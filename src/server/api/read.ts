@@ -72,16 +72,16 @@ export abstract class Read implements ReadCompletion {
       else this.call.respondInParts(parts);
       this.#finish(true, () => ({ response: `${counts()} size:${size}` }));
     } catch (error) {
-      this.onRefused(refusalOf(error));
+      this.onRejected(rejectionOf(error));
     }
   }
 
-  onRoom(): void {
+  onCapacity(): void {
     if (this.#long === undefined) this.onReady();
     if (this.#long !== undefined) this.reading.member.readOn(this);
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     this.#long?.end();
     this.call.fail(error);
     this.#finish(false, () => ({ response: "", error: error.message }));
@@ -134,7 +134,7 @@ export interface LongRead {
  * @returns the error if it refuses a read, for example because the answer is too large. Rethrows
  * all others.
  */
-export function refusalOf(error: unknown): EtcdError {
+export function rejectionOf(error: unknown): EtcdError {
   if (error instanceof EtcdError) return error;
   throw error;
 }

@@ -51,11 +51,11 @@ export class SimpleTokens implements Tokens {
     const body = encodeTokenChange({ kind: "logIn", token, nowMs, authRevision });
     this.#member.propose(CommandKind.auth, body, {
       onOutcome: (outcome) => {
-        if (outcome.kind === "refused") return completion.onRefused(outcome.error);
+        if (outcome.kind === "refused") return completion.onRejected(outcome.error);
         assert(outcome.kind === "auth", "outcome does not match the command");
         completion.onToken(`${text}.${outcome.index}`);
       },
-      onRefused: (error) => completion.onRefused(error),
+      onRejected: (error) => completion.onRejected(error),
     });
   }
 
@@ -84,12 +84,12 @@ export class SimpleTokens implements Tokens {
       endsMs: nowMs + this.#ttlMs * lifetimeFactor,
     };
     const change = { kind: "renew", token: renewed, nowMs, authRevision: 0 } as const;
-    const onRefused = (): void => {
+    const onRejected = (): void => {
       token.isRenewing = false;
     };
     this.#member.propose(CommandKind.auth, encodeTokenChange(change), {
       onOutcome: () => {},
-      onRefused,
+      onRejected,
     });
   }
 

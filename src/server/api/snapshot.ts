@@ -33,7 +33,7 @@ export class SnapshotCall implements StreamHandler, BackupSink {
     // Accept one request. grpc-go's server also ignores further ones.
     if (this.#run !== undefined) return;
     const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) this.#call.fail(errMalformed(fault.why));
+    if (fault !== undefined) this.#call.fail(errMalformed(fault.reason));
     else this.#run = this.#backups.open(this);
   }
 
@@ -62,7 +62,7 @@ export class SnapshotCall implements StreamHandler, BackupSink {
     this.#call.end();
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     this.#call.fail(error);
   }
 

@@ -9,7 +9,7 @@ export interface TokenCompletion {
    * The error is `errAuthOldRevision` if users or roles have changed since the password was
    * checked.
    */
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 /** The caller that a token identifies; "later" if this member may not know the token yet. */

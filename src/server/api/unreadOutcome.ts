@@ -6,7 +6,7 @@ import type { ReadCompletion } from "../../member/service.ts";
 import { encodeDeletedRows, encodeRows, type RowParts } from "../../protocol/proto/rangeParts.ts";
 import { closeUnread, type OpOutcome, type Outcome, unreadOf } from "../../state/apply/outcome.ts";
 import type { UnaryCall } from "./call.ts";
-import { refusalOf } from "./read.ts";
+import { rejectionOf } from "./read.ts";
 
 /** About a millisecond of work. */
 const rowsPerStep = 128;
@@ -36,11 +36,11 @@ export class UnreadOutcome implements ReadCompletion {
       this.hasMore = this.#read();
       if (!this.hasMore) this.#tell(this.#parts);
     } catch (error) {
-      this.onRefused(refusalOf(error));
+      this.onRejected(rejectionOf(error));
     }
   }
 
-  onRefused(error: EtcdError): void {
+  onRejected(error: EtcdError): void {
     this.hasMore = false;
     closeUnread(this.#outcome);
     this.#call.fail(error);
@@ -51,9 +51,9 @@ export class UnreadOutcome implements ReadCompletion {
     const op = unreadOf(this.#outcome);
     if (op?.unread === undefined) return false;
     const { unread } = op;
-    const { answerBytesMax } = this.#call;
+    const { responseBytesMax } = this.#call;
     this.#bytes += unread.read(rowsPerStep, bytesPerStep);
-    if (this.#bytes > answerBytesMax) throw errResponseTooLarge(this.#bytes, answerBytesMax);
+    if (this.#bytes > responseBytesMax) throw errResponseTooLarge(this.#bytes, responseBytesMax);
     const rows = unread.rows.splice(0);
     const parts = this.#parts.get(op) ?? [];
     if (rows.length > 0)

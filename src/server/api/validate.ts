@@ -67,8 +67,8 @@ export function checkTxn(
   request: TxnRequest,
   opsMax = defaultRequestLimits.txnOpsMax,
 ): EtcdError | undefined {
-  const refusal = checkTxnOps(request, opsMax);
-  if (refusal !== undefined) return refusal;
+  const rejection = checkTxnOps(request, opsMax);
+  if (rejection !== undefined) return rejection;
   const collide = writesCollide(request.success) || writesCollide(request.failure);
   return collide ? errDuplicateKey : undefined;
 }
@@ -83,8 +83,8 @@ function checkTxnOps(request: TxnRequest, opsMax: number): EtcdError | undefined
 
 function checkOps(ops: readonly RequestOp[], opsLeft: number): EtcdError | undefined {
   for (const op of ops) {
-    const refusal = checkOp(op, opsLeft);
-    if (refusal !== undefined) return refusal;
+    const rejection = checkOp(op, opsLeft);
+    if (rejection !== undefined) return rejection;
   }
   return undefined;
 }

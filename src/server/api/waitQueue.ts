@@ -84,7 +84,7 @@ export interface WaiterCompletion {
    * holder to holder.
    */
   onFirst(place: QueuePlace, revision: number): void;
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 export class WaitQueue implements WatchSink {
@@ -117,7 +117,7 @@ export class WaitQueue implements WatchSink {
   /** @param spec is kept, so it must own its bytes. */
   enter(call: Pick<UnaryCall, "onCancel">, spec: QueueSpec, completion: WaiterCompletion): void {
     if (this.waitingCalls >= this.#waitingMax) {
-      completion.onRefused(errTooManyRequests);
+      completion.onRejected(errTooManyRequests);
       return;
     }
     const waiter = new Waiter(this, spec, completion);
@@ -171,12 +171,12 @@ export class WaitQueue implements WatchSink {
   insist(attempt: (completion: Attempt) => void): void {
     this.#leaving++;
     const onDone = (): void => void this.#leaving--;
-    const again = (): void => attempt({ onDone, onRefused });
-    const onRefused = (error: EtcdError): void => {
+    const again = (): void => attempt({ onDone, onRejected });
+    const onRejected = (error: EtcdError): void => {
       if (isPassing(error)) again();
       else if (error !== errTooManyRequests && error !== errNoLeader) onDone();
       // The member is overloaded or has no connection. Try again after a quorum round.
-      else this.member.readIndex({ isPatient: true, onReady: again, onRefused: onUnheard });
+      else this.member.readIndex({ waitsForLeader: true, onReady: again, onRejected: onUnheard });
     };
     const onUnheard = (error: EtcdError): void => (isPassing(error) ? again() : onDone());
     again();
@@ -257,7 +257,7 @@ export class WaitQueue implements WatchSink {
 
 interface Attempt {
   onDone(): void;
-  onRefused(error: EtcdError): void;
+  onRejected(error: EtcdError): void;
 }
 
 interface QueueRows {
@@ -301,7 +301,7 @@ class Waiter {
     else {
       this.#queue.commands.grant({
         onDone: ({ id }) => this.#onGranted(id),
-        onRefused: (error) => this.#refuse(error),
+        onRejected: (error) => this.#reject(error),
       });
     }
   }
@@ -313,7 +313,7 @@ class Waiter {
 
   /** Called when the member stops and can no longer write. */
   stop(): void {
-    if (this.#finish()) this.#completion.onRefused(errStopped);
+    if (this.#finish()) this.#completion.onRejected(errStopped);
   }
 
   look(): void {
@@ -323,15 +323,15 @@ class Waiter {
       this.#lookAt(place);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      this.#refuse(error);
+      this.#reject(error);
     }
   }
 
   /** @throws {EtcdError} if the caller may not read the queue's keys. */
   #lookAt(place: QueuePlace): void {
     const standing = this.#queue.standing(this, place);
-    if (standing === undefined) this.#refuse(errTooManyRequests);
-    else if (standing === "gone") this.#refuse(this.#spec.errExpired);
+    if (standing === undefined) this.#reject(errTooManyRequests);
+    else if (standing === "gone") this.#reject(this.#spec.errExpired);
     else if (standing !== "first") this.#hasWaited = true;
     else if (this.#hasWaited) this.#confirm(place);
     else this.#take(place);
@@ -350,7 +350,7 @@ class Waiter {
       { key, value, lease: this.#lease },
       {
         onDone: (result) => this.#onSteppedIn(key, result),
-        onRefused: (error) => this.#refuse(error),
+        onRejected: (error) => this.#reject(error),
       },
     );
   }
@@ -380,9 +380,9 @@ class Waiter {
       {
         onDone: ({ succeeded }) => {
           if (succeeded) this.#queue.lookSoon(this);
-          else this.#refuse(errElectionNotLeader);
+          else this.#reject(errElectionNotLeader);
         },
-        onRefused: (error) => this.#refuse(error),
+        onRejected: (error) => this.#reject(error),
       },
     );
   }
@@ -398,18 +398,18 @@ class Waiter {
     if (this.#isConfirming) return;
     this.#isConfirming = true;
     this.#queue.member.readIndex({
-      isPatient: true,
+      waitsForLeader: true,
       onReady: () => {
         if (this.#isOver) return;
         if (this.#isThere(place)) this.#take(place);
-        else this.#refuse(this.#spec.errExpired);
+        else this.#reject(this.#spec.errExpired);
       },
-      onRefused: (error) => {
+      onRejected: (error) => {
         if (this.#isOver) return;
         this.#isConfirming = false;
         // Continue to wait after a change of leader, as long as the caller does.
         if (isPassing(error)) this.#confirm(place);
-        else this.#refuse(error);
+        else this.#reject(error);
       },
     });
   }
@@ -418,10 +418,10 @@ class Waiter {
     if (this.#finish()) this.#completion.onFirst(place, this.#queue.member.state.revision);
   }
 
-  #refuse(error: EtcdError): void {
+  #reject(error: EtcdError): void {
     if (!this.#finish()) return;
     this.#leave();
-    this.#completion.onRefused(letOut(error));
+    this.#completion.onRejected(letOut(error));
   }
 
   #finish(): boolean {

@@ -6,7 +6,7 @@ import { copyBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
   errCompacted,
-  errLearnerRefuses,
+  errLearnerRejects,
   errMalformed,
   errStopped,
   reasonDuplicateId,
@@ -32,7 +32,7 @@ import {
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type { EventMessage } from "../../state/watch/message.ts";
-import type { CreateRefusal, WatchSink } from "../../state/watch/stream.ts";
+import type { CreateRejection, WatchSink } from "../../state/watch/stream.ts";
 import type { WatchWants } from "../../state/watch/wants.ts";
 import {
   type StreamCall,
@@ -46,7 +46,7 @@ import type { Headers } from "./header.ts";
 /** Watch id for messages about the whole stream. */
 const wholeStream = -1;
 
-const cancelReasons: Readonly<Record<CreateRefusal, string>> = {
+const cancelReasons: Readonly<Record<CreateRejection, string>> = {
   emptyRange: reasonEmptyRange,
   duplicateId: reasonDuplicateId,
   tooMany: reasonTooManyWatchers,
@@ -73,7 +73,7 @@ export class WatchService {
 
   readonly watch: StreamMethod = (call) => {
     if (!this.#member.rejectsClients) return new WatchCall(this.#member, this.#responses, call);
-    call.fail(errLearnerRefuses);
+    call.fail(errLearnerRejects);
     return deaf;
   };
 }
@@ -104,7 +104,7 @@ class WatchCall implements StreamHandler, WatchSink {
     if (this.#over) return;
     const request = decodeWatchRequest(message);
     if (request instanceof Malformed) {
-      this.#end(errMalformed(request.why));
+      this.#end(errMalformed(request.reason));
       return;
     }
     switch (request.kind) {
@@ -129,7 +129,7 @@ class WatchCall implements StreamHandler, WatchSink {
   onUnauthenticated(message: Uint8Array, error: EtcdError): boolean {
     const request = decodeWatchRequest(message);
     if (request instanceof Malformed || request.kind !== "create") this.onMessage(message);
-    else if (!this.#over) this.#refuse(statusText(error));
+    else if (!this.#over) this.#reject(statusText(error));
     return true;
   }
 
@@ -179,13 +179,13 @@ class WatchCall implements StreamHandler, WatchSink {
 
   #create(create: WatchCreateRequest): void {
     if (create.startRevision < 0) {
-      this.#refuse(errCompacted.message);
+      this.#reject(errCompacted.message);
       return;
     }
     const key = create.key.length === 0 ? firstKey : create.key;
     const denied = this.#access.read({ key, rangeEnd: create.rangeEnd });
     if (denied !== undefined) {
-      this.#refuse(statusText(denied));
+      this.#reject(statusText(denied));
       return;
     }
     const id = this.#stream.create({
@@ -195,11 +195,11 @@ class WatchCall implements StreamHandler, WatchSink {
       wants: wantsOf(create),
       id: create.watchId,
     });
-    if (typeof id === "string") this.#refuse(cancelReasons[id]);
+    if (typeof id === "string") this.#reject(cancelReasons[id]);
     else this.#say({ ...plainHead, watchId: id, created: true });
   }
 
-  #refuse(cancelReason: string): void {
+  #reject(cancelReason: string): void {
     this.#say({ ...plainHead, watchId: wholeStream, created: true, canceled: true, cancelReason });
   }
 
@@ -209,9 +209,9 @@ class WatchCall implements StreamHandler, WatchSink {
 
   #writeTimed(kind: "control" | "progress", message: Uint8Array): boolean {
     const sinceMs = this.#times.nowMs();
-    const hasRoom = this.#call.write(message);
+    const hasSpace = this.#call.write(message);
     this.#times.requests.watchSec[kind].observe((this.#times.nowMs() - sinceMs) / 1_000);
-    return hasRoom;
+    return hasSpace;
   }
 
   #end(error: EtcdError): void {

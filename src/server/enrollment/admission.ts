@@ -32,8 +32,8 @@ export class Admission {
 
   /** Resolves when this member has applied everything that was committed before the call. */
   catchUp(): Promise<void> {
-    return new Promise((onReady, onRefused) =>
-      this.#member.service.readIndex({ onReady, onRefused }),
+    return new Promise((onReady, onRejected) =>
+      this.#member.service.readIndex({ onReady, onRejected }),
     );
   }
 
@@ -54,7 +54,7 @@ export class Admission {
     const members = this.#member.service.members();
     const earlier = members.find((one) => one.id === id);
     if (
-      this.#member.internals.roster.isRemoved(id) ||
+      this.#member.internals.directory.isRemoved(id) ||
       (earlier !== undefined && !isUnstarted(earlier))
     ) {
       throw new EnrollmentError(Status.idUsed, "the member ID has been used before");
@@ -96,10 +96,10 @@ export class Admission {
   get isVoter(): boolean {
     const {
       id,
-      internals: { roster },
+      internals: { directory },
     } = this.#member;
-    const { isLearner } = roster;
-    return roster.get(id) !== undefined && !isLearner;
+    const { isLearner } = directory;
+    return directory.get(id) !== undefined && !isLearner;
   }
 
   /** Makes this member a voter. Rejects if it is not stable yet. */
@@ -118,8 +118,8 @@ export class Admission {
   }
 
   #change(request: ChangeRequest): Promise<unknown> {
-    return new Promise((onResult, onRefused) =>
-      this.#member.service.changeMembership(request, { onResult, onRefused }),
+    return new Promise((onResult, onRejected) =>
+      this.#member.service.changeMembership(request, { onResult, onRejected }),
     );
   }
 }

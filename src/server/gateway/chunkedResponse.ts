@@ -1,7 +1,7 @@
 // Sends a long answer as JSON: one part per turn, as fast as the client reads. The complete text
 // never exists in memory, and sent parts are released.
 import type { Deadline, DeadlineWheel, Expiring } from "../grpc/deadlines.ts";
-import { answerFields, type HttpReply } from "./exchange.ts";
+import { type HttpReply, responseFields } from "./exchange.ts";
 import type { JsonParts } from "./jsonWriter.ts";
 
 export interface ChunkedResponseParts {
@@ -34,7 +34,7 @@ export class ChunkedResponse implements Expiring {
       onClose: () => this.#disarm(),
       onSilence: () => {},
     });
-    reply.begin(200, answerFields);
+    reply.begin(200, responseFields);
     this.#step();
   }
 

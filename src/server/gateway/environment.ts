@@ -13,7 +13,7 @@ export class CallEnvironment {
    * Receives an error that is not a refusal, thrown by a method. It may throw; never swallow the
    * error.
    */
-  readonly onMistake: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
   readonly #base64Reader = new JsonReader({ utf8: false });
   readonly #utf8Reader = new JsonReader({ utf8: true });
 
@@ -21,12 +21,12 @@ export class CallEnvironment {
     readonly limits: GatewayLimits;
     readonly deadlines: DeadlineWheel;
     readonly stats: GrpcStats;
-    readonly onMistake: (error: unknown) => void;
+    readonly onInternalError: (error: unknown) => void;
   }) {
     this.limits = parts.limits;
     this.deadlines = parts.deadlines;
     this.stats = parts.stats;
-    this.onMistake = parts.onMistake;
+    this.onInternalError = parts.onInternalError;
   }
 
   /** The result of reading is valid until the reader is used again. */

@@ -42,7 +42,7 @@ function httpStatusOf(error: EtcdError): number {
 }
 
 /** Clients of 3.4 read `error`, later ones `message`. */
-function refusalBody({ code, message }: EtcdError): string {
+function rejectionBody({ code, message }: EtcdError): string {
   return JSON.stringify({ error: message, message, code });
 }
 
@@ -50,7 +50,7 @@ function refusalBody({ code, message }: EtcdError): string {
  * The last line of a stream. Official builds up to 3.5 send more fields; later ones send only
  * `code`.
  */
-export function streamRefusal(error: EtcdError): string {
+export function streamRejection(error: EtcdError): string {
   const { code, message } = error;
   const status = httpStatusOf(error);
   const told = {
@@ -63,16 +63,16 @@ export function streamRefusal(error: EtcdError): string {
   return `${JSON.stringify({ error: told })}\n`;
 }
 
-export function refuseRequest(reply: HttpReply, error: EtcdError): void {
-  reply.whole(httpStatusOf(error), refusalFields(error), refusalBody(error));
+export function rejectRequest(reply: HttpReply, error: EtcdError): void {
+  reply.whole(httpStatusOf(error), rejectionFields(error), rejectionBody(error));
 }
 
 /** For a stream that has not sent anything yet. */
-export function refuseStream(reply: HttpReply, error: EtcdError): void {
-  reply.whole(httpStatusOf(error), refusalFields(error), streamRefusal(error));
+export function rejectStream(reply: HttpReply, error: EtcdError): void {
+  reply.whole(httpStatusOf(error), rejectionFields(error), streamRejection(error));
 }
 
-function refusalFields({ code, message }: EtcdError): Fields {
+function rejectionFields({ code, message }: EtcdError): Fields {
   const isUnknown = code === StatusCode.unauthenticated;
   return isUnknown ? [jsonType, ["WWW-Authenticate", message]] : [jsonType];
 }

@@ -39,7 +39,7 @@ export interface HttpReply {
   abort(): void;
   listen(events: ReplyEvents): void;
   /** Like `UnaryCall.mustWait`; present if several calls share a connection. */
-  mustWait?(isLong: boolean, read: { onRoom(): void }): boolean;
+  mustWait?(isLong: boolean, read: { onCapacity(): void }): boolean;
 }
 
 export interface GatewayLimits {
@@ -59,11 +59,11 @@ export interface GatewayLimits {
   /** Longest request message after conversion to protobuf, as over gRPC. */
   readonly messageBytesMax: number;
   /** Longest answer message as protobuf. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** Longest answer whose JSON is created at once; only messages in parts may be longer. */
-  readonly wholeAnswerBytesMax: number;
+  readonly wholeResponseBytesMax: number;
   /** Time without the client reading anything of its answer. */
-  readonly answerStallMsMax: number;
+  readonly responseStallMsMax: number;
   /** Queued bytes of one answer above which `write` returns false. */
   readonly streamBacklogBytesMax: number;
   /** Queued bytes at which a client that does not read is disconnected. */
@@ -82,9 +82,9 @@ export const defaultGatewayLimits: GatewayLimits = {
   bodyBytesMax: 4 * mib,
   heldBytesMax: 512 * mib,
   messageBytesMax: 2 * mib,
-  answerBytesMax: 256 * mib,
-  wholeAnswerBytesMax: 64 * mib,
-  answerStallMsMax: 600_000,
+  responseBytesMax: 256 * mib,
+  wholeResponseBytesMax: 64 * mib,
+  responseStallMsMax: 600_000,
   streamBacklogBytesMax: mib,
   streamBacklogBytesEnd: 64 * mib,
 };
@@ -95,7 +95,10 @@ export const plainType: Fields = [
   ["X-Content-Type-Options", "nosniff"],
 ];
 /** Header fields that grpc-gateway passes on from its inner call. */
-export const answerFields: Fields = [jsonType, ["Grpc-Metadata-Content-Type", "application/grpc"]];
+export const responseFields: Fields = [
+  jsonType,
+  ["Grpc-Metadata-Content-Type", "application/grpc"],
+];
 
 /** Replaces everything except printable ASCII, so that a header value stays on one line. */
 export function headerValue(text: string): string {

@@ -6,7 +6,7 @@ import { Duplex, Readable } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
 import { errMessageTooLarge } from "../../base/errors.ts";
 import { ByteBudget, promptBytesMax } from "../../protocol/http2/limits.ts";
-import { badRequest, errBodyBacklog, refuseRequest } from "./errors.ts";
+import { badRequest, errBodyBacklog, rejectRequest } from "./errors.ts";
 import {
   type Fields,
   type HttpReply,
@@ -35,7 +35,7 @@ const pipelinedMax = 64;
 /** During a shutdown, idle connections are closed at this interval. */
 const closeIdleEveryMs = 20;
 
-const tunnelRefusal =
+const tunnelRejection =
   "HTTP/1.1 404 Not Found\r\nconnection: close\r\n" +
   "content-type: text/plain; charset=utf-8\r\ncontent-length: 19\r\n\r\n404 page not found\n";
 
@@ -78,7 +78,7 @@ export class Http1Server {
     );
     this.#server.on("connect", (_request: IncomingMessage, socket: Duplex) => {
       socket.on("error", () => socket.destroy());
-      socket.end(tunnelRefusal, () => socket.destroy());
+      socket.end(tunnelRejection, () => socket.destroy());
     });
     this.#server.on("clientError", (_error, socket) => this.#onBadRequest(socket));
     // The server never listens itself; this event starts its checks of time limits.
@@ -162,7 +162,7 @@ export class Http1Server {
     const handler = mayNot || !isWebSocket ? undefined : this.#upgradeOf(asked);
     const gone = (): void => void socket.destroy();
     socket.on("error", gone);
-    this.#behindAnswers(socket, () => {
+    this.#behindResponses(socket, () => {
       if (handler !== undefined) {
         this.#upgraded.add(socket);
         handler(request, socket, head);
@@ -179,7 +179,7 @@ export class Http1Server {
   }
 
   /** Calls `run` after all earlier requests on the socket were answered. */
-  #behindAnswers(socket: Duplex, run: () => void): void {
+  #behindResponses(socket: Duplex, run: () => void): void {
     const last = this.#lastReplies.get(socket);
     if (last === undefined) {
       run();
@@ -262,7 +262,7 @@ export class Http1Server {
       // Answer in order, with the same text as `badRequest`.
       last.sendDate = false;
       last.writeHead(400, ["connection", "close", "content-length", "0"]).end();
-    } else this.#behindAnswers(socket, () => socket.end(badRequest, () => socket.destroy()));
+    } else this.#behindResponses(socket, () => socket.end(badRequest, () => socket.destroy()));
   }
 
   #collect(incoming: IncomingMessage, reply: HttpReply, onBody: (body: Buffer) => void): void {
@@ -270,20 +270,20 @@ export class Http1Server {
     let body: Buffer = noBytes;
     let parts: Buffer[] | undefined;
     let bytes = 0;
-    const refuseBody = (error: Parameters<typeof refuseRequest>[1]): void => {
+    const rejectBody = (error: Parameters<typeof rejectRequest>[1]): void => {
       incoming.removeAllListeners("data").removeAllListeners("end");
       this.#held.give(bytes);
       bytes = 0;
       // Read and drop the rest of the body, until the time limit of the request.
       incoming.resume();
-      refuseRequest(reply, error);
+      rejectRequest(reply, error);
     };
     incoming.on("data", (chunk: Buffer) => {
       if (bytes + chunk.length > bodyBytesMax) {
         const announced = Number(incoming.headers["content-length"] ?? 0);
         const size = Math.max(announced, bytes + chunk.length);
-        refuseBody(errMessageTooLarge(size, messageBytesMax));
-      } else if (!this.#held.take(chunk.length)) refuseBody(errBodyBacklog);
+        rejectBody(errMessageTooLarge(size, messageBytesMax));
+      } else if (!this.#held.take(chunk.length)) rejectBody(errBodyBacklog);
       else {
         if (bytes === 0) body = chunk;
         else if (parts === undefined) parts = [body, chunk];

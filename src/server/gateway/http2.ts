@@ -4,7 +4,7 @@ import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import { literalFields } from "../../protocol/http2/responseBlocks.ts";
 import type { Http2Stream, Route, StreamReceiver } from "../../protocol/http2/stream.ts";
-import { errBodyBacklog, refuseRequest } from "./errors.ts";
+import { errBodyBacklog, rejectRequest } from "./errors.ts";
 import {
   type Fields,
   type HttpReply,
@@ -164,24 +164,24 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     this.#events = events;
   }
 
-  mustWait(isLong: boolean, read: { onRoom(): void }): boolean {
+  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
     return this.#stream.mustWait(isLong, read);
   }
 
   #take(part: Buffer): void {
     const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
     if (this.#bytes + part.length > bodyBytesMax) {
-      this.#refuseBody(errMessageTooLarge(this.#bytes + part.length, messageBytesMax));
-    } else if (!this.#stream.hold(part.length)) this.#refuseBody(errBodyBacklog);
+      this.#rejectBody(errMessageTooLarge(this.#bytes + part.length, messageBytesMax));
+    } else if (!this.#stream.hold(part.length)) this.#rejectBody(errBodyBacklog);
     else {
       this.#bytes += part.length;
       this.#parts.push(Buffer.from(part));
     }
   }
 
-  #refuseBody(error: EtcdError): void {
+  #rejectBody(error: EtcdError): void {
     this.#wanted = noBody;
-    refuseRequest(this, error);
+    rejectRequest(this, error);
   }
 
   #onEnd(): void {

@@ -8,7 +8,7 @@ import {
 } from "../../protocol/proto/descriptors.ts";
 import { leadingNumber, wholeNumber } from "./jsonDecimal.ts";
 import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
-import { JsonTokens, jsonRefusal, type Scalar } from "./jsonTokens.ts";
+import { JsonTokens, jsonRejection, type Scalar } from "./jsonTokens.ts";
 import { ProtoBytes } from "./protoBytes.ts";
 
 /** Most levels of nested messages; etcd's 10,000 would exceed our stack. */
@@ -56,19 +56,19 @@ export class JsonReader {
       if (this.#tokens.peek() === 0 && this.#tokens.at >= text.length) return undefined;
       this.#message(type);
       return { bytes: this.#out.view(), end: this.#tokens.at };
-    } catch (refusal) {
+    } catch (rejection) {
       // In etcd, encoding/json checks the whole value before protojson sees it, so its error comes
       // first.
       const scanned = scanValue(text, from);
-      if (scanned.kind === "cut") throw jsonRefusal(unexpectedEnd);
-      if (scanned.kind === "fault") throw jsonRefusal(scanned.why);
-      throw refusal;
+      if (scanned.kind === "cut") throw jsonRejection(unexpectedEnd);
+      if (scanned.kind === "fault") throw jsonRejection(scanned.reason);
+      throw rejection;
     }
   }
 
   #message(type: MessageDescriptor): void {
     const tokens = this.#tokens;
-    if (++this.#depth > messageDepthMax) throw jsonRefusal("proto: exceeded max recursion depth");
+    if (++this.#depth > messageDepthMax) throw jsonRejection("proto: exceeded max recursion depth");
     tokens.expect(openBrace);
     // One bit for each of the first 31 fields; a set for the few others.
     let seen = 0;
@@ -236,7 +236,7 @@ export class JsonReader {
 function errUnknownName(text: string, { values }: FieldDescriptor): Error {
   const [spaceName, ...types] = (values?.name ?? "").split(".");
   const type = `${spaceName}.${types.join("_")}`;
-  return jsonRefusal(`unknown value ${JSON.stringify(text)} for enum ${type}`);
+  return jsonRejection(`unknown value ${JSON.stringify(text)} for enum ${type}`);
 }
 
 const kindNames: Readonly<Record<FieldKind, string>> = {

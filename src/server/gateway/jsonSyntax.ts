@@ -8,7 +8,7 @@ export type Scanned =
   | { readonly kind: "nothing" }
   /** The text ends within the value. */
   | { readonly kind: "cut" }
-  | { readonly kind: "fault"; readonly why: string };
+  | { readonly kind: "fault"; readonly reason: string };
 
 export const unexpectedEnd = "unexpected EOF";
 /** The limit of encoding/json. */
@@ -191,7 +191,7 @@ class Scanner {
   }
 }
 
-const stopAt = (why: string): Stop => new Stop({ kind: "fault", why });
+const stopAt = (reason: string): Stop => new Stop({ kind: "fault", reason });
 
 // Quotes a byte as Go quotes the character of the same number.
 function quoted(byte: number): string {

@@ -4,10 +4,10 @@ import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { isDigit, isSpace, scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 
 /** INVALID_ARGUMENT with protojson's text. It has no stack, since it is only an answer. */
-export function jsonRefusal(why: string): EtcdError {
+export function jsonRejection(reason: string): EtcdError {
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 0;
-  const error = new EtcdError(StatusCode.invalidArgument, why);
+  const error = new EtcdError(StatusCode.invalidArgument, reason);
   Error.stackTraceLimit = limit;
   return error;
 }
@@ -90,7 +90,7 @@ export class JsonTokens {
     let escaped = false;
     let at = start;
     for (let byte = bytes[at]; byte !== quote; byte = bytes[++at]) {
-      if (byte === undefined || byte < 0x20) throw jsonRefusal(unexpectedEnd);
+      if (byte === undefined || byte < 0x20) throw jsonRejection(unexpectedEnd);
       if (byte === backslash) {
         escaped = true;
         at++;
@@ -119,7 +119,7 @@ export class JsonTokens {
   /** Skips a value of any type. */
   skip(): void {
     const scanned = scanValue(this.#bytes, this.at);
-    if (scanned.kind !== "value") throw jsonRefusal(unexpectedEnd);
+    if (scanned.kind !== "value") throw jsonRejection(unexpectedEnd);
     const { end } = scanned;
     if (!isUtf8(this.#bytes.subarray(this.at, end))) {
       throw this.fault(this.at, "invalid UTF-8 in string", "syntax error ");
@@ -141,11 +141,11 @@ export class JsonTokens {
   }
 
   /** An error with the position of the token, counted as in protojson. */
-  fault(start: number, why: string, kind = ""): EtcdError {
+  fault(start: number, reason: string, kind = ""): EtcdError {
     const before = this.#bytes.toString("utf8", 0, start).trimStart();
     const lines = before.split("\n");
     const column = [...(lines.at(-1) ?? "")].length + 1;
-    return jsonRefusal(`proto: ${kind}(line ${lines.length}:${column}): ${why}`);
+    return jsonRejection(`proto: ${kind}(line ${lines.length}:${column}): ${reason}`);
   }
 
   // Letters, digits and signs: the rest of a number or literal.
@@ -186,7 +186,7 @@ export class JsonTokens {
   // The second half of a surrogate pair must follow the first one.
   #pair(high: number, at: number, start: number): string {
     const bytes = this.#bytes;
-    if (bytes.length - at < 6) throw jsonRefusal(`proto: ${unexpectedEnd}`);
+    if (bytes.length - at < 6) throw jsonRejection(`proto: ${unexpectedEnd}`);
     const low = bytes[at] === backslash && bytes[at + 1] === 0x75 ? this.#codeUnit(at) : 0;
     if (high <= 0xdbff && low >= 0xdc00 && low <= 0xdfff) return String.fromCharCode(high, low);
     const shown = JSON.stringify(bytes.toString("utf8", at, at + 6));
@@ -195,13 +195,13 @@ export class JsonTokens {
 
   #codeUnit(at: number): number {
     const digits = this.#bytes.toString("latin1", at + 2, at + 6);
-    if (!/^[0-9a-fA-F]{4}$/.test(digits)) throw jsonRefusal(unexpectedEnd);
+    if (!/^[0-9a-fA-F]{4}$/.test(digits)) throw jsonRejection(unexpectedEnd);
     return Number.parseInt(digits, 16);
   }
 }
 
 function escapeOf(kind: string): string {
   const text = shortEscapes.get(kind);
-  if (text === undefined) throw jsonRefusal(unexpectedEnd);
+  if (text === undefined) throw jsonRejection(unexpectedEnd);
   return text;
 }

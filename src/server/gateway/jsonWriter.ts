@@ -46,7 +46,7 @@ export function writeJson(
 ): string {
   const reader = new Reader(bytes);
   const text = writeMessage(reader, type, options);
-  if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.why}`);
+  if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.reason}`);
   return text;
 }
 
@@ -88,7 +88,7 @@ export class JsonParts {
     }
     const reader = new Reader(rest);
     const members = readMembers(reader, this.#innermost.type, this.#options);
-    if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.why}`);
+    if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.reason}`);
     for (const [i, member] of members.entries()) {
       if (member !== undefined) text += this.#member(i, member);
     }

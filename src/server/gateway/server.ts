@@ -9,7 +9,7 @@ import { DeadlineWheel, parseTimeoutMs } from "../grpc/deadlines.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import { type AccessRules, SiteAccess, strangeHostText } from "./access.ts";
 import { CallEnvironment } from "./environment.ts";
-import { errBadTimeout, errMethodNotAllowed, errNotFound, refuseRequest } from "./errors.ts";
+import { errBadTimeout, errMethodNotAllowed, errNotFound, rejectRequest } from "./errors.ts";
 import {
   type Fields,
   type GatewayLimits,
@@ -34,7 +34,7 @@ export interface GatewayParts {
   readonly limits: GatewayLimits;
   readonly timers: Timers;
   readonly stats: GrpcStats;
-  readonly onMistake: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 }
 
 /** What to do with the body of a request. */
@@ -61,14 +61,14 @@ export class Gateway {
   readonly #access: SiteAccess;
   readonly #environment: CallEnvironment;
 
-  constructor({ methods, pages, access, limits, timers, stats, onMistake }: GatewayParts) {
+  constructor({ methods, pages, access, limits, timers, stats, onInternalError }: GatewayParts) {
     this.limits = limits;
     this.#methods = methods;
     this.#pages = pages;
     this.#access = new SiteAccess(access);
     this.origins = access.cors.length === 0 ? ["*"] : access.cors;
     const deadlines = new DeadlineWheel(timers);
-    this.#environment = new CallEnvironment({ limits, deadlines, stats, onMistake });
+    this.#environment = new CallEnvironment({ limits, deadlines, stats, onInternalError });
   }
 
   /** Created for the first request over JSON, since it needs all descriptors. */
@@ -135,10 +135,10 @@ export class Gateway {
 
   // Redirects to the canonical path: some clients append a path to an address that already ends in
   // a slash.
-  #unknown({ method, path, query }: HttpRequest, reply: HttpReply, refuseIt: () => void): void {
+  #unknown({ method, path, query }: HttpRequest, reply: HttpReply, rejectIt: () => void): void {
     const clean = path === "/v3" ? apiPrefix : cleanPath(path);
     if (clean === path) {
-      refuseIt();
+      rejectIt();
       return;
     }
     const to = escapedPath(clean) + (query.size > 0 ? `?${query}` : "");
@@ -151,26 +151,26 @@ export class Gateway {
   #call(request: HttpRequest, reply: HttpReply): BodyWanted {
     const route = this.#routes.get(request.path);
     if (route === undefined) {
-      this.#unknown(request, reply, () => refuseRequest(reply, errNotFound));
+      this.#unknown(request, reply, () => rejectRequest(reply, errNotFound));
       return noBody;
     }
     if (request.method !== "POST") {
-      refuseRequest(reply, errMethodNotAllowed);
+      rejectRequest(reply, errMethodNotAllowed);
       return noBody;
     }
     if (route.kind === "missing") {
       const [, service = "", method = ""] = route.rpc.split("/");
-      refuseRequest(reply, errUnknownMethod(service, method));
+      rejectRequest(reply, errUnknownMethod(service, method));
       return noBody;
     }
     const timeoutText = request.header("grpc-timeout") || undefined;
     const timeoutMs = timeoutText === undefined ? undefined : timeoutMsOf(timeoutText);
     if (timeoutText !== undefined && timeoutMs === undefined) {
-      refuseRequest(reply, errBadTimeout(timeoutText));
+      rejectRequest(reply, errBadTimeout(timeoutText));
       return noBody;
     }
     if (timeoutMs !== undefined && timeoutMs < timeoutMsMin) {
-      refuseRequest(reply, errDeadlineExceeded);
+      rejectRequest(reply, errDeadlineExceeded);
       return noBody;
     }
     const utf8 = request.query.get("encoding") === "utf8";

@@ -11,10 +11,10 @@ import {
 } from "../../base/errors.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "../grpc/deadlines.ts";
-import { errContextCanceled, refuseRequest, refuseStream, streamRefusal } from "./errors.ts";
-import { answerFields, type Fields, GatewayMetadata } from "./exchange.ts";
+import { errContextCanceled, rejectRequest, rejectStream, streamRejection } from "./errors.ts";
+import { type Fields, GatewayMetadata, responseFields } from "./exchange.ts";
 import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
-import { jsonRefusal } from "./jsonTokens.ts";
+import { jsonRejection } from "./jsonTokens.ts";
 import { JsonParts, writeWholeJson } from "./jsonWriter.ts";
 import { StreamLines } from "./streamLines.ts";
 import type { CallParts } from "./unary.ts";
@@ -83,7 +83,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     if (this.#over) return false;
     if (this.#lines !== undefined) return this.writeInParts([copyBytes(message)]);
     const { messages, utf8, environment } = this.#parts;
-    const bytesMax = environment.limits.wholeAnswerBytesMax;
+    const bytesMax = environment.limits.wholeResponseBytesMax;
     const text = writeWholeJson(message, messages.response, { utf8, bytesMax });
     if (text instanceof EtcdError) {
       this.#breakOff(text);
@@ -97,7 +97,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   writeInParts(parts: readonly Uint8Array[]): boolean {
     if (this.#over) return false;
     const { messages, utf8, environment } = this.#parts;
-    const { answerBytesMax } = environment.limits;
+    const { responseBytesMax } = environment.limits;
     this.#lines ??= new StreamLines({
       newJson: () => new JsonParts(messages.response, { utf8 }),
       frame: this.#frame,
@@ -106,7 +106,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     });
     this.#lines.add(parts);
     const { bytes } = this.#lines;
-    if (bytes > answerBytesMax) this.#breakOff(errResponseTooLarge(bytes, answerBytesMax));
+    if (bytes > responseBytesMax) this.#breakOff(errResponseTooLarge(bytes, responseBytesMax));
     else this.#countSent(totalBytes(parts));
     return false;
   }
@@ -147,16 +147,16 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   fail(error: EtcdError): void {
-    this.#fail(error, refuseStream);
+    this.#fail(error, rejectStream);
   }
 
   /** @param refuseAll sends the error if nothing was sent before. */
-  #fail(error: EtcdError, refuseAll: typeof refuseRequest): void {
+  #fail(error: EtcdError, rejectAll: typeof rejectRequest): void {
     if (!this.#finish()) return;
     const { reply, stats } = this.#parts;
     stats.finish(error.code);
     if (!this.#begun) {
-      refuseAll(reply, error);
+      rejectAll(reply, error);
       return;
     }
     // An error cannot be told in the middle of a message.
@@ -164,7 +164,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       reply.abort();
       return;
     }
-    const line = streamRefusal(error);
+    const line = streamRejection(error);
     reply.write(this.#asEvents ? `event: error\ndata: ${line}\n` : line);
     reply.end();
   }
@@ -182,7 +182,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     while (!this.#over) {
       const scanned = scanValue(this.#rest, at);
       if (scanned.kind === "fault") {
-        this.#breakOff(jsonRefusal(scanned.why), refuseRequest);
+        this.#breakOff(jsonRejection(scanned.reason), rejectRequest);
         return;
       }
       // A number may continue in the next chunk, but no message is a number.
@@ -198,7 +198,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   #onEnd(): void {
     if (scanValue(this.#rest, 0).kind === "cut")
-      this.#breakOff(jsonRefusal(unexpectedEnd), refuseRequest);
+      this.#breakOff(jsonRejection(unexpectedEnd), rejectRequest);
     else {
       // For a method with a single request, an empty body is an empty message.
       const { clientStreaming } = this.#parts.messages;
@@ -212,7 +212,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #checkSize(): void {
     const { bodyBytesMax, messageBytesMax } = this.#parts.environment.limits;
     if (this.#rest.length <= bodyBytesMax) return;
-    this.#breakOff(errMessageTooLarge(this.#rest.length, messageBytesMax), refuseRequest);
+    this.#breakOff(errMessageTooLarge(this.#rest.length, messageBytesMax), rejectRequest);
   }
 
   #message(at: number): void {
@@ -221,7 +221,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     if (++this.#messageCount > 1 && !messages.clientStreaming) return;
     const bytes = this.#read(at);
     if (bytes instanceof EtcdError) {
-      this.#breakOff(bytes, refuseRequest);
+      this.#breakOff(bytes, rejectRequest);
       return;
     }
     stats.received++;
@@ -237,23 +237,23 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       const bytes = read?.bytes ?? noBody;
       if (bytes.length <= messageBytesMax) return bytes;
       return errMessageTooLarge(bytes.length, messageBytesMax);
-    } catch (refusal) {
-      if (refusal instanceof EtcdError) return refusal;
-      throw refusal;
+    } catch (rejection) {
+      if (rejection instanceof EtcdError) return rejection;
+      throw rejection;
     }
   }
 
   #begin(): void {
     if (this.#begun) return;
     this.#begun = true;
-    this.#parts.reply.begin(200, this.#asEvents ? eventFields : answerFields);
+    this.#parts.reply.begin(200, this.#asEvents ? eventFields : responseFields);
   }
 
   // Ends the call on behalf of the method, and tells it. Invalid requests are answered like those
   // of a unary call.
-  #breakOff(error: EtcdError, refuseAll = refuseStream): void {
+  #breakOff(error: EtcdError, rejectAll = rejectStream): void {
     if (this.#over) return;
-    this.#fail(error, refuseAll);
+    this.#fail(error, rejectAll);
     this.#cancelled = true;
     this.#handler?.onCancel();
   }
@@ -273,7 +273,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       else {
         this.#parts.reply.abort();
         this.#finish();
-        this.#parts.environment.onMistake(thrown);
+        this.#parts.environment.onInternalError(thrown);
       }
     }
   }

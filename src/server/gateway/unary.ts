@@ -14,8 +14,8 @@ import type { Deadline, Expiring } from "../grpc/deadlines.ts";
 import type { MethodStats } from "../grpc/stats.ts";
 import { ChunkedResponse } from "./chunkedResponse.ts";
 import type { CallEnvironment } from "./environment.ts";
-import { errContextCanceled, refuseRequest } from "./errors.ts";
-import { answerFields, GatewayMetadata, type HttpReply, type HttpRequest } from "./exchange.ts";
+import { errContextCanceled, rejectRequest } from "./errors.ts";
+import { GatewayMetadata, type HttpReply, type HttpRequest, responseFields } from "./exchange.ts";
 import { JsonParts, writeWholeJson } from "./jsonWriter.ts";
 
 /** The request and the shared parts that a call needs. */
@@ -37,17 +37,17 @@ export function callUnary(method: UnaryMethod, parts: CallParts, body: Buffer): 
   let message: Uint8Array;
   try {
     message = environment.reader(utf8).read(body, messages.request)?.bytes ?? noBytes;
-  } catch (refusal) {
-    if (!(refusal instanceof EtcdError)) throw refusal;
-    stats.finish(refusal.code);
-    refuseRequest(reply, refusal);
+  } catch (rejection) {
+    if (!(rejection instanceof EtcdError)) throw rejection;
+    stats.finish(rejection.code);
+    rejectRequest(reply, rejection);
     return;
   }
   const { messageBytesMax } = environment.limits;
   if (message.length > messageBytesMax) {
-    const refusal = errMessageTooLarge(message.length, messageBytesMax);
-    stats.finish(refusal.code);
-    refuseRequest(reply, refusal);
+    const rejection = errMessageTooLarge(message.length, messageBytesMax);
+    stats.finish(rejection.code);
+    rejectRequest(reply, rejection);
     return;
   }
   stats.received++;
@@ -74,15 +74,15 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     if (timeoutMs !== undefined) this.#deadline = environment.deadlines.add(timeoutMs, this);
   }
 
-  get answerBytesMax(): number {
-    return this.#environment.limits.answerBytesMax;
+  get responseBytesMax(): number {
+    return this.#environment.limits.responseBytesMax;
   }
 
   get cancelled(): boolean {
     return this.#reply.isOver;
   }
 
-  mustWait(isLong: boolean, read: { onRoom(): void }): boolean {
+  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
     return this.#reply.mustWait?.(isLong, read) === true;
   }
 
@@ -105,7 +105,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       if (thrown instanceof EtcdError) this.fail(thrown);
       else {
         this.#reply.abort();
-        this.#environment.onMistake(thrown);
+        this.#environment.onInternalError(thrown);
       }
     }
   }
@@ -113,14 +113,14 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
   respond(message: Uint8Array): void {
     this.#disarm();
     if (this.#reply.isOver) return;
-    const bytesMax = this.#environment.limits.wholeAnswerBytesMax;
+    const bytesMax = this.#environment.limits.wholeResponseBytesMax;
     const text = writeWholeJson(message, this.#response, { utf8: this.#utf8, bytesMax });
     if (text instanceof EtcdError) {
-      this.#refuse(text);
+      this.#reject(text);
       return;
     }
-    this.#countAnswer(message.length);
-    this.#reply.whole(200, answerFields, text);
+    this.#countResponse(message.length);
+    this.#reply.whole(200, responseFields, text);
   }
 
   respondInParts(parts: readonly Uint8Array[]): void {
@@ -131,10 +131,10 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     }
     this.#disarm();
     if (this.#reply.isOver) return;
-    this.#countAnswer(length);
+    this.#countResponse(length);
     const { deadlines, limits } = this.#environment;
     const json = new JsonParts(this.#response, { utf8: this.#utf8 });
-    const stallMsMax = limits.answerStallMsMax;
+    const stallMsMax = limits.responseStallMsMax;
     new ChunkedResponse({
       reply: this.#reply,
       json,
@@ -146,7 +146,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
 
   fail(error: EtcdError): void {
     this.#disarm();
-    this.#refuse(error);
+    this.#reject(error);
   }
 
   onDeadline(): void {
@@ -156,11 +156,11 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
   #breakOff(error: EtcdError): void {
     const listener = this.#onCancel;
     this.#disarm();
-    this.#refuse(error);
+    this.#reject(error);
     listener?.();
   }
 
-  #countAnswer(bytes: number): void {
+  #countResponse(bytes: number): void {
     this.#stats.sent++;
     this.#stats.finish(StatusCode.ok);
     this.#environment.stats.sentBytes += bytes;
@@ -174,10 +174,10 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     listener();
   }
 
-  #refuse(error: EtcdError): void {
+  #reject(error: EtcdError): void {
     if (this.#reply.isOver) return;
     this.#stats.finish(error.code);
-    refuseRequest(this.#reply, error);
+    rejectRequest(this.#reply, error);
   }
 
   /** Ignores the deadline and the client's disconnection from now on. */

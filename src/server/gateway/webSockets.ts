@@ -60,9 +60,9 @@ export class WebSockets {
     onOpen: (opened: WebSocket) => void,
   ): void {
     const isWelcome = this.#isWelcome(request);
-    if (!isWelcome && !this.#tellsStrangers) refuse(socket, "403 Forbidden");
+    if (!isWelcome && !this.#tellsStrangers) reject(socket, "403 Forbidden");
     else if (this.#isClosed) {
-      refuse(socket, "503 Service Unavailable");
+      reject(socket, "503 Service Unavailable");
     } else {
       this.#server ??= new WebSocketServer(this.#serverOptions);
       this.#server.handleUpgrade(request, socket, head, (opened) => {
@@ -107,7 +107,7 @@ function sendAway(opened: WebSocket, origin: string): void {
   opened.on("close", () => clearTimeout(timer));
 }
 
-export function refuse(socket: Duplex, status: string): void {
+export function reject(socket: Duplex, status: string): void {
   socket.on("error", () => socket.destroy());
   socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`, () =>
     socket.destroy(),

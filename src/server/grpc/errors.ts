@@ -43,8 +43,8 @@ export const errUnfoldsTooLarge = (bytesMax: number): EtcdError =>
     resourceExhausted,
     `grpc: received message after decompression larger than max ${bytesMax}`,
   );
-export const errDecompress = (why: unknown): EtcdError =>
-  new EtcdError(internal, `grpc: failed to decompress the received message: ${why}`);
+export const errDecompress = (reason: unknown): EtcdError =>
+  new EtcdError(internal, `grpc: failed to decompress the received message: ${reason}`);
 export const errPayloadFormat = (format: number): EtcdError =>
   new EtcdError(internal, `grpc: received unexpected payload format ${format}`);
 export const errNoDecompressor = (encoding: string): EtcdError =>

@@ -37,7 +37,7 @@ export interface CallContext {
    * Receives an error that is not a refusal, thrown by a method; the call was reset before. Never
    * swallow it.
    */
-  readonly onMistake: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 }
 
 /** The call as the head of its request describes it. */
@@ -67,6 +67,6 @@ export function metadataOf(head: RequestHead, name: string): string | undefined 
 }
 
 /** Methods should refuse by `fail`, but throwing the refusal works as well. */
-export function refusalIn(thrown: unknown): EtcdError | undefined {
+export function rejectionIn(thrown: unknown): EtcdError | undefined {
   return thrown instanceof EtcdError ? thrown : undefined;
 }

@@ -23,7 +23,7 @@ export interface MessageSink {
 }
 
 /** Checks a message by its prefix, before any of its bytes are stored. */
-export function prefixRefusal(
+export function prefixRejection(
   flag: number,
   lengthBytes: number,
   messageBytesMax: number,
@@ -84,8 +84,8 @@ export class MessageReader {
       at = this.#takePrefix(bytes, at, to);
       if (this.#prefixHave < messagePrefixBytes) return undefined;
       if (this.#bodyHave === 0) {
-        const refusal = this.#judge();
-        if (refusal !== undefined) return refusal;
+        const rejection = this.#judge();
+        if (rejection !== undefined) return rejection;
       }
       if (this.#bodyHave === 0 && to - at >= this.#length) {
         const next = at + this.#length;
@@ -134,7 +134,7 @@ export class MessageReader {
   #judge(): EtcdError | undefined {
     this.#length = this.#prefix.readUInt32BE(1);
     const flag = this.#prefix[0] ?? 0;
-    return prefixRefusal(flag, this.#length, this.#messageBytesMax, this.#isGzip);
+    return prefixRejection(flag, this.#length, this.#messageBytesMax, this.#isGzip);
   }
 
   // The buffer grows with the received bytes, by doubling, and not with the announced length: a

@@ -63,7 +63,7 @@ class ReflectionService {
   #answer(call: StreamCall, message: Uint8Array, sent: Set<string>): void {
     const request = decodeRequest(message);
     if (request instanceof Malformed) {
-      call.fail(errMalformed(request.why));
+      call.fail(errMalformed(request.reason));
       return;
     }
     // Ignore the backlog: answers are small, and a client that reads none gets no window for more

@@ -37,7 +37,7 @@ export interface GrpcServerOptions {
    * A method threw an error that is not a refusal. This callback may throw; the error is not caught
    * here.
    */
-  readonly onMistake: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 }
 
 export class GrpcServer implements RequestHandler {
@@ -46,7 +46,7 @@ export class GrpcServer implements RequestHandler {
   readonly #context: CallContext;
 
   constructor(options: GrpcServerOptions) {
-    const { methods, limits, timers, stats, onMistake } = options;
+    const { methods, limits, timers, stats, onInternalError } = options;
     this.#methods = methods;
     const paths = [...methods.unary.keys(), ...methods.stream.keys()];
     this.#services = new Set(paths.map((path) => splitPath(path)?.service ?? ""));
@@ -57,13 +57,13 @@ export class GrpcServer implements RequestHandler {
       prefix: Buffer.alloc(messagePrefixBytes),
       stats: stats ?? new GrpcStats(),
       clock: timers,
-      onMistake,
+      onInternalError,
     };
   }
 
   route(head: RequestHead, _isSecure: boolean, caller: ConnectionCaller): Route {
-    const refusal = headRefusal(head);
-    if (refusal !== undefined) return this.#refused(refusal.error, refusal.httpStatus);
+    const rejection = headRejection(head);
+    if (rejection !== undefined) return this.#rejected(rejection.error, rejection.httpStatus);
     const timeoutText = head.get("grpc-timeout");
     const timeoutMs = timeoutText === undefined ? undefined : parseTimeoutMs(timeoutText);
     const unary = this.#methods.unary.get(head.path);
@@ -74,10 +74,10 @@ export class GrpcServer implements RequestHandler {
     if (stream !== undefined) {
       return new StreamRoute({ ...this.#callHead(head, "stream", timeoutMs), caller }, stream);
     }
-    return this.#refused(this.#notServed(head.path), 200);
+    return this.#rejected(this.#notServed(head.path), 200);
   }
 
-  refuse(_head: RequestHead, stream: Http2Stream): void {
+  reject(_head: RequestHead, stream: Http2Stream): void {
     stream.endWith(this.#context.status.of(errTooManyStreams), 200);
   }
 
@@ -101,8 +101,8 @@ export class GrpcServer implements RequestHandler {
       : errServiceNotServed(parts.service);
   }
 
-  #refused(error: EtcdError, httpStatus: number): Route {
-    return new RefusedRoute(this.#context.status.of(error), httpStatus);
+  #rejected(error: EtcdError, httpStatus: number): Route {
+    return new RejectedRoute(this.#context.status.of(error), httpStatus);
   }
 }
 
@@ -138,7 +138,7 @@ class StreamRoute implements Route {
   }
 }
 
-class RefusedRoute implements Route {
+class RejectedRoute implements Route {
   readonly #fields: Uint8Array;
   readonly #httpStatus: number;
 
@@ -152,13 +152,13 @@ class RefusedRoute implements Route {
   }
 }
 
-interface HeadRefusal {
+interface HeadRejection {
   readonly error: EtcdError;
   readonly httpStatus: number;
 }
 
 // Checks in grpc-go's order. `te` is not required: proxies remove it, and nothing depends on it.
-function headRefusal(head: RequestHead): HeadRefusal | undefined {
+function headRejection(head: RequestHead): HeadRejection | undefined {
   const contentType = head.get("content-type") ?? "";
   if (!isGrpc(contentType)) return { error: errContentType(contentType), httpStatus: 415 };
   if (head.method !== "POST") return { error: errHttpMethod(head.method), httpStatus: 405 };

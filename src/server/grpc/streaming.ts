@@ -7,7 +7,7 @@ import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
 import { errResponseBacklog, errTruncatedMessage } from "./errors.ts";
-import { type CallHead, messagePrefix, metadataOf, refusalIn } from "./exchange.ts";
+import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
 import { MessageReader, type MessageSink } from "./messageReader.ts";
 
 export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, Expiring {
@@ -103,9 +103,9 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   }
 
   onData(bytes: Buffer, from: number, to: number, ended: boolean): void {
-    const refusal = this.#reader.push(bytes, from, to, { stream: this.#stream, sink: this });
+    const rejection = this.#reader.push(bytes, from, to, { stream: this.#stream, sink: this });
     if (this.#ended) return;
-    if (refusal !== undefined) this.#breakOff(refusal);
+    if (rejection !== undefined) this.#breakOff(rejection);
     else if (!ended) this.#admitMore();
     else if (!this.#reader.idle) this.#breakOff(errTruncatedMessage);
     else this.#guard(() => this.#handler?.onHalfClose());
@@ -189,14 +189,14 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   }
 
   #onThrown(thrown: unknown): void {
-    const refusal = refusalIn(thrown);
-    if (refusal !== undefined && !this.#ended) {
-      this.#breakOff(refusal);
+    const rejection = rejectionIn(thrown);
+    if (rejection !== undefined && !this.#ended) {
+      this.#breakOff(rejection);
       return;
     }
     this.#cancel();
     this.#stream.reset(ErrorCode.internalError);
-    this.#call.context.onMistake(thrown);
+    this.#call.context.onInternalError(thrown);
   }
 
   // Limits how long the backlog waits for the client: until the deadline, when it has given up.

@@ -4,7 +4,7 @@ import { assert } from "../../base/assert.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import { type EtcdError, errDeadlineExceeded, StatusCode } from "../../base/errors.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
-import type { InLine } from "../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import type { UnaryCall, UnaryMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
@@ -15,12 +15,12 @@ import {
   errResponseBacklog,
   errTruncatedMessage,
 } from "./errors.ts";
-import { type CallHead, messagePrefix, metadataOf, refusalIn } from "./exchange.ts";
+import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
 import {
   MessageReader,
   type MessageSink,
   messagePrefixBytes,
-  prefixRefusal,
+  prefixRejection,
 } from "./messageReader.ts";
 
 export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Expiring {
@@ -48,8 +48,8 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     if (timeoutMs !== undefined) this.#deadline = context.deadlines.add(timeoutMs, this);
   }
 
-  get answerBytesMax(): number {
-    return this.#stream.answerBytesMax;
+  get responseBytesMax(): number {
+    return this.#stream.responseBytesMax;
   }
 
   get takesSharedParts(): boolean {
@@ -68,7 +68,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     return metadataOf(this.#call.head, name);
   }
 
-  mustWait(isLong: boolean, read: InLine): boolean {
+  mustWait(isLong: boolean, read: CapacityWaiter): boolean {
     return this.#stream.mustWait(isLong, read);
   }
 
@@ -81,20 +81,20 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   }
 
   respond(message: Uint8Array): void {
-    if (!this.#claimAnswer()) return;
+    if (!this.#claimResponse()) return;
     const prefix = messagePrefix(this.#call.context, message.length);
-    this.#countAnswer(this.#stream.respond(prefix, message), message.length);
+    this.#countResponse(this.#stream.respond(prefix, message), message.length);
   }
 
   respondInParts(parts: readonly Uint8Array[]): void {
-    if (!this.#claimAnswer()) return;
+    if (!this.#claimResponse()) return;
     const length = totalBytes(parts);
     const prefix = messagePrefix(this.#call.context, length);
-    this.#countAnswer(this.#stream.respondInParts(prefix, parts), length);
+    this.#countResponse(this.#stream.respondInParts(prefix, parts), length);
   }
 
   fail(error: EtcdError): void {
-    if (this.#claimAnswer()) this.#endWith(error);
+    if (this.#claimResponse()) this.#endWith(error);
   }
 
   onData(bytes: Buffer, from: number, to: number, ended: boolean): void {
@@ -104,7 +104,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
       const announced = bytes.readUInt32BE(from + 1);
       const flag = bytes[from] ?? 0;
       const { messageBytesMax } = this.#call.context.limits;
-      if (announced === length && prefixRefusal(flag, length, messageBytesMax) === undefined) {
+      if (announced === length && prefixRejection(flag, length, messageBytesMax) === undefined) {
         this.#dispatch(bytes.subarray(from + messagePrefixBytes, to));
         return;
       }
@@ -144,10 +144,10 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
 
   #onPart(bytes: Buffer, from: number, to: number, ended: boolean): void {
     this.#reader ??= new MessageReader(this.#call.context.limits, this.#call.isGzip);
-    const refusal = this.#reader.push(bytes, from, to, { stream: this.#stream, sink: this });
+    const rejection = this.#reader.push(bytes, from, to, { stream: this.#stream, sink: this });
     if (this.#answered) return;
-    if (refusal !== undefined) {
-      this.fail(refusal);
+    if (rejection !== undefined) {
+      this.fail(rejection);
     } else if (ended) {
       this.#onLast(this.#reader.idle);
     } else {
@@ -177,19 +177,19 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   }
 
   #onThrown(thrown: unknown): void {
-    const refusal = refusalIn(thrown);
-    if (refusal !== undefined && !this.#answered) {
-      this.fail(refusal);
+    const rejection = rejectionIn(thrown);
+    if (rejection !== undefined && !this.#answered) {
+      this.fail(rejection);
       return;
     }
     this.#answered = true;
     this.#disarm();
     this.#stream.reset(ErrorCode.internalError);
-    this.#call.context.onMistake(thrown);
+    this.#call.context.onInternalError(thrown);
   }
 
   // @returns false if the call has already ended by cancellation or deadline.
-  #claimAnswer(): boolean {
+  #claimResponse(): boolean {
     if (this.#cancelled) return false;
     assert(!this.#answered, "a unary call is answered once");
     this.#answered = true;
@@ -197,7 +197,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     return true;
   }
 
-  #countAnswer(isTaken: boolean, length: number): void {
+  #countResponse(isTaken: boolean, length: number): void {
     const { context, stats } = this.#call;
     if (!isTaken) {
       this.#endWith(errResponseBacklog);

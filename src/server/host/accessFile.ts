@@ -82,7 +82,7 @@ export class AccessFile implements AccessLog {
   }
 
   /** Logs the keys that were deleted because their lease expired. */
-  tellExpired(lease: LeaseId, keys: readonly string[]): void {
+  logExpired(lease: LeaseId, keys: readonly string[]): void {
     const told = keys.slice(0, factsMax).map((key) => keyText(fromLatin1(key)));
     const cut = told.length < keys.length ? { cut: true } : {};
     const [time, id] = [new Date().toISOString(), lease.toString(16)];

@@ -9,9 +9,9 @@ import type { AuthSettings, JwtSettings } from "./settings.ts";
 /** @throws {AuthKeyError} for unusable key files. */
 export function authOptionsOf(
   { bcryptCost = bcryptCostDefault, tokenTtlSec, jwt }: AuthSettings = {},
-  onMistake: (error: unknown) => void,
+  onInternalError: (error: unknown) => void,
 ): AuthOptions {
-  const passwords = new PasswordPool(bcryptCost, onMistake);
+  const passwords = new PasswordPool(bcryptCost, onInternalError);
   if (jwt !== undefined) {
     const tokens = jwtTokensOf(jwt);
     return { passwords, tokensOf: () => tokens };

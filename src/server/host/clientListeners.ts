@@ -16,17 +16,17 @@ import type { ClientListeners, ListenerMode } from "./control.ts";
 export async function bindClientListeners(
   listener: Listener,
   listen: Address,
-  door: ClientListeners = {},
+  listeners: ClientListeners = {},
 ): Promise<number> {
-  const { more = [] } = door;
+  const { more = [] } = listeners;
   const addresses = more.map(({ at }) => at.host);
-  const tls = tlsOf([listen.host, ...addresses], door);
+  const tls = tlsOf([listen.host, ...addresses], listeners);
   const rulesOf = (secure: boolean, serves: ListenerMode["serves"]): ListenerRules => {
     if (!secure) return { serves };
     if (tls === undefined) throw new RangeError("TLS without a certificate");
     return { serves, tls };
   };
-  const { secure, serves } = door.main ?? { secure: tls !== undefined, serves: "all" };
+  const { secure, serves } = listeners.main ?? { secure: tls !== undefined, serves: "all" };
   const all = [{ at: listen, secure, serves }, ...more];
   const open: (Address & Binding)[] = [];
   const bind = async (at: Address, mode: Binding): Promise<Bound> => {
@@ -35,7 +35,7 @@ export async function bindClientListeners(
     const rules = { ...rulesOf(mode.secure, mode.serves), allowsPlain: mode.allowsPlain };
     let bound: Bound = { port: 0, close: nothing };
     if (at.path !== undefined) await listener.listenUnix({ path: at.path }, rules);
-    else bound = await listener.listen({ ...at, reusePort: door.reusePort === true }, rules);
+    else bound = await listener.listen({ ...at, reusePort: listeners.reusePort === true }, rules);
     open.push({ ...at, port: bound.port, ...mode });
     return bound;
   };
@@ -71,10 +71,13 @@ export function http2LimitsOf({
   const { streamsPerConnectionMax } = defaultHttp2Limits;
   return {
     ...(streamsMax !== undefined && {
-      streamsToldMax: streamsMax,
+      advertisedStreamsMax: streamsMax,
       streamsPerConnectionMax: Math.min(streamsMax, streamsPerConnectionMax),
     }),
-    ...(keepAlive && { pingAfterMs: keepAlive.afterMs, pingAnswerMsMax: keepAlive.answerMsMax }),
+    ...(keepAlive && {
+      pingAfterMs: keepAlive.afterMs,
+      pingResponseMsMax: keepAlive.responseMsMax,
+    }),
   };
 }
 

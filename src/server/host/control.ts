@@ -70,7 +70,7 @@ export interface ClientListeners {
    * Time of silence before the client is pinged, and time for its answer. Default: 2 hours and 20
    * s.
    */
-  readonly keepAlive?: { readonly afterMs: number; readonly answerMsMax: number };
+  readonly keepAlive?: { readonly afterMs: number; readonly responseMsMax: number };
 }
 
 export interface ListenerMode {
@@ -92,7 +92,7 @@ export interface MemberThreadData {
   readonly clusterId: bigint;
   /** Main address for clients. */
   readonly listen: Address;
-  readonly door?: ClientListeners;
+  readonly listeners?: ClientListeners;
   /** Missing if all members are in this process. */
   readonly mesh?: MeshEndpoint;
   readonly settings: ServerSettings;
@@ -111,7 +111,7 @@ export interface MemberThreadData {
 
 export type ActionOutcome =
   | { readonly kind: "done"; readonly harm: ActiveFaults }
-  | { readonly kind: "refused"; readonly why: string };
+  | { readonly kind: "refused"; readonly reason: string };
 
 export type ToMember =
   /** Open the disk, join the cluster and serve. Sent after all members have bound their ports. */
@@ -119,7 +119,7 @@ export type ToMember =
       readonly kind: "start";
       readonly incarnation: number;
       /** Random number of the log with which the member began. */
-      readonly birth: number;
+      readonly logId: number;
       /** Undefined: in memory. */
       readonly folders: MemberFolders | undefined;
       /** Whether the log may be missing. */

@@ -3,7 +3,7 @@ import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts"
 import type { Log } from "../../base/ports.ts";
 import type { UpgradeHandler } from "../gateway/http1.ts";
 import type { Page } from "../gateway/server.ts";
-import { refuse } from "../gateway/webSockets.ts";
+import { reject } from "../gateway/webSockets.ts";
 import type { ActiveFaults, DashboardAction } from "../inspect/protocol.ts";
 import type { Site, SiteParts } from "../inspect/site.ts";
 import type { ClientSocketServer } from "../listener/clientSocketServer.ts";
@@ -53,7 +53,7 @@ export class DashboardRoutes {
       const accept = (site: Site): void => {
         this.#sockets ??= this.#parts.openSockets(site.methods);
         if (site.admits(request)) this.#sockets.accept(request, socket, head);
-        else refuse(socket, "403 Forbidden");
+        else reject(socket, "403 Forbidden");
       };
       this.#withSite(accept, () => socket.destroy());
     };
@@ -72,7 +72,7 @@ export class DashboardRoutes {
 
   /** Code that does not load, as after an upgrade under a running process, must not stop the member. */
   #withSite(use: (site: Site) => void | Promise<void>, giveUp: () => void): void {
-    const { post, onMistake } = this.#parts;
+    const { post, onInternalError } = this.#parts;
     const askOwner = post && ((order: DashboardAction | undefined) => this.#ask(order));
     this.#site ??= import("../inspect/site.ts").then(
       ({ Site }) => new Site({ ...this.#parts, askOwner }),
@@ -81,7 +81,9 @@ export class DashboardRoutes {
       this.#parts.log.warn("failed to load the dashboard", { why: String(error) });
       giveUp();
     };
-    this.#site.then((site) => (this.#isClosed ? giveUp() : use(site)), onMissing).catch(onMistake);
+    this.#site
+      .then((site) => (this.#isClosed ? giveUp() : use(site)), onMissing)
+      .catch(onInternalError);
   }
 
   async #ask(order: DashboardAction | undefined): Promise<ActiveFaults> {
@@ -91,7 +93,8 @@ export class DashboardRoutes {
     const outcome = await new Promise<ActionOutcome>((resolve) =>
       this.#orders.set(ticket, resolve),
     );
-    if (outcome.kind === "refused") throw new EtcdError(StatusCode.failedPrecondition, outcome.why);
+    if (outcome.kind === "refused")
+      throw new EtcdError(StatusCode.failedPrecondition, outcome.reason);
     return outcome.harm;
   }
 }

@@ -30,7 +30,7 @@ export class DiskFaults {
 
   /** Replaces the current fault; 0 ends it. */
   set(fault: DiskFault): void {
-    const overrides = { isOutOfSpace: true, hasRoom: () => false } satisfies Partial<RaftLog>;
+    const overrides = { isOutOfSpace: true, hasSpace: () => false } satisfies Partial<RaftLog>;
     for (const [name, value] of Object.entries(overrides)) {
       if (fault === "full") Object.defineProperty(this.#log, name, { value, configurable: true });
       else Reflect.deleteProperty(this.#log, name);

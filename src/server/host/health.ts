@@ -26,7 +26,7 @@ export class HealthCounters {
 
 export interface HealthSource {
   readonly member: Pick<MemberService, "status" | "readIndex" | "as" | "alarms" | "rejectsClients">;
-  readonly tally: HealthCounters;
+  readonly counters: HealthCounters;
   /** Why a write through this member would not commit, if there is a sign of that. */
   readonly writeObstacle: () => string | undefined;
 }
@@ -37,7 +37,7 @@ export const healthReadMsMax = 800;
 /**
  * Called once, at once or later: undefined if the check passed, else the reason for its failure.
  */
-type CheckDone = (why: string | undefined) => void;
+type CheckDone = (reason: string | undefined) => void;
 type Check = (source: HealthSource, done: CheckDone) => void;
 
 const textFields: Fields = [["Content-Type", "text/plain; charset=utf-8"]];
@@ -70,16 +70,16 @@ const serializableRead: Check = ({ member }, done) => {
 
 const linearizableRead: Check = (source, done) => {
   let isDone = false;
-  const finish: CheckDone = (why) => {
+  const finish: CheckDone = (reason) => {
     if (isDone) return;
     isDone = true;
     clearTimeout(timer);
-    done(why);
+    done(reason);
   };
   const timer = setTimeout(() => finish(errTimeout.message), healthReadMsMax);
   source.member.readIndex({
     onReady: () => serializableRead(source, finish),
-    onRefused: (error) => finish(error.message),
+    onRejected: (error) => finish(error.message),
   });
 };
 
@@ -135,8 +135,8 @@ function healthPage(source: HealthSource): Page {
   return (request, reply) => {
     const answer = (reason: string): void => {
       const isHealthy = reason === "";
-      if (isHealthy) source.tally.successes++;
-      else source.tally.failures++;
+      if (isHealthy) source.counters.successes++;
+      else source.counters.failures++;
       const body = JSON.stringify({ health: `${isHealthy}`, reason });
       if (isHealthy) reply.whole(200, textFields, body);
       else reply.whole(503, plainType, `${body}\n`);
@@ -151,7 +151,7 @@ function healthPage(source: HealthSource): Page {
     else if (obstacle !== undefined && !isTolerated) answer(obstacle.toUpperCase());
     else {
       const read = isLocal ? serializableRead : linearizableRead;
-      read(source, (why) => answer(why === undefined ? "" : `RANGE ERROR:${why}`));
+      read(source, (reason) => answer(reason === undefined ? "" : `RANGE ERROR:${reason}`));
     }
   };
 }
@@ -168,9 +168,9 @@ function checksPage(source: HealthSource, type: string, all: ReadonlyMap<string,
         return;
       }
       const [name, check] = following;
-      check(source, (why) => {
-        count(source.tally, `${type} ${name}`, why === undefined);
-        reasons.set(name, why);
+      check(source, (reason) => {
+        count(source.counters, `${type} ${name}`, reason === undefined);
+        reasons.set(name, reason);
         next();
       });
     };
@@ -183,10 +183,10 @@ function answerChecks(
   reply: HttpReply,
   reasons: ReadonlyMap<string, string | undefined>,
 ): void {
-  const lines = [...reasons].map(([name, why]) =>
-    why === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${why}\n`,
+  const lines = [...reasons].map(([name, reason]) =>
+    reason === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`,
   );
-  const isHealthy = [...reasons.values()].every((why) => why === undefined);
+  const isHealthy = [...reasons.values()].every((reason) => reason === undefined);
   if (!isHealthy) reply.whole(503, plainType, `${lines.join("")}\n`);
   else if (request.query.has("verbose")) reply.whole(200, textFields, `${lines.join("")}ok\n`);
   else reply.whole(200, textFields, "ok\n");

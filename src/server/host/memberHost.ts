@@ -38,7 +38,7 @@ export class MemberHost implements Lifecycle {
 
   constructor(data: MemberThreadData, { post, exit }: HostThread) {
     const turn = (): void => this.#running?.member.turn();
-    this.#host = new HostResources(data, { post, turn, onMistake: this.crash });
+    this.#host = new HostResources(data, { post, turn, onInternalError: this.crash });
     this.#exit = exit;
   }
 

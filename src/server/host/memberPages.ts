@@ -41,7 +41,7 @@ export class MemberPages {
 
   watchDisk(disk: LogDisk): LogDisk {
     return timedDisk(disk, {
-      tally: this.#disk,
+      counters: this.#disk,
       clock: systemClock,
       onSlowSync: (tookMs) =>
         this.#log.warn("slow fdatasync", {
@@ -74,7 +74,7 @@ export class MemberPages {
     const link = this.#link;
     const writeObstacle = (): string | undefined => member.internals.writeObstacle;
     const pages = new Map(
-      healthPages({ member: member.service, tally: this.#health, writeObstacle }),
+      healthPages({ member: member.service, counters: this.#health, writeObstacle }),
     );
     if (link === undefined) return pages;
     const metrics = new MetricsPage({

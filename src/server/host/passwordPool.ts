@@ -41,7 +41,7 @@ type Verdict = (isRight: boolean | EtcdError) => void;
 
 export class PasswordPool implements Passwords {
   readonly #cost: number;
-  readonly #onMistake: (error: unknown) => void;
+  readonly #onInternalError: (error: unknown) => void;
   /** Secret key, so that the cache in memory does not help to guess passwords. */
   readonly #key = randomBytes(32);
   /** Verified passwords, and the time until which they are cached. */
@@ -52,9 +52,9 @@ export class PasswordPool implements Passwords {
   #isBusy = false;
   #pool: Piscina | undefined;
 
-  constructor(cost: number, onMistake: (error: unknown) => void) {
+  constructor(cost: number, onInternalError: (error: unknown) => void) {
     this.#cost = cost;
-    this.#onMistake = onMistake;
+    this.#onInternalError = onInternalError;
   }
 
   hash(password: string, by: Requester, done: (hash: string | EtcdError) => void): void {
@@ -109,7 +109,7 @@ export class PasswordPool implements Passwords {
       drop: () => asked.done(errCanceled),
       run: async () => asked.done(await pool.run(task, { name })),
     });
-    if (!this.#isBusy) void this.#work().catch(this.#onMistake);
+    if (!this.#isBusy) void this.#work().catch(this.#onInternalError);
   }
 
   /** Runs one task after the other, and skips those whose client has gone. */

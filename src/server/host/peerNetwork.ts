@@ -25,7 +25,7 @@ import {
 import { PortLink } from "../transport/port.ts";
 import { RejectionLog } from "../transport/rejectionLog.ts";
 import type { LinkConditions } from "../transport/slowLink.ts";
-import { refuse, SocketLink } from "../transport/socket.ts";
+import { reject, SocketLink } from "../transport/socket.ts";
 import { linkUrl } from "./address.ts";
 import { bindEvery } from "./bindEvery.ts";
 import type { MeshAddress, MeshEndpoint } from "./control.ts";
@@ -46,8 +46,8 @@ export interface MeshOptions {
   readonly self: PeerIdentity;
   readonly electionTicks: number;
   /** What the member knows about another one. */
-  readonly standingOf: (id: MemberId, birth: number) => PeerStatus;
-  readonly onExcluded: (why: Exclusion, peer: MemberId) => void;
+  readonly peerStatus: (id: MemberId, logId: number) => PeerStatus;
+  readonly onExcluded: (reason: Exclusion, peer: MemberId) => void;
   /** JSON for members that want to join. */
   readonly members: () => string;
 }
@@ -87,7 +87,7 @@ export class PeerNetwork {
     );
     this.#log = log;
     this.#strangers = new RateLimitedLog(log, systemClock);
-    this.#ports.onGone = (peer) => this.onEvent?.({ kind: "peerGone", peer });
+    this.#ports.onExited = (peer) => this.onEvent?.({ kind: "peerGone", peer });
   }
 
   /** The link to all peers that `attach` and `follow` have set. */
@@ -103,7 +103,7 @@ export class PeerNetwork {
       onMisconfigured: (rejection) => rejections.note(rejection, false),
       accept: (request, stream, head) => {
         if (this.#sockets !== undefined) this.#sockets.accept(request, stream, head);
-        else refuse(stream, { status: 503, why: "the member is starting" });
+        else reject(stream, { status: 503, reason: "the member is starting" });
       },
       members: () => this.#members?.(),
       ...(enrollment && {
@@ -133,15 +133,15 @@ export class PeerNetwork {
   }
 
   /** Starts to dial peers and accept their connections. Called once, before anyone uses `link`. */
-  open({ self, electionTicks, standingOf, onExcluded, members }: MeshOptions): void {
+  open({ self, electionTicks, peerStatus, onExcluded, members }: MeshOptions): void {
     const sockets = new SocketLink({
       self,
       random: systemRandom,
       log: this.#log,
       limits: { redialMsMax },
       ...(this.#tls === undefined ? {} : { tls: this.#tls }),
-      standingOf: (id, { birth, peerUrls }) => {
-        const standing = standingOf(id, birth);
+      peerStatus: (id, { logId, peerUrls }) => {
+        const standing = peerStatus(id, logId);
         const mayStay = standing === "stranger" && this.#admit(id, peerUrls.map(linkUrl));
         return mayStay ? "member" : standing;
       },
@@ -155,11 +155,11 @@ export class PeerNetwork {
       clock: systemClock,
       log: this.#log,
       timeoutTicks: electionTicks,
-      logId: self.birth ?? 0,
-      accepts: (id, logId) => standingOf(id, logId) === "member",
+      logId: self.logId ?? 0,
+      accepts: (id, logId) => peerStatus(id, logId) === "member",
     });
     sockets.onDisconnected = (peer) => this.onEvent?.({ kind: "peerDisconnected", peer });
-    sockets.onGone = (peer) => this.onEvent?.({ kind: "peerGone", peer });
+    sockets.onExited = (peer) => this.onEvent?.({ kind: "peerGone", peer });
   }
 
   tick(): void {

@@ -16,8 +16,8 @@ import { AuthKeyError } from "./authOptions.ts";
  * impossible.
  */
 export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
-  const ofPeople = [NotForcedError, AuthKeyError, AccessFileError, DataDifferError];
-  if (ofPeople.some((kind) => error instanceof kind)) return true;
+  const operatorErrors = [NotForcedError, AuthKeyError, AccessFileError, DataDifferError];
+  if (operatorErrors.some((kind) => error instanceof kind)) return true;
   if (error instanceof DataDirError) return phase === "start" || error.trouble.kind === "inUse";
   if (!(error instanceof LogFault) && !(error instanceof EngineFault)) return false;
   if (isOutOfFiles(error.cause)) return false;

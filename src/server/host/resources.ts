@@ -20,7 +20,7 @@ interface ResourceHooks {
   readonly post: (message: FromMember) => void;
   /** Runs the member's turn, once there is a member. */
   readonly turn: () => void;
-  readonly onMistake: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 }
 
 export class HostResources {
@@ -39,7 +39,7 @@ export class HostResources {
   /** Clock for leases, compactions and the member's own measurements. */
   readonly clock = new MovableClock(systemClock);
 
-  constructor(data: MemberThreadData, { post, turn, onMistake }: ResourceHooks) {
+  constructor(data: MemberThreadData, { post, turn, onInternalError }: ResourceHooks) {
     const { settings } = data;
     this.loop = new EventLoop(() => {
       turn();
@@ -66,24 +66,24 @@ export class HostResources {
     const { http2, grpc, sockets, embedded } = this.limits;
     this.listener = new Listener({
       requestFlush,
-      onMistake,
+      onInternalError,
       log: this.log,
       stats,
-      http2: { ...http2, ...http2LimitsOf(data.door) },
+      http2: { ...http2, ...http2LimitsOf(data.listeners) },
       grpc,
-      connectionsMax: data.door?.connectionsMax,
+      connectionsMax: data.listeners?.connectionsMax,
       metricsConnectionsMax: files?.shares.metrics,
       files,
     });
     this.embedded = new BatchServer({
       requestFlush,
-      onMistake,
+      onInternalError,
       self: data.id,
       limits: embedded,
     });
     this.sockets = new ClientSocketServer({
       attach: (port, limits) => this.embedded.attach(port, limits),
-      origins: data.door?.cors ?? [],
+      origins: data.listeners?.cors ?? [],
       limits: sockets,
     });
   }
@@ -93,8 +93,8 @@ export class HostResources {
    * @returns the client port.
    */
   async bind(): Promise<number> {
-    const { listen, mesh, door } = this.data;
-    const port = await bindClientListeners(this.listener, listen, door);
+    const { listen, mesh, listeners } = this.data;
+    const port = await bindClientListeners(this.listener, listen, listeners);
     if (mesh !== undefined) await this.peers.listen(mesh);
     return port;
   }
@@ -106,16 +106,19 @@ export class HostResources {
   }
 }
 
-function fileBudgetOf({ files, mesh, door }: MemberThreadData, log: Log): FileBudget | undefined {
+function fileBudgetOf(
+  { files, mesh, listeners }: MemberThreadData,
+  log: Log,
+): FileBudget | undefined {
   if (files === undefined) return undefined;
   const budget = new FileBudget(files, {
     hasPeerPort: mesh !== undefined,
-    hasMetricsPort: door?.more?.some(({ serves }) => serves === "metrics") === true,
+    hasMetricsPort: listeners?.more?.some(({ serves }) => serves === "metrics") === true,
   });
   const { clients } = budget.shares;
-  if (door?.connectionsMax !== undefined && door.connectionsMax > clients) {
+  if (listeners?.connectionsMax !== undefined && listeners.connectionsMax > clients) {
     log.warn("the open file limit allows fewer client connections than configured", {
-      configured: door.connectionsMax,
+      configured: listeners.connectionsMax,
       connections: clients,
       hint: "raise ulimit -n",
     });

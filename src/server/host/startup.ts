@@ -174,7 +174,7 @@ function openMember(start: Start, opened: OpenData): Member {
   const { host, message, lifecycle, reports } = start;
   const { data, log, peers, pages, loop, post } = host;
   const { raftLog, logDisk, backend, builder, accessLog } = opened;
-  const { folders, incarnation, members, birth, clientUrls } = message;
+  const { folders, incarnation, members, logId, clientUrls } = message;
   const membershipLog = new MembershipLog(log, data.id);
   openMesh(start, () => member);
   const link = pages.watchLink(peers.link);
@@ -184,7 +184,7 @@ function openMember(start: Start, opened: OpenData): Member {
     incarnation,
     members,
     forceAlone: message.forceAlone === true,
-    attributes: { birth, name: data.name, clientUrls },
+    attributes: { logId, name: data.name, clientUrls },
   };
   const ports: MemberPorts = {
     clock: host.clock,
@@ -192,8 +192,8 @@ function openMember(start: Start, opened: OpenData): Member {
     log,
     link,
     raftLog,
-    home: backend,
-    ...(folders && { births: new LogIdsFile(path.dirname(folders.store)) }),
+    backend: backend,
+    ...(folders && { peerLogIds: new LogIdsFile(path.dirname(folders.store)) }),
     requestTurn: loop.requestTurn,
     requestTurnIn: loop.requestTurnIn,
     onRowsRead: reports.of("rows"),
@@ -202,16 +202,16 @@ function openMember(start: Start, opened: OpenData): Member {
       pages.onRole(role === "leader");
       log.info("leader changed", { leader, role, term });
       post({ kind: "leader", leader, role, term });
-      host.embedded.tellLeader(leader, term);
+      host.embedded.notifyLeader(leader, term);
     },
-    ...(accessLog && { onLeaseExpired: (lease, keys) => accessLog.tellExpired(lease, keys) }),
+    ...(accessLog && { onLeaseExpired: (lease, keys) => accessLog.logExpired(lease, keys) }),
     onLinks: (links) => {
       membershipLog.note(links);
       peers.follow(links);
       // Blocking I/O is cheaper, but a member whose clients could use a peer with a different disk
       // must stay responsive when its own disk hangs.
       if (data.mesh !== undefined && links.length > 1) logDisk?.runInBackground(log);
-      const ids = member.internals.roster.removedIds();
+      const ids = member.internals.directory.removedIds();
       if (ids.length > 0) post({ kind: "removed", ids });
     },
     onRemoved: lifecycle.onRemoved,
@@ -240,9 +240,9 @@ function openMesh({ host, message, lifecycle }: Start, member: () => Member): vo
   const { id, clusterId, mesh, settings } = host.data;
   if (mesh === undefined) return;
   host.peers.open({
-    self: { clusterId, id: MemberId(id), birth: message.birth, peerUrls: mesh.urls },
+    self: { clusterId, id: MemberId(id), logId: message.logId, peerUrls: mesh.urls },
     electionTicks: settings.timing.electionTicks,
-    standingOf: (peer, logId) => member().internals.roster.standingOf(peer, logId),
+    peerStatus: (peer, logId) => member().internals.directory.peerStatus(peer, logId),
     onExcluded: (why, peer) => {
       if (why === "removed") return lifecycle.onRemoved();
       const reason = `member ${peer.toString(16)} knows this member with a different data directory, so entries that it acknowledged are lost: remove this member from the cluster and add it again`;
@@ -250,7 +250,7 @@ function openMesh({ host, message, lifecycle }: Start, member: () => Member): vo
     },
     // Include members whose addition is not applied yet: one of them may be the voter that the
     // cluster needs to elect a leader.
-    members: () => membersJson(clusterId, member().internals.roster.links()),
+    members: () => membersJson(clusterId, member().internals.directory.links()),
   });
 }
 
@@ -261,7 +261,7 @@ function serve(
   accessLog: AccessFile | undefined,
 ): DashboardRoutes | undefined {
   const { host, lifecycle } = start;
-  const { settings, door } = host.data;
+  const { settings, listeners } = host.data;
   const auth = authOptionsOf(settings.auth, lifecycle.crash);
   const bound = bindMethods(member.service, settings.requests, { ...auth, accessLog });
   const methods = withReflection(bound);
@@ -269,12 +269,12 @@ function serve(
   const pages = host.pages.open(member, member.id, settings.dataChecks);
   const http = openHttpFrontend({
     methods,
-    json: door?.json !== false,
+    json: listeners?.json !== false,
     pages: new Map([...pages, ...(dashboard?.pages ?? [])]),
     stats: host.pages.stats,
     upgrades: new Map([...host.sockets.upgrades, ...(dashboard?.upgrades ?? [])]),
-    access: accessOf(door),
-    onMistake: lifecycle.crash,
+    access: accessOf(listeners),
+    onInternalError: lifecycle.crash,
     limits: host.limits.gateway,
   });
   host.listener.serve(methods, http);
@@ -287,7 +287,7 @@ function openDashboard(
   member: Member,
   methods: BoundMethods,
 ): DashboardRoutes | undefined {
-  const { ui = "off", hostWhitelist = [] } = host.data.door ?? {};
+  const { ui = "off", hostWhitelist = [] } = host.data.listeners ?? {};
   if (ui === "off") return undefined;
   return new DashboardRoutes({
     member,
@@ -299,7 +299,7 @@ function openDashboard(
     syncSec: host.pages.syncSec,
     link: host.peers.link,
     post: host.data.mesh === undefined ? host.post : undefined,
-    onMistake: lifecycle.crash,
+    onInternalError: lifecycle.crash,
     openSockets: (offered) =>
       new ClientSocketServer({
         attach: (port, limits) => host.embedded.attach(port, limits, offered),

@@ -11,11 +11,11 @@ import type { Access } from "../../state/auth/access.ts";
 import { isTombstone, StoredHead } from "../../state/mvcc/row.ts";
 import type { StreamCall, StreamHandler } from "../api/call.ts";
 import { Probe, raftViewOf } from "./probe.ts";
-import { type ActivitySample, type KeyChange, pulseMs, type Sum } from "./protocol.ts";
+import { type ActivitySample, type KeyChange, type Sum, sampleMs } from "./protocol.ts";
 
 /** Open pages of one member. */
 export const readersMax = 64;
-export const changesPerPulseMax = 12;
+export const changesPerSampleMax = 12;
 /** Changes of longer keys are left out of the sample. */
 const sampledKeyBytesMax = 1_024;
 /** By etcd's number. */
@@ -42,8 +42,8 @@ export class Activity {
 
   open(call: StreamCall, access: Access): StreamHandler {
     const isFull = this.#readers.size >= readersMax;
-    const refusal = access.existingUser() ?? (isFull ? errTooManyRequests : undefined);
-    if (refusal !== undefined) call.fail(refusal);
+    const rejection = access.existingUser() ?? (isFull ? errTooManyRequests : undefined);
+    if (rejection !== undefined) call.fail(rejection);
     else {
       if (this.#readers.size === 0) this.#start();
       this.#readers.set(call, access);
@@ -63,7 +63,7 @@ export class Activity {
   /** All members pulse at the same times of day, so that their indexes can be compared. */
   #pulseLater(probe: Probe): void {
     // From half an interval to one and a half, since a timer may be a little early or late.
-    const delayMs = 1.5 * pulseMs - ((Date.now() + pulseMs / 2) % pulseMs);
+    const delayMs = 1.5 * sampleMs - ((Date.now() + sampleMs / 2) % sampleMs);
     this.#timer = setTimeout(() => this.#pulse(probe), delayMs);
   }
 
@@ -79,9 +79,9 @@ export class Activity {
     const whole = this.#take(probe);
     for (const [call, access] of this.#readers) {
       // Rights are checked for each pulse, since they may change while the page is open.
-      const refusal = access.existingUser();
-      if (refusal !== undefined) {
-        call.fail(refusal);
+      const rejection = access.existingUser();
+      if (rejection !== undefined) {
+        call.fail(rejection);
         this.#leave(call);
       } else if (call.backlogBytes === 0) {
         // A reader that lags misses pulses, so that none queue up.
@@ -97,7 +97,7 @@ export class Activity {
       routes: Object.fromEntries(peers.map(({ id }) => [id.toString(16), link.route?.(id)])),
       raft: raftViewOf(member),
       revision: member.internals.applier.revision,
-      roster: member.service
+      directory: member.service
         .members()
         .map(({ id, name, clientUrls }) => ({ id: id.toString(16), name, clientUrls })),
       alarms: [
@@ -121,7 +121,7 @@ export class Activity {
   #takeChanges(): KeyChange[] {
     const { store } = this.#parts.member.internals.applier;
     const told = Math.max(this.#toldRevision, store.compactedRevision);
-    const main = Math.max(told, store.revision - changesPerPulseMax) + 1;
+    const main = Math.max(told, store.revision - changesPerSampleMax) + 1;
     this.#toldRevision = store.revision;
     if (main > store.revision) return [];
     const changes: KeyChange[] = [];
@@ -133,7 +133,7 @@ export class Activity {
       if (to - from <= sampledKeyBytesMax) {
         changes.push({ key: latin1Of(bytes, from, to), revision, isDeleted: isTombstone(stored) });
       }
-      return ++rows < changesPerPulseMax;
+      return ++rows < changesPerSampleMax;
     });
     return changes;
   }

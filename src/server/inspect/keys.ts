@@ -58,8 +58,8 @@ export function historyOf(
   look: QueryContext,
   { key, from }: RequestOf<"History">,
 ): ResponseOf<"History"> {
-  const refusal = look.access.read({ key: fromLatin1(key), rangeEnd: emptyBytes });
-  if (refusal !== undefined) throw refusal;
+  const rejection = look.access.read({ key: fromLatin1(key), rangeEnd: emptyBytes });
+  if (rejection !== undefined) throw rejection;
   const { store } = look.applier;
   const items: KeyRevision[] = [];
   for (let at = from || store.revision; at >= store.compactedRevision; ) {

@@ -30,7 +30,7 @@ export interface InspectParts extends ActivityParts {
    * Undefined if the members run in several processes. Rejects with an EtcdError.
    */
   readonly askOwner: ((order: DashboardAction | undefined) => Promise<ActiveFaults>) | undefined;
-  readonly onMistake: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 }
 
 const readPaths: ReadonlySet<string> = new Set([
@@ -80,7 +80,7 @@ function callsOf(
   access: Access,
   queue: QueryQueue,
 ): ReadonlyMap<string, UnaryMethod> {
-  const { member, clock, mayWrite, askOwner, onMistake } = parts;
+  const { member, clock, mayWrite, askOwner, onInternalError } = parts;
 
   function looking<Name extends CallName>(
     name: Name,
@@ -88,11 +88,11 @@ function callsOf(
   ): [string, UnaryMethod] {
     return method(name, async (request, call) => {
       // A stranger takes no place in the queue, and a user may be deleted while its call waits.
-      refuse(access.existingUser());
+      reject(access.existingUser());
       await queue.turn(request.bytes);
       // The member may have closed its listeners and its store meanwhile.
       if (call.cancelled) throw errCanceled;
-      refuse(
+      reject(
         access.existingUser() ?? (member.service.status().isRepairing ? errNoLeader : undefined),
       );
       const { applier, hub } = member.internals;
@@ -101,7 +101,7 @@ function callsOf(
   }
 
   function ask(order: DashboardAction | undefined): Promise<ActiveFaults> {
-    refuse(order === undefined ? access.existingUser() : access.root());
+    reject(order === undefined ? access.existingUser() : access.root());
     if (askOwner === undefined) throw errNoFaults;
     return askOwner(order);
   }
@@ -115,7 +115,7 @@ function callsOf(
         call.respond(utf8Bytes(JSON.stringify(await answer(new JsonRequest(message), call))));
       } catch (error) {
         if (error instanceof EtcdError) call.fail(error);
-        else onMistake(error);
+        else onInternalError(error);
       }
     };
     return [inspectPath(name), serve];
@@ -156,6 +156,6 @@ function callsOf(
   ]);
 }
 
-function refuse(error: EtcdError | undefined): void {
+function reject(error: EtcdError | undefined): void {
   if (error !== undefined) throw error;
 }

@@ -6,7 +6,7 @@ import type { Flight, Id, Link, RaftView, Routes } from "./scene.ts";
 export const inspectPath = (name: CallName | "Activity"): string => `/quorlet.Inspect/${name}`;
 
 /** Interval of the messages in the stream "Activity". */
-export const pulseMs = 200;
+export const sampleMs = 200;
 
 interface Calls {
   /** The only call that needs no user. */
@@ -49,7 +49,7 @@ export interface ActivitySample {
   readonly raft: RaftView;
   readonly routes: Routes;
   readonly revision: number;
-  readonly roster: readonly MemberDirectoryEntry[];
+  readonly directory: readonly MemberDirectoryEntry[];
   readonly alarms: readonly string[];
   readonly flights: readonly Flight[];
   readonly work: Work;

@@ -3,8 +3,8 @@ import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { DashboardAction } from "./protocol.ts";
 
-const errInvalid = (why: string): EtcdError =>
-  new EtcdError(StatusCode.invalidArgument, `invalid request: ${why}`);
+const errInvalid = (reason: string): EtcdError =>
+  new EtcdError(StatusCode.invalidArgument, `invalid request: ${reason}`);
 
 /** Node searches for a longer text in a time that grows with the product of both lengths. */
 const patternBytesMax = 250;

@@ -12,7 +12,7 @@ export interface BatchServerOptions {
   /** Called when there is output, at least once between two flushes. */
   requestFlush(): void;
   /** Receives an error that is not a refusal, thrown by a method. */
-  onMistake(error: unknown): void;
+  onInternalError(error: unknown): void;
   readonly clock?: Clock;
   /** The member behind the server, for clients that do not know which member they have reached. */
   readonly self?: bigint;
@@ -30,7 +30,7 @@ export class BatchServer {
     this.#limits = { ...defaultSessionLimits, ...options.limits };
     this.#host = {
       requestFlush: () => options.requestFlush(),
-      onMistake: (error) => options.onMistake(error),
+      onInternalError: (error) => options.onInternalError(error),
       onClosed: (session) => void this.#sessions.delete(session),
       clock: options.clock ?? { nowMs: () => performance.now() },
     };
@@ -51,11 +51,11 @@ export class BatchServer {
     port: SessionPort,
     limits: SessionLimits = this.#limits,
     methods = this.#methods,
-  ): { tellLeader(): void } {
+  ): { notifyLeader(): void } {
     const session = new Session(port, this.#host, limits);
     this.#sessions.add(session);
     if (methods !== undefined) session.open(methods, this.#news);
-    return { tellLeader: () => session.tellLeader(this.#news) };
+    return { notifyLeader: () => session.notifyLeader(this.#news) };
   }
 
   /** Starts to answer. */
@@ -65,10 +65,10 @@ export class BatchServer {
   }
 
   /** Tells all clients the leader; 0 if it is unknown. */
-  tellLeader(leader: MemberId, term: Term): void {
+  notifyLeader(leader: MemberId, term: Term): void {
     this.#news = { ...this.#news, leader, term };
     if (this.#methods === undefined) return;
-    for (const session of this.#sessions) session.tellLeader(this.#news);
+    for (const session of this.#sessions) session.notifyLeader(this.#news);
   }
 
   /** Sends the answers of this turn, in one batch per client. */

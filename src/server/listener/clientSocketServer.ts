@@ -48,7 +48,7 @@ export const defaultClientSocketLimits: ClientSocketLimits = {
     streamsMax: 256,
     creditBytesMax: 16 << 20,
     overdraftBytesMax: 16 << 20,
-    answerBytesMax: 64 << 20,
+    responseBytesMax: 64 << 20,
   },
 };
 
@@ -57,14 +57,14 @@ export interface ClientSocketOptions {
    * Adds a client.
    * @returns a function that sends it a sign of life.
    */
-  attach(port: SessionPort, limits: SessionLimits): { tellLeader(): void };
+  attach(port: SessionPort, limits: SessionLimits): { notifyLeader(): void };
   /** Origins whose pages may connect, besides the member's own; "*": all. */
   readonly origins?: readonly string[];
   readonly limits?: Partial<ClientSocketLimits>;
 }
 
 interface Connection {
-  readonly session: { tellLeader(): void };
+  readonly session: { notifyLeader(): void };
   /** Its `bytesRead` shows that the client is alive even before a long batch is complete. */
   readonly stream: Socket;
   bytesRead: number;
@@ -139,7 +139,7 @@ export class ClientSocketServer {
       else {
         socket.ping();
         // A program in a browser does not see pings, so send it a message as well.
-        connection.session.tellLeader();
+        connection.session.notifyLeader();
         connection.silentBeats++;
       }
     }
@@ -147,9 +147,9 @@ export class ClientSocketServer {
 }
 
 function overSocket(socket: WebSocket, limits: ClientSocketLimits, address: string): SessionPort {
-  let hasRoom = (): void => {};
+  let hasSpace = (): void => {};
   const onSent = (): void => {
-    if (socket.bufferedAmount <= postedBytesMax) hasRoom();
+    if (socket.bufferedAmount <= postedBytesMax) hasSpace();
     if (socket.isPaused && socket.bufferedAmount <= limits.pauseBytes / 2) socket.resume();
   };
   return {
@@ -159,8 +159,8 @@ function overSocket(socket: WebSocket, limits: ClientSocketLimits, address: stri
         onBatch(isBinary ? data : undefined),
       ),
     onClose: (closed) => void socket.on("close", closed),
-    onRoom: (listener) => {
-      hasRoom = listener;
+    onCapacity: (listener) => {
+      hasSpace = listener;
     },
     post: (batch) => {
       socket.send(batch, { binary: true, compress: false }, onSent);

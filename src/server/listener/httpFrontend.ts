@@ -22,7 +22,7 @@ export interface HttpFrontendOptions {
   readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;
   /** Counts the calls. */
   readonly stats?: GrpcStats;
-  readonly onMistake: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 }
 
 export interface HttpFrontend {
@@ -38,7 +38,7 @@ export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
     limits: { ...defaultGatewayLimits, ...options.limits },
     timers: options.timers ?? systemTimers,
     stats: options.stats ?? new GrpcStats(),
-    onMistake: options.onMistake,
+    onInternalError: options.onInternalError,
   });
   const http1 = new Http1Server({ gateway, upgrades: options.upgrades ?? new Map() });
   return { gateway, http1 };

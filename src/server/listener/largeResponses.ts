@@ -37,9 +37,9 @@ export class LargeResponses {
 
   add(id: number, kind: LastKind, parts: readonly Uint8Array[]): void {
     this.#bytes += totalBytes(parts);
-    const answers = this.#waiting.get(id) ?? [];
-    answers.push({ parts: parts.toReversed(), kind });
-    this.#waiting.set(id, answers);
+    const responses = this.#waiting.get(id) ?? [];
+    responses.push({ parts: parts.toReversed(), kind });
+    this.#waiting.set(id, responses);
   }
 
   /** Drops what the client no longer needs. */
@@ -49,16 +49,16 @@ export class LargeResponses {
   }
 
   next(): ResponsePart | undefined {
-    const [[id, answers] = [0, []]] = this.#waiting;
-    const [answer] = answers;
+    const [[id, responses] = [0, []]] = this.#waiting;
+    const [answer] = responses;
     if (answer === undefined) return undefined;
     const bytes = answer.parts.pop() ?? emptyBytes;
     const isLast = answer.parts.length === 0;
     this.#bytes -= bytes.length;
-    if (isLast) answers.shift();
+    if (isLast) responses.shift();
     // Move the call to the end of the queue.
     this.#waiting.delete(id);
-    if (answers.length > 0) this.#waiting.set(id, answers);
+    if (responses.length > 0) this.#waiting.set(id, responses);
     return { id, bytes, kind: isLast ? answer.kind : "part" };
   }
 }

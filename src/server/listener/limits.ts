@@ -42,12 +42,12 @@ export function serverLimitsFor(requests: RequestLimits): ServerLimits {
       session: {
         ...session,
         overdraftBytesMax: atLeast(session.overdraftBytesMax),
-        answerBytesMax: atLeast(session.answerBytesMax),
+        responseBytesMax: atLeast(session.responseBytesMax),
       },
     },
     embedded: {
       overdraftBytesMax: atLeast(defaultSessionLimits.overdraftBytesMax),
-      answerBytesMax: atLeast(defaultSessionLimits.answerBytesMax),
+      responseBytesMax: atLeast(defaultSessionLimits.responseBytesMax),
     },
   };
 }
@@ -67,8 +67,8 @@ function gatewayLimitsFor(
     // A longer body may need more time.
     requestMsMax: Math.ceil(usual.requestMsMax * Math.max(1, times)),
     heldBytesMax: atLeast(usual.heldBytesMax),
-    answerBytesMax: atLeast(usual.answerBytesMax),
-    wholeAnswerBytesMax: atLeast(usual.wholeAnswerBytesMax),
+    responseBytesMax: atLeast(usual.responseBytesMax),
+    wholeResponseBytesMax: atLeast(usual.wholeResponseBytesMax),
     streamBacklogBytesEnd: atLeast(usual.streamBacklogBytesEnd),
   };
 }

@@ -26,7 +26,7 @@ import type { HttpFrontend } from "./httpFrontend.ts";
 
 export interface ListenerOptions {
   /** Receives an error that is not a refusal, thrown by a method; by default it is rethrown. */
-  readonly onMistake?: (error: unknown) => void;
+  readonly onInternalError?: (error: unknown) => void;
   /** Asks the owner to call `flush` once, at the end of the turn; by default setImmediate does. */
   readonly requestFlush?: () => void;
   readonly http2?: Partial<Http2Limits>;
@@ -78,7 +78,7 @@ type Serves = "all" | "grpc" | "http" | "metrics";
 /** Three bytes are enough to recognize HTTP/2; with fewer, wait for more. */
 const http2Mark = connectionPreface.subarray(0, 3);
 const http1Start = /^[A-Za-z]{1,20}( |$)/;
-const http1Refusal =
+const http1Rejection =
   "HTTP/1.1 505 HTTP Version Not Supported\r\n" +
   "content-type: text/plain\r\nconnection: close\r\ncontent-length: 27\r\n\r\n" +
   "this port speaks gRPC only\n";
@@ -94,7 +94,7 @@ export class Listener {
   readonly #log: Log;
   readonly #metricsLimit: ConnectionLimit;
   #clientCount = 0;
-  readonly #refusals: RateLimitedLog;
+  readonly #rejections: RateLimitedLog;
   readonly #servers: Server[] = [];
   /** Accepted connections whose protocol is not known yet, with the bytes read so far. */
   readonly #pending = new Map<Socket, PendingConnection>();
@@ -109,7 +109,7 @@ export class Listener {
     this.#http2Limits = { ...defaultHttp2Limits, ...options.http2 };
     this.#timers = options.timers ?? systemTimers;
     this.#log = options.log ?? silentLog;
-    this.#refusals = new RateLimitedLog(this.#log, this.#timers);
+    this.#rejections = new RateLimitedLog(this.#log, this.#timers);
     this.#metricsLimit = new ConnectionLimit(
       options.metricsConnectionsMax ?? defaultMetricsConnectionsMax,
     );
@@ -186,7 +186,7 @@ export class Listener {
       limits: { ...defaultGrpcLimits, ...this.#options.grpc },
       timers,
       stats: this.#options.stats ?? new GrpcStats(),
-      onMistake: this.#options.onMistake ?? throwOn,
+      onInternalError: this.#options.onInternalError ?? throwOn,
     });
     this.#http2 = new Http2Server({
       handler: http === undefined ? grpc : besideGateway(grpc, http.gateway),
@@ -253,7 +253,7 @@ export class Listener {
     const { connectionsMax = defaultConnectionsMax, files } = this.#options;
     const isFull = this.#clientCount >= connectionsMax;
     if (isFull || files?.take() === false) {
-      this.#refusals.warn("full", "refused a client: too many connections", {
+      this.#rejections.warn("full", "refused a client: too many connections", {
         connections: this.#clientCount,
         hint: isFull ? "raise --max-client-connections" : "raise ulimit -n",
       });
@@ -324,7 +324,7 @@ export class Listener {
       socket.pause();
       this.#http1.accept(socket, first, { pagesOnly: setup.serves === "metrics" });
     } else {
-      socket.end(http1Refusal, () => socket.destroy());
+      socket.end(http1Rejection, () => socket.destroy());
     }
   }
 }
@@ -372,8 +372,8 @@ function besideGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
         : gatewayRoute(gateway, head, { isSecure, address: caller.address });
       return json ?? grpc.route(head, isSecure, caller);
     },
-    refuse(head, stream) {
-      if (isGrpc(head)) grpc.refuse(head, stream);
+    reject(head, stream) {
+      if (isGrpc(head)) grpc.reject(head, stream);
       else {
         stream.begin(tooManyRequests);
         stream.finish();

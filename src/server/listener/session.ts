@@ -19,7 +19,11 @@ import {
   type OpenHead,
   readCalls,
 } from "../../protocol/batch/callBatch.ts";
-import { type InLine, ResponseQueue, takenTimes } from "../../protocol/http2/responseQueue.ts";
+import {
+  type CapacityWaiter,
+  ResponseQueue,
+  takenTimes,
+} from "../../protocol/http2/responseQueue.ts";
 import {
   type MethodTable,
   type StreamMethod,
@@ -52,7 +56,7 @@ export interface SessionLimits {
    * Unsent answers for one client. Above this, no read is started for it; long reads already stop
    * at a quarter. Answers to reads under way may use up to twice as much, and fail beyond.
    */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** A batch of this size is sent before the turn ends. */
   readonly batchBytesMax: number;
 }
@@ -65,7 +69,7 @@ export const defaultSessionLimits: SessionLimits = {
   headerBytesMax: 8_192,
   creditBytesMax: 64 << 20,
   overdraftBytesMax: 64 << 20,
-  answerBytesMax: 256 << 20,
+  responseBytesMax: 256 << 20,
   batchBytesMax: 1 << 20,
 };
 
@@ -76,7 +80,7 @@ const turnBytesMin = 32_768;
 export interface SessionHost {
   requestFlush(): void;
   /** Receives an error that is not a refusal, thrown by a method. */
-  onMistake(error: unknown): void;
+  onInternalError(error: unknown): void;
   onClosed(session: Session): void;
   readonly clock: Clock;
 }
@@ -84,13 +88,13 @@ export interface SessionHost {
 type Route =
   | { readonly kind: "unary"; readonly method: UnaryMethod; readonly isFinite: boolean }
   | { readonly kind: "stream"; readonly method: StreamMethod; readonly isFinite: boolean }
-  | { readonly kind: "none"; readonly refusal: EtcdError };
+  | { readonly kind: "none"; readonly rejection: EtcdError };
 
 export class Session implements CallVisitor, CallOwner {
   readonly #port: SessionPort;
   readonly #host: SessionHost;
   readonly #limits: SessionLimits;
-  readonly #answers = new BatchWriter();
+  readonly #responses = new BatchWriter();
   readonly #calls = new Map<number, SessionCall>();
   readonly #streams = new Map<number, SessionStream>();
   /** The calls and streams that a graceful shutdown does not wait for. */
@@ -112,9 +116,9 @@ export class Session implements CallVisitor, CallOwner {
     this.#port = port;
     this.#host = host;
     this.#limits = limits;
-    this.#line = new ResponseQueue(() => this.#waitingBytes, limits.answerBytesMax);
+    this.#line = new ResponseQueue(() => this.#waitingBytes, limits.responseBytesMax);
     port.onClose(() => this.#onClose());
-    port.onRoom(() => {
+    port.onCapacity(() => {
       this.#line.onTaken();
       this.#sendPartLater();
     });
@@ -124,17 +128,17 @@ export class Session implements CallVisitor, CallOwner {
     this.#table = table;
     // Do not listen earlier: until then, the port keeps its messages.
     this.#port.listen((batch) => this.#onBatch(batch));
-    this.tellLeader(news);
+    this.notifyLeader(news);
   }
 
-  tellLeader(news: LeaderChange): void {
+  notifyLeader(news: LeaderChange): void {
     this.#requestFlushOnce();
-    this.#answers.leader(news);
+    this.#responses.leader(news);
   }
 
   flush(): void {
-    if (this.#answers.isEmpty || this.#closed) return;
-    this.#port.post(this.#answers.finish());
+    if (this.#responses.isEmpty || this.#closed) return;
+    this.#port.post(this.#responses.finish());
     this.#line.onTaken();
   }
 
@@ -169,7 +173,7 @@ export class Session implements CallVisitor, CallOwner {
   onCall(head: BatchedCallHead, message: Uint8Array): void {
     const route = this.#routes[head.method];
     if (route === undefined || this.#isUsed(head.id)) this.close();
-    else if (route.kind === "none") this.onFailed(head.id, route.refusal);
+    else if (route.kind === "none") this.onFailed(head.id, route.rejection);
     else if (route.kind === "stream") this.onFailed(head.id, errNotUnary);
     else if (this.#calls.size >= this.#limits.callsMax) this.onFailed(head.id, errTooManyRequests);
     // This error means that the request was not applied, and sends clients to another member.
@@ -182,7 +186,7 @@ export class Session implements CallVisitor, CallOwner {
     const { streamsMax, creditBytesMax } = this.#limits;
     if (route === undefined || this.#isUsed(head.id) || head.creditBytes > creditBytesMax) {
       this.close();
-    } else if (route.kind === "none") this.onFailed(head.id, route.refusal);
+    } else if (route.kind === "none") this.onFailed(head.id, route.rejection);
     else if (route.kind === "unary") this.onFailed(head.id, errNotStream);
     else if (this.#streams.size >= streamsMax) this.onFailed(head.id, errTooManyRequests);
     else {
@@ -223,7 +227,7 @@ export class Session implements CallVisitor, CallOwner {
       return;
     }
     this.#requestFlushOnce();
-    this.#answers.answer(id, message);
+    this.#responses.answer(id, message);
     this.#postIfLarge();
   }
 
@@ -242,7 +246,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#streams.delete(id);
     this.#long.drop(id);
     this.#requestFlushOnce();
-    this.#answers.failure(id, error);
+    this.#responses.failure(id, error);
   }
 
   onStreamMessage(id: number, message: Uint8Array): void {
@@ -251,7 +255,7 @@ export class Session implements CallVisitor, CallOwner {
       return;
     }
     this.#requestFlushOnce();
-    this.#answers.message(id, message);
+    this.#responses.message(id, message);
     this.#postIfLarge();
   }
 
@@ -265,7 +269,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#streams.delete(id);
     this.#requestFlushOnce();
     if (this.#long.has(id)) this.#sendInParts(id, "end", []);
-    else this.#answers.end(id);
+    else this.#responses.end(id);
   }
 
   get isOwner(): boolean {
@@ -276,11 +280,11 @@ export class Session implements CallVisitor, CallOwner {
     return this.#port.address ?? "";
   }
 
-  get answerBytesMax(): number {
-    return this.#limits.answerBytesMax;
+  get responseBytesMax(): number {
+    return this.#limits.responseBytesMax;
   }
 
-  mustWait(id: number, isLong: boolean, read: InLine): boolean {
+  mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean {
     return this.#line.join(id, isLong, read);
   }
 
@@ -297,7 +301,7 @@ export class Session implements CallVisitor, CallOwner {
       run();
     } catch (error) {
       if (error instanceof EtcdError && stream !== undefined) stream.breakOff(error);
-      else this.#host.onMistake(error);
+      else this.#host.onInternalError(error);
     }
   }
 
@@ -318,7 +322,7 @@ export class Session implements CallVisitor, CallOwner {
       route.method(call, message);
     } catch (error) {
       if (error instanceof EtcdError) call.fail(error);
-      else this.#host.onMistake(error);
+      else this.#host.onInternalError(error);
     }
   }
 
@@ -328,11 +332,11 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   get #waitingBytes(): number {
-    return this.#answers.bytes + this.#port.backlogBytes + this.#long.bytes;
+    return this.#responses.bytes + this.#port.backlogBytes + this.#long.bytes;
   }
 
   #isFull(bytes: number): boolean {
-    return this.#waitingBytes + bytes > takenTimes * this.#limits.answerBytesMax;
+    return this.#waitingBytes + bytes > takenTimes * this.#limits.responseBytesMax;
   }
 
   #sendInParts(...answer: Parameters<LargeResponses["add"]>): void {
@@ -348,7 +352,7 @@ export class Session implements CallVisitor, CallOwner {
       const part = this.#long.next();
       if (part === undefined) break;
       this.#requestFlushOnce();
-      this.#answers[part.kind](part.id, part.bytes);
+      this.#responses[part.kind](part.id, part.bytes);
       sentBytes += messageCostBytes(part.bytes);
     }
     this.#postIfLarge();
@@ -362,11 +366,11 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   #postIfLarge(): void {
-    if (this.#answers.bytes >= this.#limits.batchBytesMax) this.flush();
+    if (this.#responses.bytes >= this.#limits.batchBytesMax) this.flush();
   }
 
   #requestFlushOnce(): void {
-    if (this.#answers.isEmpty) this.#host.requestFlush();
+    if (this.#responses.isEmpty) this.#host.requestFlush();
   }
 
   #onClose(): void {
@@ -387,10 +391,10 @@ function routeOf(path: string, table: MethodTable): Route {
   const stream = table.stream.get(path);
   if (stream !== undefined)
     return { kind: "stream", method: stream, isFinite: isFiniteMethod(path) };
-  return { kind: "none", refusal: refusalFor(path, table) };
+  return { kind: "none", rejection: rejectionFor(path, table) };
 }
 
-function refusalFor(path: string, table: MethodTable): EtcdError {
+function rejectionFor(path: string, table: MethodTable): EtcdError {
   const slash = path.lastIndexOf("/");
   const service = path.slice(1, slash);
   const isServed = [...table.unary.keys(), ...table.stream.keys()].some((known) =>

@@ -3,7 +3,7 @@
 import { joinBytes, totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { messageCostBytes, type OpenHead, StreamFlag } from "../../protocol/batch/callBatch.ts";
-import type { InLine } from "../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { StreamCall, StreamHandler, StreamMethod, UnaryCall } from "../api/call.ts";
 import { errResponseBacklog } from "../grpc/errors.ts";
 
@@ -11,9 +11,9 @@ import { errResponseBacklog } from "../grpc/errors.ts";
 export interface CallOwner {
   readonly isOwner: boolean;
   readonly address: string;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** Like `UnaryCall.mustWait`. */
-  mustWait(id: number, isLong: boolean, read: InLine): boolean;
+  mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean;
   nowMs(): number;
   header(name: string): string | undefined;
   onAnswered(id: number, message: Uint8Array): void;
@@ -51,15 +51,15 @@ export class SessionCall implements UnaryCall {
     return this.#owner.address;
   }
 
-  get answerBytesMax(): number {
-    return this.#owner.answerBytesMax;
+  get responseBytesMax(): number {
+    return this.#owner.responseBytesMax;
   }
 
   get cancelled(): boolean {
     return this.#ended || this.#owner.nowMs() >= this.#deadlineMs;
   }
 
-  mustWait(isLong: boolean, read: InLine): boolean {
+  mustWait(isLong: boolean, read: CapacityWaiter): boolean {
     return !this.#ended && this.#owner.mustWait(this.#id, isLong, read);
   }
 

@@ -21,7 +21,7 @@ export interface SessionPort {
   /** Takes ownership of the bytes. */
   post(batch: Uint8Array): void;
   /** `hasRoom` is called when few bytes are left unread. */
-  onRoom(hasRoom: () => void): void;
+  onCapacity(hasSpace: () => void): void;
   /** Bytes that the other side has not read yet, as far as known. */
   readonly backlogBytes: number;
   close(): void;
@@ -38,7 +38,7 @@ export function overMessagePort(port: MessagePort, isOwner = false): SessionPort
     onClose: (closed) => void port.on("close", closed),
     post: (batch) => postBytes(port, batch),
     // The other end belongs to this program, so no limit is needed.
-    onRoom: () => {},
+    onCapacity: () => {},
     backlogBytes: 0,
     close: () => port.close(),
   };

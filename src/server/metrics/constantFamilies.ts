@@ -6,7 +6,7 @@ import type { MetricsText } from "./text.ts";
 export interface ConstantFamily {
   readonly name: string;
   readonly bounds: readonly number[];
-  readonly why: string;
+  readonly reason: string;
 }
 
 const ms = exponentialBounds(0.001, 2, 14);
@@ -15,37 +15,37 @@ export const constantFamilies: readonly ConstantFamily[] = [
   {
     name: "etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
     bounds: ms,
-    why: "LMDB keeps its trees in balance while it writes; a commit has no such step",
+    reason: "LMDB keeps its trees in balance while it writes; a commit has no such step",
   },
   {
     name: "etcd_debugging_disk_backend_commit_spill_duration_seconds",
     bounds: ms,
-    why: "LMDB has no separate spill phase",
+    reason: "LMDB has no separate spill phase",
   },
   {
     name: "etcd_debugging_snap_save_marshalling_duration_seconds",
     bounds: ms,
-    why: "the store is the snapshot: none is marshalled beside it",
+    reason: "the store is the snapshot: none is marshalled beside it",
   },
   {
     name: "etcd_debugging_snap_save_total_duration_seconds",
     bounds: ms,
-    why: "the store is the snapshot: no file is saved beside it",
+    reason: "the store is the snapshot: no file is saved beside it",
   },
   {
     name: "etcd_snap_fsync_duration_seconds",
     bounds: ms,
-    why: "the store is the snapshot: no file is synced beside it",
+    reason: "the store is the snapshot: no file is synced beside it",
   },
   {
     name: "etcd_mvcc_hash_duration_seconds",
     bounds: exponentialBounds(0.01, 2, 15),
-    why: "the Hash RPC is not supported; use HashKV",
+    reason: "the Hash RPC is not supported; use HashKV",
   },
 ];
 
 export function writeConstants(text: MetricsText): void {
-  for (const { name, bounds, why } of constantFamilies) {
-    text.histogram(name, `Constant: ${why}.`, new Histogram(bounds));
+  for (const { name, bounds, reason } of constantFamilies) {
+    text.histogram(name, `Constant: ${reason}.`, new Histogram(bounds));
   }
 }

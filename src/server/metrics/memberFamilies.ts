@@ -3,8 +3,8 @@ import type { MemberId } from "../../base/brand.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { MetricsText } from "./text.ts";
 
-export function writeLeases(text: MetricsText, { tally, renewedLeases }: MemberNumbers): void {
-  const { apply } = tally;
+export function writeLeases(text: MetricsText, { counters, renewedLeases }: MemberNumbers): void {
+  const { apply } = counters;
   const lease = "etcd_debugging_lease";
   text.counter(`${lease}_granted_total`, "Leases granted.", apply.leasesGranted);
   text.counter(`${lease}_revoked_total`, "Leases revoked or expired.", apply.leasesRevoked);
@@ -19,8 +19,8 @@ export function writeLeases(text: MetricsText, { tally, renewedLeases }: MemberN
 }
 
 /** Snapshots between members. */
-export function writeSnapshots(text: MetricsText, { tally, ...numbers }: MemberNumbers): void {
-  const { snapshots } = tally;
+export function writeSnapshots(text: MetricsText, { counters, ...numbers }: MemberNumbers): void {
+  const { snapshots } = counters;
   const isReceiving = numbers.receivingFrom !== undefined;
   const inProgress = "etcd_server_snapshot_apply_in_progress_total";
   text.gauge(
@@ -28,7 +28,7 @@ export function writeSnapshots(text: MetricsText, { tally, ...numbers }: MemberN
     "1 while a snapshot from another member is being installed.",
     isReceiving ? 1 : 0,
   );
-  const counters = [
+  const families = [
     ["send_success", "To", "Snapshots that another member has installed.", snapshots.sent],
     [
       "send_failures",
@@ -44,7 +44,7 @@ export function writeSnapshots(text: MetricsText, { tally, ...numbers }: MemberN
       snapshots.receiveFailures,
     ],
   ] as const;
-  for (const [what, label, help, counts] of counters) {
+  for (const [what, label, help, counts] of families) {
     writeByPeer(text, {
       name: `etcd_network_snapshot_${what}`,
       type: "counter",
@@ -103,9 +103,9 @@ export function writeSnapshots(text: MetricsText, { tally, ...numbers }: MemberN
 }
 
 /** Defragmentation of the store. */
-export function writeDefrag(text: MetricsText, { tally, isDefragmenting }: MemberNumbers): void {
+export function writeDefrag(text: MetricsText, { counters, isDefragmenting }: MemberNumbers): void {
   const took = "etcd_disk_backend_defrag_duration_seconds";
-  text.histogram(took, "Duration of defragmentations in seconds.", tally.defragSec);
+  text.histogram(took, "Duration of defragmentations in seconds.", counters.defragSec);
   text.gauge(
     "etcd_disk_defrag_inflight",
     "1 while the store is being defragmented.",
@@ -114,21 +114,21 @@ export function writeDefrag(text: MetricsText, { tally, isDefragmenting }: Membe
 }
 
 /** The leader's counters of learners and heartbeats. */
-export function writeLeader(text: MetricsText, { tally }: MemberNumbers): void {
+export function writeLeader(text: MetricsText, { counters }: MemberNumbers): void {
   const promote = "etcd_server_learner_promote";
-  text.counter(`${promote}_successes`, "Learners that this leader promoted.", tally.promotions);
-  if (tally.promoteFailures.size > 0) {
+  text.counter(`${promote}_successes`, "Learners that this leader promoted.", counters.promotions);
+  if (counters.promoteFailures.size > 0) {
     text.family(
       `${promote}_failures`,
       "counter",
       "Learners that could not be promoted, by reason.",
     );
-    for (const [reason, count] of tally.promoteFailures) {
+    for (const [reason, count] of counters.promoteFailures) {
       text.sample(`${promote}_failures`, [["Reason", reason]], count);
     }
   }
   const late = "etcd_server_heartbeat_send_failures_total";
-  text.counter(late, "Heartbeats that the leader sent too late.", tally.lateHeartbeats);
+  text.counter(late, "Heartbeats that the leader sent too late.", counters.lateHeartbeats);
 }
 
 export function writeByPeer(

@@ -82,7 +82,7 @@ export class MetricsPage {
     writePeers(text, this.#sources);
     writeRoutes(text, this.#sources.link, this.#sources.peers());
     writeAlarms(text, this.#sources.alarms());
-    const receiveFailures = numbers.tally.badFrames;
+    const receiveFailures = numbers.counters.badFrames;
     writeByPeer(text, {
       name: "etcd_network_peer_received_failures_total",
       type: "counter",
@@ -110,7 +110,7 @@ export class MetricsPage {
 }
 
 function writeServer(text: MetricsText, numbers: MemberNumbers, sources: MetricsSources): void {
-  const { status, tally } = numbers;
+  const { status, counters } = numbers;
   const server = "etcd_server";
   const flag = (value: boolean): number => (value ? 1 : 0);
   text.gauge(
@@ -127,7 +127,7 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
   text.counter(
     `${server}_leader_changes_seen_total`,
     "Changes of leader that the member has seen.",
-    tally.leaderChanges,
+    counters.leaderChanges,
   );
   text.gauge(
     `${server}_proposals_committed_total`,
@@ -158,7 +158,7 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
   text.counter(
     `${server}_slow_apply_total`,
     "Times that applying entries took longer than --warning-apply-duration.",
-    tally.slowApplies,
+    counters.slowApplies,
   );
   text.gauge("etcd_debugging_auth_revision", "Revision of users and roles.", numbers.authRevision);
   // With -1 for none, etcd's alert rule about growth would fire at any size.
@@ -201,7 +201,7 @@ function writeChecks(text: MetricsText, { checks }: HealthNumbers): void {
   }
 }
 
-function writeDisk(text: MetricsText, { tally }: MemberNumbers, disk: DiskCounters): void {
+function writeDisk(text: MetricsText, { counters }: MemberNumbers, disk: DiskCounters): void {
   const name = "etcd_disk";
   text.histogram(`${name}_wal_fsync_duration_seconds`, "Seconds to sync the log.", disk.syncSec);
   text.histogram(
@@ -211,18 +211,18 @@ function writeDisk(text: MetricsText, { tally }: MemberNumbers, disk: DiskCounte
   );
   text.gauge(`${name}_wal_write_bytes_total`, "Bytes written to the log.", disk.writtenBytes);
   const commit = `${name}_backend_commit_duration_seconds`;
-  text.histogram(commit, "Seconds to write a batch to the store.", tally.storeFlushSec);
+  text.histogram(commit, "Seconds to write a batch to the store.", counters.storeFlushSec);
   const write = "etcd_debugging_disk_backend_commit_write_duration_seconds";
-  text.histogram(write, "Seconds to write a batch to the store.", tally.storeFlushSec);
+  text.histogram(write, "Seconds to write a batch to the store.", counters.storeFlushSec);
   text.histogram(
     "quorlet_store_flush_seconds",
     "Seconds to write a batch to the store.",
-    tally.storeFlushSec,
+    counters.storeFlushSec,
   );
 }
 
 function writeStore(text: MetricsText, numbers: MemberNumbers): void {
-  const { store, status, watch, tally } = numbers;
+  const { store, status, watch, counters } = numbers;
   const mvcc = "etcd_mvcc";
   text.counter(`${mvcc}_range_total`, "Range requests served.", store.ranges);
   text.counter("etcd_debugging_mvcc_range_total", "Range requests served.", store.ranges);
@@ -254,27 +254,27 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
   text.histogram(
     `${debugging}_index_compaction_pause_duration_milliseconds`,
     "Milliseconds of each step of a compaction.",
-    tally.compactionIndexPauseMs,
+    counters.compactionIndexPauseMs,
   );
   const compaction = `${debugging}_db_compaction`;
   text.counter(`${compaction}_keys_total`, "Rows that compactions removed.", store.compactedRows);
   text.histogram(
     `${compaction}_pause_duration_milliseconds`,
     "Milliseconds of each step of a compaction.",
-    tally.compactionPauseMs,
+    counters.compactionPauseMs,
   );
   text.histogram(
     `${compaction}_total_duration_milliseconds`,
     "Milliseconds from the start of a compaction until its rows have left the store.",
-    tally.compactionMs,
+    counters.compactionMs,
   );
-  const agoMs = numbers.nowMs - tally.lastCompactionMs;
-  const lastSec = tally.lastCompactionMs < 0 ? 0 : (Date.now() - agoMs) / 1000;
+  const agoMs = numbers.nowMs - counters.lastCompactionMs;
+  const lastSec = counters.lastCompactionMs < 0 ? 0 : (Date.now() - agoMs) / 1000;
   text.gauge(`${compaction}_last`, "Unix time at which the last compaction ended.", lastSec);
   text.histogram(
     "etcd_mvcc_hash_rev_duration_seconds",
     "Seconds to hash the key space.",
-    tally.hashSec,
+    counters.hashSec,
   );
 }
 
@@ -299,7 +299,11 @@ function writeAlarms(text: MetricsText, alarms: ReturnType<MetricsSources["alarm
 const alarmTypes: readonly string[] = ["NONE", "NOSPACE", "CORRUPT"];
 
 function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
-  const peers = [...link.peers].map(([peer, tally]) => ({ peer, tally, hex: peer.toString(16) }));
+  const peers = [...link.peers].map(([peer, counters]) => ({
+    peer,
+    counters,
+    hex: peer.toString(16),
+  }));
   if (peers.length === 0) return;
   const local = ["Local", id.toString(16)] as const;
   const network = "etcd_network";
@@ -313,8 +317,8 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
   for (const { hex } of peers) text.sample(known, [local, ["Remote", hex]], 1);
   const lost = `${network}_disconnected_peers_total`;
   text.family(lost, "counter", "Connections to peers that were lost.");
-  for (const { tally, hex } of peers) {
-    text.sample(lost, [local, ["Remote", hex]], tally.disconnects);
+  for (const { counters, hex } of peers) {
+    text.sample(lost, [local, ["Remote", hex]], counters.disconnects);
   }
   const rows = [
     ["peer_sent_bytes_total", "To", "Bytes sent to peers.", "sentBytes"],
@@ -323,28 +327,28 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
   ] as const;
   for (const [name, label, help, field] of rows) {
     text.family(`${network}_${name}`, "counter", help);
-    for (const { tally, hex } of peers) {
-      text.sample(`${network}_${name}`, [[label, hex]], tally[field]);
+    for (const { counters, hex } of peers) {
+      text.sample(`${network}_${name}`, [[label, hex]], counters[field]);
     }
   }
   const trip = `${network}_peer_round_trip_time_seconds`;
   text.family(trip, "histogram", "Round-trip time from the leader to each peer in seconds.");
-  for (const { tally, hex } of peers) text.buckets(trip, [["To", hex]], tally.roundTripSec);
+  for (const { counters, hex } of peers) text.buckets(trip, [["To", hex]], counters.roundTripSec);
 }
 
 function writeOurs(text: MetricsText, numbers: MemberNumbers): void {
-  const { tally, watch } = numbers;
+  const { counters, watch } = numbers;
   text.histogram(
     "quorlet_batch_commands",
     "Commands in one entry of the log.",
-    tally.batchCommands,
+    counters.batchCommands,
   );
   text.gauge("quorlet_pending_commands", "Pending proposals.", numbers.pendingCommands);
   const slow = "quorlet_slow_commands_total";
   text.counter(
     slow,
     "Proposals that took at least --warning-unary-request-duration.",
-    tally.slowCommands,
+    counters.slowCommands,
   );
   text.gauge("quorlet_pending_reads", "Pending linearizable reads.", numbers.pendingReads);
   text.gauge(

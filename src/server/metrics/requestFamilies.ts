@@ -25,18 +25,18 @@ const commandNames: Readonly<Record<number, string>> = {
 /** Two kinds never share a name, which would repeat a series. */
 const nameOf = (kind: number): string => commandNames[kind] ?? `Command${kind}`;
 
-export function writeApply(text: MetricsText, { tally }: MemberNumbers): void {
-  if (tally.applySec.size === 0) return;
+export function writeApply(text: MetricsText, { counters }: MemberNumbers): void {
+  if (counters.applySec.size === 0) return;
   const name = "etcd_server_apply_duration_seconds";
   const help = "Seconds to apply a command; commands applied together share their time.";
   text.family(name, "histogram", help);
-  for (const [kind, durations] of tally.applySec) {
+  for (const [kind, durations] of counters.applySec) {
     const op = ["op", nameOf(kind)] as const;
     writeBySuccess(text, name, [["version", "v3"], op], durations);
   }
 }
 
-export function writeRequests(text: MetricsText, { tally: { requests } }: MemberNumbers): void {
+export function writeRequests(text: MetricsText, { counters: { requests } }: MemberNumbers): void {
   const range = "etcd_server_range_duration_seconds";
   text.family(range, "histogram", "Seconds to read a range, or a part of a stream.");
   writeBySuccess(text, range, [], requests.rangeReads);
@@ -65,8 +65,8 @@ function writeBySuccess(
   text: MetricsText,
   name: string,
   labels: Labels,
-  { done, refused }: { readonly done: Histogram; readonly refused: Histogram },
+  { done, rejected }: { readonly done: Histogram; readonly rejected: Histogram },
 ): void {
   text.buckets(name, [...labels, ["success", "true"]], done);
-  text.buckets(name, [...labels, ["success", "false"]], refused);
+  text.buckets(name, [...labels, ["success", "false"]], rejected);
 }

@@ -11,7 +11,7 @@ export class DiskCounters {
 }
 
 export interface TimedDiskOptions {
-  readonly tally: DiskCounters;
+  readonly counters: DiskCounters;
   readonly clock: Clock;
   /** A sync took longer than `slowSyncMs`. */
   readonly onSlowSync: (tookMs: number) => void;
@@ -58,11 +58,11 @@ class TimedFile implements SegmentFile {
   }
 
   write(from: Uint8Array, count: number, offset: number): void {
-    const { tally, clock } = this.#options;
+    const { counters, clock } = this.#options;
     const startMs = clock.nowMs();
     this.#file.write(from, count, offset);
-    tally.writeSec.observe((clock.nowMs() - startMs) / 1000);
-    tally.writtenBytes += count;
+    counters.writeSec.observe((clock.nowMs() - startMs) / 1000);
+    counters.writtenBytes += count;
   }
 
   syncNow(): void {
@@ -84,9 +84,9 @@ class TimedFile implements SegmentFile {
   }
 
   #observe(startMs: number): void {
-    const { tally, clock, onSlowSync } = this.#options;
+    const { counters, clock, onSlowSync } = this.#options;
     const tookMs = clock.nowMs() - startMs;
-    tally.syncSec.observe(tookMs / 1000);
+    counters.syncSec.observe(tookMs / 1000);
     if (tookMs > slowSyncMs) onSlowSync(tookMs);
   }
 }

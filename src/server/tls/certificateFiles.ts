@@ -7,8 +7,8 @@ import { decodeText, TextEncodingError } from "../../base/text.ts";
 export class CertificateFileError extends Error {
   override readonly name = "CertificateFileError";
 
-  constructor(path: string, why: string, options?: ErrorOptions) {
-    super(`${path}: ${why}`, options);
+  constructor(path: string, reason: string, options?: ErrorOptions) {
+    super(`${path}: ${reason}`, options);
   }
 }
 
@@ -30,8 +30,8 @@ export function readBytes(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    const [, why] = /^\w+: ([^,]+)/.exec(error instanceof Error ? error.message : "") ?? [];
-    throw new CertificateFileError(path, why ?? `${error}`, { cause: error });
+    const [, reason] = /^\w+: ([^,]+)/.exec(error instanceof Error ? error.message : "") ?? [];
+    throw new CertificateFileError(path, reason ?? `${error}`, { cause: error });
   }
 }
 

@@ -49,9 +49,11 @@ export class PeerTls {
     const certificate = remoteCertificate(socket);
     if (remoteAddress === undefined || certificate === undefined) return "connection closed";
     // Node throws for names that it cannot parse.
-    const why = await callerAddressFault(certificate, remoteAddress).catch((error) => `${error}`);
-    if (why === undefined) return undefined;
-    const fault = `${why} (${skipFlag} disables this check)`;
+    const reason = await callerAddressFault(certificate, remoteAddress).catch(
+      (error) => `${error}`,
+    );
+    if (reason === undefined) return undefined;
+    const fault = `${reason} (${skipFlag} disables this check)`;
     this.gate.warn(socket, fault);
     return fault;
   }

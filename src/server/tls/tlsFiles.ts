@@ -83,10 +83,10 @@ export class TlsFiles {
     this.#generation++;
     this.#revoked = listsOf(this.#source);
     if (this.#revoked instanceof CertificateFileError) {
-      const why = this.#revoked.message;
+      const reason = this.#revoked.message;
       this.#log.error(
         "failed to read the CRL file; rejecting new connections until it is readable",
-        { why },
+        { why: reason },
       );
     }
     try {
@@ -94,8 +94,10 @@ export class TlsFiles {
       this.#log.info("reloaded TLS certificates");
     } catch (error) {
       // A certificate may be replaced some moments before its key.
-      const why = error instanceof Error ? error.message : `${error}`;
-      this.#log.error("failed to reload TLS certificates; keeping the previous ones", { why });
+      const reason = error instanceof Error ? error.message : `${error}`;
+      this.#log.error("failed to reload TLS certificates; keeping the previous ones", {
+        why: reason,
+      });
     }
   }
 }

@@ -17,7 +17,7 @@ const header = {
   cluster: "x-quorlet-cluster",
   from: "x-quorlet-from",
   to: "x-quorlet-to",
-  birth: "x-quorlet-birth",
+  logId: "x-quorlet-birth",
   peerUrl: "x-quorlet-peer-url",
   lane: "x-quorlet-lane",
 } as const;
@@ -29,15 +29,15 @@ export const protocolHeader = header.protocol;
 
 /** Describes an error response from a peer or a proxy. */
 export function rejectionOf(response: IncomingMessage): string {
-  const why = response.headers[rejectionHeader];
-  return `refused with ${response.statusCode}: ${typeof why === "string" ? why : "no reason given"}`;
+  const reason = response.headers[rejectionHeader];
+  return `refused with ${response.statusCode}: ${typeof reason === "string" ? reason : "no reason given"}`;
 }
 
 /** Most characters of a peer's own URLs, joined by commas; a longer text is ignored. */
 export const peerUrlLengthMax = 1_024;
 
 /** The connections between two members: bulk frames never delay raft messages. */
-export type PeerLane = "main" | "bulk";
+export type PeerConnectionKind = "main" | "bulk";
 
 /** Version 1 lets only the lower ID dial. Its members compare this text, so it must not change. */
 const wrongDialler = "the sender is not the one who dials";
@@ -52,7 +52,7 @@ export interface PeerIdentity {
   readonly clusterId: bigint;
   readonly id: MemberId;
   /** Random number of the log that it began with; 0 or missing: unknown. */
-  readonly birth?: number;
+  readonly logId?: number;
   /** URLs at which peers reach it; missing or empty: unknown. */
   readonly peerUrls?: readonly string[];
   /** Protocol versions; missing: those of this release. */
@@ -73,14 +73,14 @@ export type Exclusion = Extract<PeerStatus, "removed" | "reborn">;
 export interface HandshakeRejection {
   readonly kind: "refused";
   readonly status: 400 | 403 | 404 | 409 | 410 | 412;
-  readonly why: string;
+  readonly reason: string;
 }
 
 export type HandshakeResult =
   | {
       readonly kind: "accepted";
       readonly from: MemberId;
-      readonly lane: PeerLane;
+      readonly lane: PeerConnectionKind;
       /** Protocol version: the highest that both support. */
       readonly version: number;
     }
@@ -89,7 +89,7 @@ export type HandshakeResult =
 export function handshakeHeaders(
   self: PeerIdentity,
   to: MemberId,
-  lane: PeerLane = "main",
+  lane: PeerConnectionKind = "main",
 ): Record<string, string> {
   const urls = self.peerUrls?.join() ?? "";
   return {
@@ -98,7 +98,7 @@ export function handshakeHeaders(
     [header.from]: self.id.toString(16),
     [header.to]: to.toString(16),
     ...(lane === "main" ? {} : { [header.lane]: lane }),
-    ...(self.birth === undefined ? {} : { [header.birth]: self.birth.toString(16) }),
+    ...(self.logId === undefined ? {} : { [header.logId]: self.logId.toString(16) }),
     ...(urls === "" ? {} : { [header.peerUrl]: urls }),
   };
 }
@@ -107,43 +107,43 @@ export function handshakeHeaders(
 export function checkHandshake(
   request: { readonly url?: string | undefined; readonly headers: IncomingHttpHeaders },
   self: PeerIdentity,
-  standingOf: PeerStatusOf,
+  peerStatus: PeerStatusOf,
 ): HandshakeResult {
   const { url, headers } = request;
-  if (url !== peerPath) return refused(404, "no such path");
-  if (headers.origin !== undefined) return refused(403, "browsers may not join the mesh");
+  if (url !== peerPath) return rejected(404, "no such path");
+  if (headers.origin !== undefined) return rejected(403, "browsers may not join the mesh");
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault;
   const from = memberIdOf(headers[header.from]);
-  if (from === undefined) return refused(400, "the sender's id is missing or malformed");
+  if (from === undefined) return rejected(400, "the sender's id is missing or malformed");
   if (from === self.id)
-    return refused(403, "the sender is not a member: it has the ID of this one");
-  const standing = standingOf(from, { birth: birthIn(headers), peerUrls: peerUrlsIn(headers) });
-  if (standing === "removed") return refused(410, "the sender was removed from the cluster");
+    return rejected(403, "the sender is not a member: it has the ID of this one");
+  const standing = peerStatus(from, { logId: logIdIn(headers), peerUrls: peerUrlsIn(headers) });
+  if (standing === "removed") return rejected(410, "the sender was removed from the cluster");
   if (standing === "reborn")
-    return refused(409, "the sender lost the data directory with which it joined");
-  if (standing === "stranger") return refused(403, "the sender is not a member");
+    return rejected(409, "the sender lost the data directory with which it joined");
+  if (standing === "stranger") return rejected(403, "the sender is not a member");
   const version = versionWith(headers, self) ?? 0;
-  if (version === 1 && from > self.id) return refused(403, wrongDialler);
+  if (version === 1 && from > self.id) return rejected(403, wrongDialler);
   const lane = laneIn(headers);
-  if (lane === undefined) return refused(400, "unknown lane");
+  if (lane === undefined) return rejected(400, "unknown lane");
   return { kind: "accepted", from, lane, version };
 }
 
 /** @param told what the member says about itself. */
 export type PeerStatusOf = (
   id: MemberId,
-  told: { readonly birth: number; readonly peerUrls: readonly string[] },
+  told: { readonly logId: number; readonly peerUrls: readonly string[] },
 ) => PeerStatus;
 
 /** 0 if the header is missing or malformed. */
-function birthIn(headers: IncomingHttpHeaders): number {
-  const text = headers[header.birth];
+function logIdIn(headers: IncomingHttpHeaders): number {
+  const text = headers[header.logId];
   return typeof text === "string" && /^[0-9a-f]{1,12}$/.test(text) ? Number(`0x${text}`) : 0;
 }
 
 /** @returns undefined for a lane that this release does not know. */
-function laneIn(headers: IncomingHttpHeaders): PeerLane | undefined {
+function laneIn(headers: IncomingHttpHeaders): PeerConnectionKind | undefined {
   const text = headers[header.lane] ?? "main";
   return text === "main" || text === "bulk" ? text : undefined;
 }
@@ -199,12 +199,12 @@ export function responseHeaders(
 export function checkResponse(
   headers: IncomingHttpHeaders,
   self: PeerIdentity,
-  { peer, standingOf }: { readonly peer: MemberId; readonly standingOf: PeerStatusOf },
+  { peer, peerStatus }: { readonly peer: MemberId; readonly peerStatus: PeerStatusOf },
 ): string | undefined {
   const fault = checkCommonHeaders(headers, self);
-  if (fault !== undefined) return fault.why;
+  if (fault !== undefined) return fault.reason;
   if (memberIdOf(headers[header.from]) !== peer) return "another member responded";
-  const standing = standingOf(peer, { birth: birthIn(headers), peerUrls: [] });
+  const standing = peerStatus(peer, { logId: logIdIn(headers), peerUrls: [] });
   return standing === "reborn"
     ? "the peer lost the data directory with which it joined"
     : undefined;
@@ -216,16 +216,16 @@ function checkCommonHeaders(
 ): HandshakeRejection | undefined {
   const { versions = ownVersions } = self;
   const theirs = parseVersions(headers[header.protocol]);
-  if (theirs === undefined) return refused(400, "unknown protocol version");
+  if (theirs === undefined) return rejected(400, "unknown protocol version");
   if (commonVersion(versions, theirs) === undefined) {
     const [own, other] = [versionsText(versions), versionsText(theirs)];
-    return refused(400, `unknown protocol version: ${other}, this member supports ${own}`);
+    return rejected(400, `unknown protocol version: ${other}, this member supports ${own}`);
   }
   if (headers[header.cluster] !== self.clusterId.toString(16)) {
-    return refused(412, "cluster ID mismatch");
+    return rejected(412, "cluster ID mismatch");
   }
   if (memberIdOf(headers[header.to]) !== self.id)
-    return refused(412, "the request is addressed to another member");
+    return rejected(412, "the request is addressed to another member");
   return undefined;
 }
 
@@ -234,8 +234,8 @@ function memberIdOf(text: string | readonly string[] | undefined): MemberId | un
   return MemberId(BigInt(`0x${text}`));
 }
 
-const refused = (status: HandshakeRejection["status"], why: string): HandshakeRejection => ({
+const rejected = (status: HandshakeRejection["status"], reason: string): HandshakeRejection => ({
   kind: "refused",
   status,
-  why,
+  reason,
 });

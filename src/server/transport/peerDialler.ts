@@ -13,8 +13,8 @@ import {
   exclusionIn,
   handshakeHeaders,
   isRoutine,
+  type PeerConnectionKind,
   type PeerIdentity,
-  type PeerLane,
   type PeerStatusOf,
   peerPath,
   rejectionHeader,
@@ -32,19 +32,19 @@ export interface DialTarget {
   readonly random: Random;
   readonly log: Log;
   readonly tls: PeerTls | undefined;
-  readonly standingOf: PeerStatusOf;
+  readonly peerStatus: PeerStatusOf;
   /** The peer reports that this member is permanently excluded. */
-  readonly onExcluded: (why: Exclusion) => void;
+  readonly onExcluded: (reason: Exclusion) => void;
 }
 
 export interface DialOptions {
-  readonly lane: PeerLane;
+  readonly lane: PeerConnectionKind;
   /** If false, dialling stops until it is requested again. */
   readonly isWanted: () => boolean;
   /** Takes ownership of an open connection. */
   readonly onOpen: (socket: WebSocket, response: IncomingMessage) => void;
   /** Every address of the peer has refused the connection (ECONNREFUSED). */
-  readonly onRefused: () => void;
+  readonly onRejected: () => void;
 }
 
 export interface DialLimits {
@@ -61,7 +61,7 @@ export class PeerDialler {
   /** The attempt in progress. */
   #attempt: AbortController | undefined;
   /** Consecutive attempts that ended with ECONNREFUSED. */
-  #refusals = 0;
+  #rejections = 0;
   #redialTimer: NodeJS.Timeout | undefined;
   #failures = 0;
   /** Index of the address to try next, or of the last one that worked. */
@@ -80,7 +80,7 @@ export class PeerDialler {
   dial(): void {
     if (this.#closed || this.#attempt !== undefined || !this.#options.isWanted()) return;
     clearTimeout(this.#redialTimer);
-    const { self, peer, addresses, tls, standingOf, onExcluded } = this.#target;
+    const { self, peer, addresses, tls, peerStatus, onExcluded } = this.#target;
     const address = addresses[this.#at % addresses.length] ?? "";
     const unix = parseUnixUrl(address);
     const url = new URL(`${(unix?.origin ?? address).replace(/^http/, "ws")}${peerPath}`);
@@ -108,7 +108,7 @@ export class PeerDialler {
     let answer: IncomingMessage | undefined;
     socket.on("upgrade", (response) => {
       answer = response;
-      reason = checkResponse(response.headers, self, { peer, standingOf });
+      reason = checkResponse(response.headers, self, { peer, peerStatus });
       if (reason !== undefined) socket.terminate();
     });
     socket.on("unexpected-response", (_request, response) => {
@@ -122,8 +122,8 @@ export class PeerDialler {
       this.#attempt = undefined;
       if (this.#closed || !this.#options.isWanted()) return;
       if (!isExpected) this.#onFailure(address, reason ?? error.message);
-      this.#refusals = isRefused(error) ? this.#refusals + 1 : 0;
-      if (this.#refusals >= addresses.length) this.#options.onRefused();
+      this.#rejections = isRejected(error) ? this.#rejections + 1 : 0;
+      if (this.#rejections >= addresses.length) this.#options.onRejected();
       this.dialLater();
     };
     socket.on("error", onError);
@@ -141,7 +141,7 @@ export class PeerDialler {
     // Entry scripts for etcd wait for this message.
     log.info("established TCP streaming connection with remote peer", { peer, lane });
     this.#failures = 0;
-    this.#refusals = 0;
+    this.#rejections = 0;
     this.#reasons.clear();
   }
 
@@ -151,22 +151,22 @@ export class PeerDialler {
     this.#attempt?.abort();
   }
 
-  #onFailure(address: string, why: string): void {
+  #onFailure(address: string, reason: string): void {
     this.#at++;
     const { log, peer } = this.#target;
     const { lane } = this.#options;
     // Log each address once for each reason, not once for each attempt: a peer may be down for
     // days.
-    const level = why === this.#reasons.get(address) ? "debug" : "warn";
+    const level = reason === this.#reasons.get(address) ? "debug" : "warn";
     log[level]("could not connect to a peer", {
       peer,
       address,
       lane,
-      why,
-      ...outgoingHint(address, why),
+      why: reason,
+      ...outgoingHint(address, reason),
       failures: this.#failures,
     });
-    this.#reasons.set(address, why);
+    this.#reasons.set(address, reason);
   }
 
   /** Dials after the next backoff interval. */
@@ -183,7 +183,7 @@ export class PeerDialler {
 }
 
 /** An address that timed out may belong to a running peer, whatever the others report. */
-function isRefused(error: Error): boolean {
+function isRejected(error: Error): boolean {
   const causes: NodeJS.ErrnoException[] = error instanceof AggregateError ? error.errors : [error];
   const codes = causes.map(({ code }) => code);
   return codes.includes("ECONNREFUSED") && !codes.includes("ETIMEDOUT");

@@ -16,8 +16,8 @@ import { enrollmentMsMax, enrollmentPath, joinProtocol } from "../enrollment/pro
 import type { PeerTls } from "../tls/peerTls.ts";
 import { ConnectionLimit } from "./connectionLimit.ts";
 import { protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
-import type { Refused } from "./rejectionLog.ts";
-import { refuse } from "./socket.ts";
+import type { Rejected } from "./rejectionLog.ts";
+import { reject } from "./socket.ts";
 
 export const membersPath = "/quorlet/members";
 /** Most connections at once, including those that have not identified themselves. */
@@ -54,7 +54,7 @@ export interface PeerAcceptor {
   /** Serves enrollment requests. With it, joiners may connect without a certificate. */
   enroll?(request: IncomingMessage, response: ServerResponse, isPeer: boolean): void;
   /** Receives connections that failed before `accept` because of a configuration error. */
-  onMisconfigured?(rejection: Refused): void;
+  onMisconfigured?(rejection: Rejected): void;
 }
 
 export interface PeerListener {
@@ -95,7 +95,7 @@ export async function listenForPeers(
     removePathPrefix(request);
     const why = await tcpTls?.addressFault(request.socket);
     if (why === undefined) link.accept(request, stream, head);
-    else refuse(stream, { status: 403, why });
+    else reject(stream, { status: 403, reason: why });
     if (stream.writable) admission.onAccepted(request);
   });
   if (tls === undefined) reportTlsHandshakes(server, link);
@@ -163,9 +163,10 @@ function reportTlsHandshakes(server: Server, link: PeerAcceptor): void {
     const { remoteAddress = "unknown" } = socket;
     if (error.rawPacket?.[0] === tlsHandshakeRecord) {
       const why = "received a TLS handshake on a port without TLS";
-      link.onMisconfigured?.({ who: remoteAddress, why, remoteAddress });
+      link.onMisconfigured?.({ who: remoteAddress, reason: why, remoteAddress });
     }
-    if (socket.writable) refuse(socket, { status: 400, why: "invalid or incomplete HTTP request" });
+    if (socket.writable)
+      reject(socket, { status: 400, reason: "invalid or incomplete HTTP request" });
     else socket.destroy();
   });
 }
@@ -178,7 +179,7 @@ function explainRejection(socket: Socket, reason: string): void {
   socket.once("data", (request: Buffer) => {
     // Other reasons may name local files.
     const why = /^(client |failed to verify)/.test(reason) ? reason : "client certificate rejected";
-    if (request.includes(protocolHeader)) refuse(socket, { status: 403, why });
+    if (request.includes(protocolHeader)) reject(socket, { status: 403, reason: why });
     else socket.destroy();
   });
 }
@@ -191,7 +192,7 @@ function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerR
   // Refuse pages in browsers.
   if (!isMemberList || request.headers.origin !== undefined) {
     const [who, { remoteAddress }] = [senderIn(request.headers), request.socket];
-    if (who !== "") link.onMisconfigured?.({ who, why: notAnUpgrade, remoteAddress });
+    if (who !== "") link.onMisconfigured?.({ who, reason: notAnUpgrade, remoteAddress });
     response.setHeader(rejectionHeader, notAnUpgrade);
     response.writeHead(426, { upgrade: "websocket", connection: "Upgrade, close" }).end();
     return;

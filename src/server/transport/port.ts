@@ -31,7 +31,7 @@ export const frameOverheadBytes = 256;
 
 export class PortLink implements PeerLink {
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
-  onGone: ((peer: MemberId) => void) | undefined;
+  onExited: ((peer: MemberId) => void) | undefined;
   readonly #limits: PortLinkLimits;
   readonly #ports = new Map<MemberId, PeerPort>();
   /** Peers to which frames are dropped: an injected fault. */
@@ -63,7 +63,7 @@ export class PortLink implements PeerLink {
       if (this.#ports.get(peer) !== peerPort) return;
       this.#ports.delete(peer);
       // Nothing crosses an injected partition, not even the news of an exit.
-      if (!this.#muted.has(peer)) this.onGone?.(peer);
+      if (!this.#muted.has(peer)) this.onExited?.(peer);
     });
   }
 

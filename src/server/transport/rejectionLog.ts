@@ -4,10 +4,10 @@ import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { incomingHint } from "./setupHints.ts";
 import { steadyClock } from "./steadyClock.ts";
 
-export interface Refused {
+export interface Rejected {
   /** The id that the sender claims, or its address. */
   readonly who: string;
-  readonly why: string;
+  readonly reason: string;
   readonly remoteAddress?: string | undefined;
 }
 
@@ -21,11 +21,12 @@ export class RejectionLog {
   }
 
   /** @param expected whether this refusal is part of normal operation. */
-  note({ who, why, remoteAddress }: Refused, expected: boolean): void {
+  note({ who, reason, remoteAddress }: Rejected, expected: boolean): void {
     const message = "refused a peer connection";
-    const fields = { who, why, ...(remoteAddress && { "remote-addr": remoteAddress }) };
+    const fields = { who, why: reason, ...(remoteAddress && { "remote-addr": remoteAddress }) };
     if (expected) this.#log.debug(message, fields);
-    else this.#rateLimited.warn(`${who} ${why}`, message, { ...fields, ...incomingHint(why) });
+    else
+      this.#rateLimited.warn(`${who} ${reason}`, message, { ...fields, ...incomingHint(reason) });
   }
 
   /** The sender was accepted: log its next refusal again. */

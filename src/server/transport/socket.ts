@@ -68,9 +68,9 @@ export interface SocketLinkOptions {
   /**
    * What this member knows about another one. Missing: the peers set with `setPeer` are members.
    */
-  readonly standingOf?: PeerStatusOf;
+  readonly peerStatus?: PeerStatusOf;
   /** A peer reports that this member is permanently excluded. */
-  readonly onExcluded?: (why: Exclusion, peer: MemberId) => void;
+  readonly onExcluded?: (reason: Exclusion, peer: MemberId) => void;
 }
 
 export class SocketLink implements PeerLink {
@@ -78,26 +78,26 @@ export class SocketLink implements PeerLink {
   /** Called when a connection has closed, so that frames may have been lost. */
   onDisconnected: ((peer: MemberId) => void) | undefined;
   /** Called when the connections have closed and the peer refuses new ones. */
-  onGone: ((peer: MemberId) => void) | undefined;
+  onExited: ((peer: MemberId) => void) | undefined;
   readonly #options: SocketLinkOptions;
   readonly #limits: SocketLinkLimits;
   readonly #peers = new Map<MemberId, SocketPeer>();
   readonly #server: WebSocketServer;
   readonly #heartbeat: NodeJS.Timeout;
   #closed = false;
-  readonly #standingOf: PeerStatusOf;
-  readonly #refusals: RejectionLog;
+  readonly #peerStatus: PeerStatusOf;
+  readonly #rejections: RejectionLog;
   readonly #errors: RateLimitedLog;
   #droppedFrames = 0;
   #badFrames = 0;
-  #refusedHandshakes = 0;
+  #rejectedHandshakes = 0;
 
   constructor(options: SocketLinkOptions) {
     this.#options = options;
-    this.#refusals = new RejectionLog(options.log);
+    this.#rejections = new RejectionLog(options.log);
     this.#errors = new RateLimitedLog(options.log, steadyClock);
-    this.#standingOf =
-      options.standingOf ?? ((id) => (this.#peers.has(id) ? "member" : "stranger"));
+    this.#peerStatus =
+      options.peerStatus ?? ((id) => (this.#peers.has(id) ? "member" : "stranger"));
     this.#limits = { ...defaultSocketLinkLimits, ...options.limits };
     this.#server = new WebSocketServer({
       noServer: true,
@@ -113,11 +113,11 @@ export class SocketLink implements PeerLink {
     }, this.#limits.heartbeatMs);
   }
 
-  get counters(): LinkCounters & { readonly refusedHandshakes: number } {
+  get counters(): LinkCounters & { readonly rejectedHandshakes: number } {
     return {
       droppedFrames: this.#droppedFrames,
       badFrames: this.#badFrames,
-      refusedHandshakes: this.#refusedHandshakes,
+      rejectedHandshakes: this.#rejectedHandshakes,
     };
   }
 
@@ -137,8 +137,8 @@ export class SocketLink implements PeerLink {
       random,
       log,
       tls,
-      standingOf: this.#standingOf,
-      onExcluded: (why: Exclusion) => onExcluded?.(why, id),
+      peerStatus: this.#peerStatus,
+      onExcluded: (reason: Exclusion) => onExcluded?.(reason, id),
     };
     const peer = new SocketPeer(target, this.#limits, {
       onMessage: (socket, data, isBinary) => {
@@ -148,12 +148,12 @@ export class SocketLink implements PeerLink {
           socket.terminate();
         }
       },
-      onError: ({ message: why }) => {
+      onError: ({ message: reason }) => {
         this.#badFrames++;
-        this.#errors.warn(`${id} ${why}`, "peer connection failed", { peer: id, why });
+        this.#errors.warn(`${id} ${reason}`, "peer connection failed", { peer: id, why: reason });
       },
       onDisconnected: () => this.onDisconnected?.(id),
-      onGone: () => this.onGone?.(id),
+      onExited: () => this.onExited?.(id),
     });
     this.#peers.set(id, peer);
     peer.main.dialler.dial();
@@ -169,25 +169,28 @@ export class SocketLink implements PeerLink {
   /** Handles an HTTP server's `upgrade` event. */
   accept(request: IncomingMessage, stream: Duplex, head: Buffer): void {
     const { self } = this.#options;
-    const verdict = checkHandshake(request, self, this.#standingOf);
+    const verdict = checkHandshake(request, self, this.#peerStatus);
     const peer = verdict.kind === "accepted" ? this.#peers.get(verdict.from) : undefined;
     if (verdict.kind === "refused") {
-      this.#refusedHandshakes++;
+      this.#rejectedHandshakes++;
       const { remoteAddress = "unknown" } = request.socket;
       const who = senderIn(request.headers) || remoteAddress;
-      this.#refusals.note({ who, why: verdict.why, remoteAddress }, isRoutine(verdict.why));
-      refuse(stream, verdict, responseHeaders(self, request.headers));
+      this.#rejections.note(
+        { who, reason: verdict.reason, remoteAddress },
+        isRoutine(verdict.reason),
+      );
+      reject(stream, verdict, responseHeaders(self, request.headers));
     } else if (peer === undefined || this.#closed) {
       stream.destroy();
     } else if (peer.rejectsIncoming(verdict.lane)) {
-      refuse(
+      reject(
         stream,
-        { status: 403, why: duplicateConnection },
+        { status: 403, reason: duplicateConnection },
         responseHeaders(self, request.headers),
       );
     } else {
       const { version } = verdict;
-      this.#refusals.forget(senderIn(request.headers));
+      this.#rejections.forget(senderIn(request.headers));
       this.#server.handleUpgrade(request, stream, head, (socket) =>
         peer.adopt(verdict.lane, { socket, stream: request.socket, version, isOutgoing: false }),
       );
@@ -245,15 +248,15 @@ function ownedBytes(data: Buffer): Uint8Array {
 }
 
 /** Refuses an upgrade request and tells the reason. */
-export function refuse(
+export function reject(
   stream: Duplex,
-  { status, why }: { readonly status: number; readonly why: string },
+  { status, reason }: { readonly status: number; readonly reason: string },
   lines: readonly string[] = [],
 ): void {
   stream.on("error", () => stream.destroy());
   stream.once("finish", () => stream.destroy());
   stream.end(
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\nContent-Length: 0\r\n` +
-      `${[`${rejectionHeader}: ${why}`, ...lines].join("\r\n")}\r\n\r\n`,
+      `${[`${rejectionHeader}: ${reason}`, ...lines].join("\r\n")}\r\n\r\n`,
   );
 }

@@ -2,7 +2,7 @@
 // succeed, both keep the one that the lower ID dialled.
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
-import { type PeerLane, versionWith } from "./handshake.ts";
+import { type PeerConnectionKind, versionWith } from "./handshake.ts";
 import { type DialLimits, type DialTarget, PeerDialler } from "./peerDialler.ts";
 
 export interface PeerLimits extends DialLimits {
@@ -19,7 +19,7 @@ interface PeerEvents {
   onMessage(socket: WebSocket, data: Buffer, isBinary: boolean): void;
   onError(error: Error): void;
   onDisconnected(): void;
-  onGone(): void;
+  onExited(): void;
 }
 
 interface Connection {
@@ -67,7 +67,7 @@ export class SocketPeer {
   }
 
   /** Whether an incoming connection would lose against the current one. */
-  rejectsIncoming(name: PeerLane): boolean {
+  rejectsIncoming(name: PeerConnectionKind): boolean {
     const { connection } = this[name];
     if (!this.#hasLowerId || connection?.isOutgoing !== true) return false;
     // If the peer dials because it has restarted, its host resets the old connection now.
@@ -76,7 +76,7 @@ export class SocketPeer {
   }
 
   /** Takes ownership of an open connection. */
-  adopt(name: PeerLane, connection: Connection): void {
+  adopt(name: PeerConnectionKind, connection: Connection): void {
     const lane = this[name];
     const older = lane.connection;
     this.#listen(lane, connection);
@@ -125,7 +125,7 @@ export class SocketPeer {
     }
   }
 
-  #newLane(name: PeerLane, target: DialTarget): Lane {
+  #newLane(name: PeerConnectionKind, target: DialTarget): Lane {
     const dialler = new PeerDialler(target, this.#limits, {
       lane: name,
       isWanted: () =>
@@ -136,7 +136,7 @@ export class SocketPeer {
         const version = versionWith(headers, target.self) ?? 0;
         this.adopt(name, { socket, stream, version, isOutgoing: true });
       },
-      onRefused: () => this.#onRefused(),
+      onRejected: () => this.#onRejected(),
     });
     return {
       dialler,
@@ -183,13 +183,13 @@ export class SocketPeer {
     if (this.#hasLowerId) socket.close();
   }
 
-  #onRefused(): void {
+  #onRejected(): void {
     if (!this.#isSuspect) return;
     this.#goneTimer ??= setTimeout(() => {
       this.#goneTimer = undefined;
       if (this.bulk.connection !== undefined) return;
       this.#isSuspect = false;
-      this.#events.onGone();
+      this.#events.onExited();
     }, this.#limits.goneAfterMs);
   }
 

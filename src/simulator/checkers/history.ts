@@ -162,7 +162,7 @@ function isSameChange(a: Change | undefined, b: Change | undefined): boolean {
 export function pairOfRow(row: Uint8Array): { readonly key: string; readonly pair: Pair } {
   const kv = decodeKeyValue(row);
   if (kv instanceof Malformed)
-    throw new Violation(name, `a row is not a valid key-value: ${kv.why}`);
+    throw new Violation(name, `a row is not a valid key-value: ${kv.reason}`);
   const { createRevision: created, modRevision: modified, version } = kv;
   const value = toLatin1(kv.value);
   return { key: toLatin1(kv.key), pair: { value, created, modified, version } };

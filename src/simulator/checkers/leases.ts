@@ -91,7 +91,7 @@ export class HeldLease {
   }
 
   /** Somebody who must know says that there is no such lease. */
-  onGone(): void {
+  onExited(): void {
     this.#goneUs ??= this.#nowUs();
     this.#check();
   }
@@ -105,7 +105,7 @@ export class HeldLease {
   onKeyDeleted(revision: number): void {
     check(this.#keyLives, name, () => `${this.key} is deleted at ${revision} and was not there`);
     this.#keyLives = false;
-    this.onGone();
+    this.onExited();
   }
 
   #check(): void {

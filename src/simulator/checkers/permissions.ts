@@ -7,7 +7,7 @@ import { decodePutRequest } from "../../protocol/proto/decodeRequests.ts";
 import { AlarmAction, decodeAlarmRequest } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
-import { readCalled } from "../../state/apply/calledCommand.ts";
+import { readAuthenticated } from "../../state/apply/calledCommand.ts";
 import { batchOrigin, CommandKind, forEachCommand } from "../../state/apply/command.ts";
 import type { AuthState } from "../../state/auth/authState.ts";
 import { type AuthChange, decodeAuthChange } from "../../state/auth/changes.ts";
@@ -30,7 +30,7 @@ export interface ReadAttempt {
    * large deletion sends waiting events before its entry is fully applied.
    */
   readonly authVersion?: number;
-  readonly refusal: string | undefined;
+  readonly rejection: string | undefined;
 }
 
 /** Increases with every change of permissions. Enabling authentication does not change the revision. */
@@ -57,8 +57,8 @@ export class PermissionChecker {
     for (const { pair } of changes) this.#written.push(pair?.value ?? "");
   }
 
-  onResponse(value: string, refusal: string | undefined): void {
-    this.#told.set(value, refusal ?? "allowed");
+  onResponse(value: string, rejection: string | undefined): void {
+    this.#told.set(value, rejection ?? "allowed");
   }
 
   onRead(look: ReadAttempt): void {
@@ -66,14 +66,14 @@ export class PermissionChecker {
   }
 
   /** @param entries all that is committed; every member has applied it. @returns how much was judged. */
-  finish(entries: readonly Entry[]): { readonly refused: number; readonly allowed: number } {
+  finish(entries: readonly Entry[]): { readonly rejected: number; readonly allowed: number } {
     const versionOf = (look: ReadAttempt): number => look.authVersion ?? Number.MAX_SAFE_INTEGER;
     const looks = this.#looks.toSorted(
       (a, b) => a.applied - b.applied || versionOf(a) - versionOf(b),
     );
     const model = new PermissionModel();
     const allowed: string[] = [];
-    let [refused, next] = [0, 0];
+    let [rejected, next] = [0, 0];
     const judgeLooks = (index: number): void => {
       for (
         let look = looks[next];
@@ -83,15 +83,15 @@ export class PermissionChecker {
         if (look.applied === index && versionOf(look) > model.version) return;
         next++;
         const wanted = model.verdict(look.user, look.key, "read");
-        if (wanted !== "allowed") refused++;
-        this.#compare(`${look.user} reads ${look.key} at ${look.applied}`, wanted, look.refusal);
+        if (wanted !== "allowed") rejected++;
+        this.#compare(`${look.user} reads ${look.key} at ${look.applied}`, wanted, look.rejection);
       }
     };
     for (const entry of entries) {
       judgeLooks(entry.index);
       const onPut: OnPut = (value, verdict) => {
         if (verdict === "allowed") allowed.push(value);
-        else refused++;
+        else rejected++;
         const told = this.#told.get(value);
         if (told !== undefined) this.#compare(`the put of ${value}`, verdict, told);
       };
@@ -100,7 +100,7 @@ export class PermissionChecker {
     judgeLooks(Number.POSITIVE_INFINITY);
     const isSame = `${this.#written}` === `${allowed}`;
     check(isSame, name, () => `written: ${this.#written}; allowed: ${allowed}`);
-    return { refused, allowed: allowed.length };
+    return { rejected, allowed: allowed.length };
   }
 
   #compare(what: string, wanted: Verdict, told: Verdict = "allowed"): void {
@@ -144,7 +144,7 @@ class PermissionModel {
         );
         return;
       }
-      const called = readCalled(data, from);
+      const called = readAuthenticated(data, from);
       const { user, authRevision = 0 } = called.caller;
       const isOwner = data[from + 1] === 1;
       const body = data.subarray(called.from, to);
@@ -242,7 +242,7 @@ class PermissionModel {
 }
 
 /** As a client would tell it. */
-export const refusalOf = (look: () => unknown): string | undefined => {
+export const rejectionOf = (look: () => unknown): string | undefined => {
   try {
     look();
     return undefined;

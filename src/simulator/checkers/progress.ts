@@ -186,7 +186,7 @@ function checkHashes(cluster: SimCluster): void {
         onResult: ({ hash, revision, compactRevision }) => {
           hashes.set(member.id, `${hash} at ${revision}, compacted ${compactRevision}`);
         },
-        onRefused: (error) => void hashes.set(member.id, error.message),
+        onRejected: (error) => void hashes.set(member.id, error.message),
       }),
     );
   }

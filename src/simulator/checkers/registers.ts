@@ -35,9 +35,9 @@ export function checkRegister(key: string, calls: readonly RegisterCall[]): void
   const search = new Search(calls);
   const stuck = search.run();
   if (stuck === undefined) return;
-  const why =
+  const reason =
     stuck === "undecided" ? "undecided" : `no order explains ${describeOperation(stuck.op)}`;
-  throw new Violation(name, `${key}: ${why} among ${calls.length} operations`);
+  throw new Violation(name, `${key}: ${reason} among ${calls.length} operations`);
 }
 
 class Search {

@@ -9,11 +9,11 @@ import type { ResponseChecker } from "./responses.ts";
 const name = "serializable";
 
 export class Serializable {
-  readonly #answers: ResponseChecker;
+  readonly #responses: ResponseChecker;
   readonly #shown = new Map<MemberId, number>();
 
-  constructor(answers: ResponseChecker) {
-    this.#answers = answers;
+  constructor(responses: ResponseChecker) {
+    this.#responses = responses;
   }
 
   /** A new life reads its store, which is older than what the last one held in memory. */
@@ -42,6 +42,6 @@ export class Serializable {
       () => `${describeOperation(op)}: m${id} goes back from ${shown} to ${result.revision}`,
     );
     this.#shown.set(id, Math.max(this.shownBy(id), result.revision));
-    this.#answers.read(op, result, { key, at: 0, stale: true });
+    this.#responses.read(op, result, { key, at: 0, stale: true });
   }
 }

@@ -64,8 +64,8 @@ export class Writes {
   }
 
   #claim(op: Operation, revision: number): void {
-    const why = this.#whyNot(op, revision);
-    if (why !== undefined) throw new Violation(name, why);
+    const reason = this.#whyNot(op, revision);
+    if (reason !== undefined) throw new Violation(name, reason);
     this.#revisions[op.id] = revision;
     this.#operations[revision] = op;
   }

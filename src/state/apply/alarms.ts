@@ -16,7 +16,7 @@ import {
 } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Engine, type EngineRow, Table } from "../../storage/engine.ts";
-import { readCalled } from "./calledCommand.ts";
+import { readAuthenticated } from "./calledCommand.ts";
 import { CommandKind } from "./command.ts";
 import type { Command, Gate, Gates } from "./gates.ts";
 import type { StageRow } from "./members.ts";
@@ -102,11 +102,11 @@ export class Alarms {
   }
 }
 
-const whileCorrupt: Gate = { refusal: () => errCorrupt };
+const whileCorrupt: Gate = { rejection: () => errCorrupt };
 
 /** Refuses commands that need more space; others, such as deletions, pass. */
 const withoutSpace: Gate = {
-  refusal: (command) => (takesSpace(command) ? errNoSpace : undefined),
+  rejection: (command) => (takesSpace(command) ? errNoSpace : undefined),
 };
 
 function takesSpace(command: Command): boolean {
@@ -117,7 +117,7 @@ function takesSpace(command: Command): boolean {
 /** The same check for a command that is about to enter the log. */
 export function wouldTakeSpace(kind: CommandKind, body: Uint8Array): boolean {
   if (kind === CommandKind.called) {
-    const called = readCalled(body, 0);
+    const called = readAuthenticated(body, 0);
     return wouldTakeSpace(called.kind, body.subarray(called.from));
   }
   if (kind !== CommandKind.txn) return kind === CommandKind.put || kind === CommandKind.leaseGrant;

@@ -49,12 +49,12 @@ import { ReadBudget } from "../mvcc/readBudget.ts";
 import { Store, type StoreOptions } from "../mvcc/store.ts";
 import { Alarms } from "./alarms.ts";
 import { ApplyCounters } from "./applyCounters.ts";
-import { bodyOfCalled } from "./calledCommand.ts";
+import { bodyOfAuthenticated } from "./calledCommand.ts";
 import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
 import { Downgrade } from "./downgrade.ts";
-import { type Command, firstRefusal, type Gate, type Gates, orderedGates } from "./gates.ts";
+import { type Command, firstRejection, type Gate, type Gates, orderedGates } from "./gates.ts";
 import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseDuties.ts";
-import { checkpoint, expire, grant, grantRefusal, revoke } from "./leases.ts";
+import { checkpoint, expire, grant, grantRejection, revoke } from "./leases.ts";
 import { hasLongCompares } from "./longCompares.ts";
 import { beginRange, type LongRange } from "./longRange.ts";
 import { beginTxn, type LongTxn } from "./longTxn.ts";
@@ -68,13 +68,13 @@ import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import type { IncrementalRead } from "./readTask.ts";
 import type { ApplyTimes } from "./slowCommand.ts";
 import { txn } from "./txn.ts";
-import { deleteRange, keyRefusal, leaseRefusal, put, putPlain } from "./writes.ts";
+import { deleteRange, keyRejection, leaseRejection, put, putPlain } from "./writes.ts";
 
 export interface ApplierOptions extends StoreOptions {
   /** It has been given all leases of the engine. */
   readonly lessor?: Lessor;
   readonly gates?: Gates;
-  readonly tally?: ApplyCounters;
+  readonly counters?: ApplyCounters;
   /** Measures commands, except plain puts, which cannot be slow by themselves. */
   readonly times?: ApplyTimes;
   readonly readBounds?: ReadBounds | undefined;
@@ -101,7 +101,7 @@ export class Applier {
    * whole request.
    */
   #gateOfPlain: "none" | "permission" | "whole" = "none";
-  readonly #tally: ApplyCounters;
+  readonly #counters: ApplyCounters;
   readonly #times: ApplyTimes | undefined;
   readonly #readBounds: ReadBounds;
   readonly #plain = new PlainPut();
@@ -120,13 +120,13 @@ export class Applier {
       downgrade: Downgrade;
       origins: Origins;
       gates: Gates;
-      tally: ApplyCounters;
+      counters: ApplyCounters;
       times: ApplyTimes | undefined;
       readBounds: ReadBounds;
     },
   ) {
     const { members, lessor, alarms, auth, origins, gates } = parts;
-    this.#tally = parts.tally;
+    this.#counters = parts.counters;
     this.#times = parts.times;
     this.#readBounds = parts.readBounds;
     this.store = store;
@@ -153,7 +153,7 @@ export class Applier {
     const alarms = Alarms.load(engine);
     const auth = AuthState.load(engine);
     const downgrade = Downgrade.load(engine);
-    const tally = options.tally ?? new ApplyCounters();
+    const counters = options.counters ?? new ApplyCounters();
     const { times, gates = {}, readBounds = defaultReadBounds } = options;
     return new Applier(store, {
       members,
@@ -163,7 +163,7 @@ export class Applier {
       downgrade,
       origins,
       gates,
-      tally,
+      counters,
       times,
       readBounds,
     });
@@ -242,15 +242,20 @@ export class Applier {
     forEachCommand(data, (kind, from, to) => {
       const outcome =
         kind === CommandKind.called
-          ? this.#runCalled(data, from, to, wanted)
+          ? this.#runAuthenticated(data, from, to, wanted)
           : this.#run(kind, data, from, to, wanted);
       if (outcome !== undefined && wanted) outcomes.push(outcome);
     });
     return wanted ? outcomes : undefined;
   }
 
-  #runCalled(data: Uint8Array, from: number, to: number, wanted: boolean): Outcome | undefined {
-    const bodyFrom = bodyOfCalled(data, from);
+  #runAuthenticated(
+    data: Uint8Array,
+    from: number,
+    to: number,
+    wanted: boolean,
+  ): Outcome | undefined {
+    const bodyFrom = bodyOfAuthenticated(data, from);
     this.#permission.enter(data, from, bodyFrom);
     const outcome = this.#run(data[from] as CommandKind, data, bodyFrom, to, wanted);
     this.#permission.leave();
@@ -270,15 +275,15 @@ export class Applier {
     const outcome = isPlain
       ? this.#putPlain(wanted)
       : this.#timed(kind, viewOf(data, from, to - from), wanted);
-    this.#tally.note(kind, outcome, Math.max(0, leaseCount - this.lessor.count));
+    this.#counters.note(kind, outcome, Math.max(0, leaseCount - this.lessor.count));
     return outcome;
   }
 
   #putPlain(wanted: boolean): Outcome | undefined {
     if (this.#gateOfPlain === "permission") {
       const { bytes, from, to } = this.#plain.key;
-      const refusal = this.#permission.access.writeKey(latin1Of(bytes, from, to));
-      if (refusal !== undefined) return refused(refusal);
+      const rejection = this.#permission.access.writeKey(latin1Of(bytes, from, to));
+      if (rejection !== undefined) return rejected(rejection);
     }
     return putPlain(this.store, this.#plain, wanted);
   }
@@ -385,22 +390,22 @@ export class Applier {
       case CommandKind.auth:
         return this.#changeAuth(body);
       default:
-        return refused(errMalformed(`unknown command ${kind}`));
+        return rejected(errMalformed(`unknown command ${kind}`));
     }
   }
 
-  #refusal(command: Command): EtcdError | undefined {
-    return this.#gates.length === 0 ? undefined : firstRefusal(this.#gates, command);
+  #rejection(command: Command): EtcdError | undefined {
+    return this.#gates.length === 0 ? undefined : firstRejection(this.#gates, command);
   }
 
   #put(request: PutRequest | Malformed, wanted: boolean): Outcome | undefined {
-    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const { store } = this;
     const error =
-      this.#refusal({ kind: "put", request }) ??
-      leaseRefusal(store, request) ??
-      keyRefusal(store, request);
-    if (error !== undefined) return refused(error);
+      this.#rejection({ kind: "put", request }) ??
+      leaseRejection(store, request) ??
+      keyRejection(store, request);
+    if (error !== undefined) return rejected(error);
     store.write.begin();
     const result = put(store, request, wanted);
     store.write.end();
@@ -408,9 +413,9 @@ export class Applier {
   }
 
   #deleteRange(request: DeleteRangeRequest | Malformed, wanted: boolean): Outcome | undefined {
-    if (request instanceof Malformed) return refused(errMalformed(request.why));
-    const error = this.#refusal({ kind: "deleteRange", request });
-    if (error !== undefined) return refused(error);
+    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
+    const error = this.#rejection({ kind: "deleteRange", request });
+    if (error !== undefined) return rejected(error);
     this.store.write.begin();
     const allowance = wanted ? new ReadBudget(this.#readBounds) : undefined;
     const result = deleteRange(this.store, request, allowance);
@@ -419,79 +424,79 @@ export class Applier {
   }
 
   #txn(request: TxnRequest | Malformed, wanted: boolean): Outcome | undefined {
-    if (request instanceof Malformed) return refused(errMalformed(request.why));
-    const error = this.#refusal({ kind: "txn", request });
+    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
+    const error = this.#rejection({ kind: "txn", request });
     return error === undefined
       ? txn(this.store, request, wanted, this.#readBounds)
-      : refused(error);
+      : rejected(error);
   }
 
   #grant(request: LeaseGrantRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return refused(errMalformed(request.why));
-    const error = this.#refusal({ kind: "leaseGrant", request }) ?? grantRefusal(this, request);
-    return error === undefined ? grant(this, request) : refused(error);
+    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
+    const error = this.#rejection({ kind: "leaseGrant", request }) ?? grantRejection(this, request);
+    return error === undefined ? grant(this, request) : rejected(error);
   }
 
   #revoke(request: LeaseIdRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const { id } = request;
     const exists = this.lessor.exists(id);
-    const error = this.#refusal({ kind: "leaseRevoke", id });
-    if (error !== undefined) return refused(error);
-    return exists ? revoke(this, id) : refused(errLeaseNotFound);
+    const error = this.#rejection({ kind: "leaseRevoke", id });
+    if (error !== undefined) return rejected(error);
+    return exists ? revoke(this, id) : rejected(errLeaseNotFound);
   }
 
   #checkpoint(checkpoints: Checkpoints | undefined): Outcome {
-    if (checkpoints === undefined) return refused(errMalformed("not a checkpoint of leases"));
+    if (checkpoints === undefined) return rejected(errMalformed("not a checkpoint of leases"));
     return checkpoint(this, checkpoints);
   }
 
   #expire(expiry: Expiry | undefined): Outcome {
-    if (expiry === undefined) return refused(errMalformed("not an expiry of leases"));
+    if (expiry === undefined) return rejected(errMalformed("not an expiry of leases"));
     // The leader repeats the command, so these leases expire once the alarm is removed.
-    if (this.alarms.isCorrupt) return refused(errCorrupt);
+    if (this.alarms.isCorrupt) return rejected(errCorrupt);
     return expire(this, expiry);
   }
 
   #publish(body: Uint8Array): Outcome {
     const member = decodeAttributes(body);
-    if (member === undefined) return refused(errMalformed("not a member's attributes"));
+    if (member === undefined) return rejected(errMalformed("not a member's attributes"));
     const known = this.members.publish(member, this.#stage);
     const { revision } = this;
-    return known ? { kind: "memberPublished", revision } : refused(errMemberNotFound);
+    return known ? { kind: "memberPublished", revision } : rejected(errMemberNotFound);
   }
 
   #alarm(request: AlarmRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return refused(errMalformed(request.why));
-    if (!isKnownAlarm(request)) return refused(errUnknownAlarm);
+    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
+    if (!isKnownAlarm(request)) return rejected(errUnknownAlarm);
     const isQuestion = request.action === AlarmAction.get;
     // Skip the other gates: a corrupt cluster must be able to raise the alarm, and a full one to
     // remove it.
     const error = this.auth.isEnabled
-      ? this.#permission.refusal({ kind: "alarm", isQuestion })
+      ? this.#permission.rejection({ kind: "alarm", isQuestion })
       : undefined;
-    if (error !== undefined) return refused(error);
+    if (error !== undefined) return rejected(error);
     const alarms = this.alarms.apply(request, this.#stage);
-    if (alarms instanceof EtcdError) return refused(alarms);
+    if (alarms instanceof EtcdError) return rejected(alarms);
     this.#renewGates();
     return { kind: "alarm", revision: this.revision, alarms };
   }
 
   #changeDowngrade(request: DowngradeRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error = this.#downgrade.apply(request, this.#stage);
-    return error === undefined ? { kind: "downgrade", revision: this.revision } : refused(error);
+    return error === undefined ? { kind: "downgrade", revision: this.revision } : rejected(error);
   }
 
   #changeAuth(body: Uint8Array): Outcome {
     const change = decodeAuthChange(body);
-    if (change instanceof Malformed) return refused(errMalformed(change.why));
+    if (change instanceof Malformed) return rejected(errMalformed(change.reason));
     // A caller that logs in is not authenticated yet.
     const isOfToken = change.kind === "logIn" || change.kind === "renew";
     const error =
       (isOfToken ? undefined : this.#permission.access.root()) ??
       this.auth.apply(change, this.#stage);
-    if (error !== undefined) return refused(error);
+    if (error !== undefined) return rejected(error);
     this.#renewGates();
     return { kind: "auth", revision: this.revision, index: this.#applied };
   }
@@ -509,13 +514,13 @@ export class Applier {
   }
 
   #compact(request: CompactionRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return refused(errMalformed(request.why));
+    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error =
-      this.#refusal({ kind: "compact", request }) ?? this.store.compact(request.revision);
+      this.#rejection({ kind: "compact", request }) ?? this.store.compact(request.revision);
     return error === undefined
       ? { kind: "compact", revision: this.store.revision }
-      : refused(error);
+      : rejected(error);
   }
 }
 
-const refused = (error: EtcdError): Outcome => ({ kind: "refused", error });
+const rejected = (error: EtcdError): Outcome => ({ kind: "refused", error });

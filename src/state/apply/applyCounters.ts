@@ -10,7 +10,7 @@ const ttlBoundsSec = exponentialBounds(1, 2, 24);
 export class ApplyCounters {
   /** Number of commands by kind. */
   readonly done = new Float64Array(kindsMax);
-  readonly refused = new Float64Array(kindsMax);
+  readonly rejected = new Float64Array(kindsMax);
   leasesGranted = 0;
   /** Including expired leases. */
   leasesRevoked = 0;
@@ -19,8 +19,8 @@ export class ApplyCounters {
 
   /** @param leasesGone number of leases that the command removed. */
   note(kind: CommandKind, outcome: Outcome | undefined, leasesGone: number): void {
-    const isRefused = outcome?.kind === "refused";
-    const counts = isRefused ? this.refused : this.done;
+    const isRejected = outcome?.kind === "refused";
+    const counts = isRejected ? this.rejected : this.done;
     counts[kind] = (counts[kind] ?? 0) + 1;
     this.leasesRevoked += leasesGone;
     if (outcome?.kind === "leaseDuty") this.leasesExpired += leasesGone;

@@ -14,7 +14,7 @@ const headBytes = 10;
 /** Longer commands get a buffer of their own. */
 const keptBytesMax = 4_096;
 
-export interface CalledCommand {
+export interface AuthenticatedCommand {
   readonly kind: CommandKind;
   readonly caller: Caller;
   /** Offset of its body. */
@@ -22,7 +22,7 @@ export interface CalledCommand {
 }
 
 /** Encodes the commands of one caller. */
-export class CalledWriter {
+export class AuthenticatedCommandWriter {
   readonly #head: Buffer;
   readonly #authRevision: number | undefined;
   /** Reused for short commands. */
@@ -56,11 +56,11 @@ export class CalledWriter {
 }
 
 /** @returns the offset of the body in the command that starts at `from`. */
-export const bodyOfCalled = (data: Uint8Array, from: number): number =>
+export const bodyOfAuthenticated = (data: Uint8Array, from: number): number =>
   from + headBytes + (data[from + 8] ?? 0) + 0x100 * (data[from + 9] ?? 0);
 
 /** @param from offset of the head in `data`. */
-export function readCalled(data: Uint8Array, from: number): CalledCommand {
+export function readAuthenticated(data: Uint8Array, from: number): AuthenticatedCommand {
   const view = new DataView(data.buffer, data.byteOffset + from);
   const kind = view.getUint8(0) as CommandKind;
   const authRevision = view.getUint32(2, true) + view.getUint16(6, true) * 0x1_0000_0000;

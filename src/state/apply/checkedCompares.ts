@@ -2,7 +2,7 @@
 // 0024). The result is always that of `holds`, which members of earlier releases use.
 
 import { fromLatin1 } from "../../base/bytes.ts";
-import { decodeFindings } from "../../protocol/proto/compareResults.ts";
+import { decodeCompareResults } from "../../protocol/proto/compareResults.ts";
 import type { Compare, TxnRequest } from "../../protocol/proto/kv.ts";
 import { intervalOf } from "../auth/keySet.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
@@ -15,9 +15,9 @@ export const changedRowsMax = 16_384;
 export type Decide = (guard: Compare) => boolean;
 
 /** @returns undefined if the txn has no findings. The function is valid until the store changes. */
-export function byFindings(store: Store, request: TxnRequest): Decide | undefined {
+export function byCompareResults(store: Store, request: TxnRequest): Decide | undefined {
   const last = request.failure.at(-1);
-  const findings = last?.kind === "none" && last.findings && decodeFindings(last.findings);
+  const findings = last?.kind === "none" && last.findings && decodeCompareResults(last.findings);
   if (!findings || findings.revision > store.revision) return undefined;
   const { revision, compares } = findings;
   const byGuard = new Map(comparesOf(request).map((guard, i) => [guard, compares[i]]));

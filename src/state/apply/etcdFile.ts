@@ -61,10 +61,10 @@ export class EtcdFile {
    *
    * @returns true if rows remain, and false once the file may be completed.
    */
-  step(hasRoom: () => boolean): boolean {
+  step(hasSpace: () => boolean): boolean {
     const more = this.#rows.next((row) => {
       this.#take(row);
-      return hasRoom();
+      return hasSpace();
     });
     if (!more) this.#writeRest();
     return more;

@@ -23,7 +23,7 @@ export type Command =
 
 export interface Gate {
   /** @returns the reason for refusing the command; undefined if it may run. */
-  refusal(command: Command): EtcdError | undefined;
+  rejection(command: Command): EtcdError | undefined;
 }
 
 export interface Gates {
@@ -37,9 +37,9 @@ export function orderedGates(gates: Gates): readonly Gate[] {
   return [gates.corrupt, gates.quota, gates.permission].filter((gate) => gate !== undefined);
 }
 
-export function firstRefusal(gates: readonly Gate[], command: Command): EtcdError | undefined {
+export function firstRejection(gates: readonly Gate[], command: Command): EtcdError | undefined {
   for (const gate of gates) {
-    const error = gate.refusal(command);
+    const error = gate.rejection(command);
     if (error !== undefined) return error;
   }
   return undefined;

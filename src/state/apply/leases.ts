@@ -29,7 +29,7 @@ export interface LeaseState {
  * Why a lease cannot be granted; the id 0 is checked first, then the TTL, then whether the id is in
  * use.
  */
-export function grantRefusal(
+export function grantRejection(
   { lessor }: LeaseState,
   { id, ttlSec }: LeaseGrantRequest,
 ): EtcdError | undefined {

@@ -3,7 +3,7 @@
 
 import { fromLatin1 } from "../../base/bytes.ts";
 import type { Interval } from "../../base/rangeTree.ts";
-import type { Finding, Findings } from "../../protocol/proto/compareResults.ts";
+import type { CompareResult, CompareResults } from "../../protocol/proto/compareResults.ts";
 import type { Compare, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
 import { intervalOf } from "../auth/keySet.ts";
 import type { KeyVersion } from "../mvcc/keyHistory.ts";
@@ -79,7 +79,7 @@ export class LongCompares {
    * @param store the present store. After a snapshot it is another one, and checking starts again.
    * @returns the findings for the present revision, after the last step.
    */
-  step(store: Store, bounds: StepBounds): Findings | undefined {
+  step(store: Store, bounds: StepBounds): CompareResults | undefined {
     if (store === this.#store) this.#catchUp(store);
     else this.#scans = [];
     this.#store = store;
@@ -131,7 +131,7 @@ class Scan {
     return this.#next === undefined || this.#hasMoreFailed;
   }
 
-  get finding(): Finding {
+  get finding(): CompareResult {
     return { failed: [...this.#failed].map(fromLatin1), isComplete: !this.#hasMoreFailed };
   }
 

@@ -28,7 +28,7 @@ function* longRange(
   request: RangeRequest,
   { bytesMax, step }: LongReadLimits,
 ): Task<LongRangeOutcome> {
-  const error = store.read.refusalAt(request.revision);
+  const error = store.read.rejectionAt(request.revision);
   if (error !== undefined) throw error;
   const { revision } = store;
   const release = store.hold(request.revision > 0 ? request.revision : revision);
@@ -85,8 +85,8 @@ export function beginRange(
 }
 
 function begun(store: Store, request: RangeRequest, parts: LongReadLimits): LongRange {
-  const refusal = store.read.refusalAt(request.revision);
-  if (refusal !== undefined) throw refusal;
+  const rejection = store.read.rejectionAt(request.revision);
+  if (rejection !== undefined) throw rejection;
   store.read.noteRange();
   return new ReadTask(
     (current) => longRange(current, request, parts),

@@ -14,14 +14,14 @@ import { keysToLookAt, type LongReadLimits, readRange } from "./longRange.ts";
 import type { LongRangeOutcome, LongTxnOutcome, TxnOutcome } from "./outcome.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import { ReadTask } from "./readTask.ts";
-import { readTxn, revisionRefusal } from "./txn.ts";
+import { readTxn, revisionRejection } from "./txn.ts";
 
 export type LongTxn = ReadTask<LongTxnOutcome>;
 
 const taskOf = (request: TxnRequest, limits: LongReadLimits): LongTxn =>
   new ReadTask(
     (store) => longTxn(store, request, limits),
-    (access) => access.refusal ?? access.txn(request),
+    (access) => access.rejection ?? access.txn(request),
   );
 
 function* longTxn(
@@ -38,7 +38,7 @@ function* longTxn(
     const succeeded = yield* allHoldAt(store, compare, { revision, step });
     const ranges = rangesOf(succeeded ? success : failure);
     for (const range of ranges) {
-      const error = revisionRefusal({ revision, compactedRevision }, range.revision);
+      const error = revisionRejection({ revision, compactedRevision }, range.revision);
       if (error !== undefined) throw error;
     }
     const size = new ResponseBytes(bytesMax);

@@ -17,7 +17,7 @@ export interface MemberAttributes {
    * published it. If it comes back with another log, it has lost acknowledged entries and is
    * refused.
    */
-  readonly birth: number;
+  readonly logId: number;
   /** Empty until the member has started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -73,7 +73,7 @@ export function decodeContext(bytes: Uint8Array): ChangeContext | undefined {
 export function encodeAttributes(member: MemberAttributes): Uint8Array {
   const head = Buffer.alloc(14);
   head.writeBigUInt64BE(member.id);
-  head.writeUIntBE(member.birth, 8, 6);
+  head.writeUIntBE(member.logId, 8, 6);
   const { name, peerUrls, clientUrls } = member;
   return Buffer.concat([head, encodeText(name), encodeTexts(peerUrls), encodeTexts(clientUrls)]);
 }
@@ -128,10 +128,10 @@ class RecordReader {
 
   attributes(): MemberAttributes {
     const id = this.id();
-    const birth = this.uint(6);
+    const logId = this.uint(6);
     const name = this.#text();
     const peerUrls = this.#texts();
-    return { id, birth, name, peerUrls, clientUrls: this.#texts() };
+    return { id, logId, name, peerUrls, clientUrls: this.#texts() };
   }
 
   #texts(): readonly string[] {

@@ -132,10 +132,10 @@ export class Members {
    * Stores a member's name and client URLs.
    * @returns false for an unknown member.
    */
-  publish({ id, birth, name, clientUrls }: MemberAttributes, stage: StageRow): boolean {
+  publish({ id, logId, name, clientUrls }: MemberAttributes, stage: StageRow): boolean {
     const before = this.#members.get(id);
     if (before === undefined) return false;
-    this.#set({ ...before, birth, name, clientUrls }, stage);
+    this.#set({ ...before, logId, name, clientUrls }, stage);
     return true;
   }
 
@@ -151,7 +151,7 @@ export class Members {
 
   #ensure(id: MemberId, stage: StageRow): void {
     if (this.#members.has(id)) return;
-    this.#set({ id, birth: 0, name: "", peerUrls: [], clientUrls: [] }, stage);
+    this.#set({ id, logId: 0, name: "", peerUrls: [], clientUrls: [] }, stage);
   }
 
   #remove(id: MemberId, index: LogIndex, stage: StageRow): void {

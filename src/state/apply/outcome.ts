@@ -120,7 +120,7 @@ export interface AuthResult {
   readonly index: LogIndex;
 }
 
-export interface RefusedResult {
+export interface RejectedResult {
   readonly kind: "refused";
   readonly error: EtcdError;
 }
@@ -138,7 +138,7 @@ export type Outcome =
   | AlarmResult
   | AuthResult
   | DowngradeResult
-  | RefusedResult;
+  | RejectedResult;
 
 /** Gives up the rows that were not read. Compaction waits for them until then. */
 export function closeUnread(outcome: Outcome): void {

@@ -5,7 +5,7 @@ import type { EtcdError } from "../../base/errors.ts";
 import { Access, anonymous, type Caller } from "../auth/access.ts";
 import type { AuthState } from "../auth/authState.ts";
 import type { Lessor } from "../lease/lessor.ts";
-import { readCalled } from "./calledCommand.ts";
+import { readAuthenticated } from "./calledCommand.ts";
 import type { Command, Gate } from "./gates.ts";
 
 /** Most cached callers. Each has its own view of the permissions. */
@@ -38,7 +38,8 @@ export class PermissionGate implements Gate {
     if (!spells(this.#lastHead, data, from + 1, to)) {
       const head = latin1Of(data, from + 1, to);
       this.#lastHead = head;
-      this.#lastAccess = this.#known.get(head) ?? this.#meet(head, readCalled(data, from).caller);
+      this.#lastAccess =
+        this.#known.get(head) ?? this.#meet(head, readAuthenticated(data, from).caller);
     }
     this.#access = this.#lastAccess;
   }
@@ -59,7 +60,7 @@ export class PermissionGate implements Gate {
     return this.#access;
   }
 
-  refusal(command: Command): EtcdError | undefined {
+  rejection(command: Command): EtcdError | undefined {
     switch (command.kind) {
       case "put":
         return this.#access.put(command.request);

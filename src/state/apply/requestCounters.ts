@@ -9,15 +9,15 @@ const rangeBoundsSec = exponentialBounds(0.0001, 2, 20);
 /** Seconds of what succeeded, and of what did not. */
 export class Durations {
   readonly done: Histogram;
-  readonly refused: Histogram;
+  readonly rejected: Histogram;
 
   constructor(boundsSec = requestBoundsSec) {
     this.done = new Histogram(boundsSec);
-    this.refused = new Histogram(boundsSec);
+    this.rejected = new Histogram(boundsSec);
   }
 
   observe(tookMs: number, isDone: boolean, times = 1): void {
-    (isDone ? this.done : this.refused).observe(tookMs / 1_000, times);
+    (isDone ? this.done : this.rejected).observe(tookMs / 1_000, times);
   }
 }
 

@@ -47,8 +47,8 @@ export class StreamedRange {
   }
 
   #begin(store: Store): Begun {
-    const refusal = store.read.refusalAt(this.request.revision);
-    if (refusal !== undefined) throw refusal;
+    const rejection = store.read.rejectionAt(this.request.revision);
+    if (rejection !== undefined) throw rejection;
     const { revision } = store;
     const at = this.request.revision > 0 ? this.request.revision : revision;
     return { store, steps: store.read.steps(this.request, at), at, revision };

@@ -7,14 +7,14 @@ import type { RangeRequest, RequestOp, TxnRequest } from "../../protocol/proto/k
 import { ReadBudget } from "../mvcc/readBudget.ts";
 import { ReadBytes, type ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
-import { byFindings, type Decide } from "./checkedCompares.ts";
+import { byCompareResults, type Decide } from "./checkedCompares.ts";
 import { allHold } from "./compare.ts";
 import { keysToLookAt } from "./longRange.ts";
-import type { OpOutcome, RefusedResult, TxnOutcome } from "./outcome.ts";
+import type { OpOutcome, RejectedResult, TxnOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
 import type { ReadBounds } from "./readBounds.ts";
 import { UnreadRange } from "./unreadRange.ts";
-import { deleteRange, keyRefusal, leaseRefusal, put, putWithPrevious } from "./writes.ts";
+import { deleteRange, keyRejection, leaseRejection, put, putWithPrevious } from "./writes.ts";
 
 /** The chosen branch, and the plans of the nested txns in it. */
 interface Plan {
@@ -46,9 +46,9 @@ export function txn(
   request: TxnRequest,
   wanted: boolean,
   bounds: ReadBounds,
-): TxnOutcome | RefusedResult | undefined {
-  const plan = planOf(store, request, byFindings(store, request));
-  const error = putRefusal(store, plan) ?? rangeRefusal(store, plan);
+): TxnOutcome | RejectedResult | undefined {
+  const plan = planOf(store, request, byCompareResults(store, request));
+  const error = putRejection(store, plan) ?? rangeRejection(store, plan);
   if (error !== undefined) return wanted ? { kind: "refused", error } : undefined;
   store.write.begin();
   const allowance = wanted ? new ReadBudget(bounds) : undefined;
@@ -64,7 +64,7 @@ export function txn(
  */
 export function readTxn(store: Store, request: TxnRequest, answer: ResponseBytes): TxnOutcome {
   const plan = planOf(store, request);
-  const error = rangeRefusal(store, plan);
+  const error = rangeRejection(store, plan);
   if (error !== undefined) throw error;
   const results = execute(store, plan, { wanted: true, answer });
   return { kind: "txn", revision: store.revision, succeeded: plan.succeeded, results };
@@ -81,23 +81,23 @@ function stepOf(store: Store, op: RequestOp, decide: Decide | undefined): Step {
 }
 
 /** etcd's order: check all puts before any range, and the key before the lease. */
-function putRefusal(store: Store, plan: Plan): EtcdError | undefined {
+function putRejection(store: Store, plan: Plan): EtcdError | undefined {
   for (const step of plan.steps) {
     let error: EtcdError | undefined;
-    if (step.kind === "txn") error = putRefusal(store, step.plan);
+    if (step.kind === "txn") error = putRejection(store, step.plan);
     else if (step.kind === "put") {
-      error = keyRefusal(store, step.request) ?? leaseRefusal(store, step.request);
+      error = keyRejection(store, step.request) ?? leaseRejection(store, step.request);
     }
     if (error !== undefined) return error;
   }
   return undefined;
 }
 
-function rangeRefusal(store: Store, plan: Plan): EtcdError | undefined {
+function rangeRejection(store: Store, plan: Plan): EtcdError | undefined {
   for (const step of plan.steps) {
     let error: EtcdError | undefined;
-    if (step.kind === "txn") error = rangeRefusal(store, step.plan);
-    else if (step.kind === "range") error = revisionRefusal(store, step.request.revision);
+    if (step.kind === "txn") error = rangeRejection(store, step.plan);
+    else if (step.kind === "range") error = revisionRejection(store, step.request.revision);
     if (error !== undefined) return error;
   }
   return undefined;
@@ -106,7 +106,7 @@ function rangeRefusal(store: Store, plan: Plan): EtcdError | undefined {
 /**
  * Unlike a separate range, one in a txn must not have a negative revision below the compacted one.
  */
-export function revisionRefusal(
+export function revisionRejection(
   store: Pick<Store, "revision" | "compactedRevision">,
   revision: number,
 ): EtcdError | undefined {

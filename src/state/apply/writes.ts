@@ -15,13 +15,13 @@ import type { DeleteRangeOutcome, PutOutcome } from "./outcome.ts";
 const noRows: readonly Uint8Array[] = [];
 
 /** Refuses a put with a lease that does not exist. */
-export function leaseRefusal(store: Store, request: PutRequest): EtcdError | undefined {
+export function leaseRejection(store: Store, request: PutRequest): EtcdError | undefined {
   if (request.lease === noLease || store.leases.exists(request.lease)) return undefined;
   return errLeaseNotFound;
 }
 
 /** Refuses a put that keeps the value or lease of a key that does not exist. */
-export function keyRefusal(store: Store, request: PutRequest): EtcdError | undefined {
+export function keyRejection(store: Store, request: PutRequest): EtcdError | undefined {
   if (!request.ignoreValue && !request.ignoreLease) return undefined;
   return store.read.version(request.key) === undefined ? errKeyNotFound : undefined;
 }

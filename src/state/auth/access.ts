@@ -29,7 +29,7 @@ export interface Caller {
    */
   readonly authRevision: number | undefined;
   /** The error for all requests of a caller with an invalid token. */
-  readonly refusal?: EtcdError;
+  readonly rejection?: EtcdError;
   /**
    * The user's password hash when the token was validated. If it changes, the caller's running
    * requests and streams lose their access. Not set for commands in the log.
@@ -64,14 +64,14 @@ export class Access {
     return !this.#state().isEnabled || this.#caller === memberItself;
   }
 
-  get refusal(): EtcdError | undefined {
-    return this.isOpen ? undefined : (this.#caller.refusal ?? this.#revocation());
+  get rejection(): EtcdError | undefined {
+    return this.isOpen ? undefined : (this.#caller.rejection ?? this.#revocation());
   }
 
   /** Refuses users without the role root. */
   root(): EtcdError | undefined {
     if (this.isOpen) return undefined;
-    if (this.#caller.user === "") return this.#caller.refusal ?? errUserEmpty;
+    if (this.#caller.user === "") return this.#caller.rejection ?? errUserEmpty;
     const rights = this.#state().rightsOf(this.#caller.user);
     return rights?.isRoot ? this.#revocation() : errPermissionDenied;
   }
@@ -79,12 +79,12 @@ export class Access {
   /** Refuses callers who are not logged in. */
   anyUser(): EtcdError | undefined {
     if (this.isOpen) return undefined;
-    return this.#caller.user === "" ? (this.#caller.refusal ?? errUserEmpty) : this.#revocation();
+    return this.#caller.user === "" ? (this.#caller.rejection ?? errUserEmpty) : this.#revocation();
   }
 
   /** Also refuses a user who was deleted after the login. */
   existingUser(): EtcdError | undefined {
-    if (this.isOpen || this.#state().users.has(this.#caller.user)) return this.refusal;
+    if (this.isOpen || this.#state().users.has(this.#caller.user)) return this.rejection;
     return this.anyUser() ?? errInvalidAuthToken;
   }
 
@@ -93,34 +93,34 @@ export class Access {
    * @throws {EtcdError} if the caller is not identified, or its token is too old.
    */
   readable(): readonly Interval[] {
-    const refusal = this.isOpen ? undefined : this.#credentialError();
-    if (refusal !== undefined) throw refusal;
+    const rejection = this.isOpen ? undefined : this.#credentialError();
+    if (rejection !== undefined) throw rejection;
     if (this.root() === undefined) return [{ from: "", to: undefined }];
     return this.#state().rightsOf(this.#caller.user)?.read.intervals ?? [];
   }
 
   /** Allows the user itself and root. */
   user(name: string): EtcdError | undefined {
-    return this.#caller.user === name && name !== "" ? this.refusal : this.root();
+    return this.#caller.user === name && name !== "" ? this.rejection : this.root();
   }
 
   /** Allows users with this role and root. */
   role(name: string): EtcdError | undefined {
     const user = this.#state().users.get(this.#caller.user);
-    return user?.roles.includes(name) ? this.refusal : this.root();
+    return user?.roles.includes(name) ? this.rejection : this.root();
   }
 
   read(span: KeySpan): EtcdError | undefined {
-    return this.isOpen ? undefined : this.#refusal(span, "read");
+    return this.isOpen ? undefined : this.#rejection(span, "read");
   }
 
   write(span: KeySpan): EtcdError | undefined {
-    return this.isOpen ? undefined : this.#refusal(span, "write");
+    return this.isOpen ? undefined : this.#rejection(span, "write");
   }
 
   /** @param key in latin1. */
   writeKey(key: string): EtcdError | undefined {
-    return this.isOpen ? undefined : this.#keyRefusal(key, "write");
+    return this.isOpen ? undefined : this.#keyRejection(key, "write");
   }
 
   put({ key, lease, prevKv }: PutRequest): EtcdError | undefined {
@@ -146,11 +146,11 @@ export class Access {
    * renew it.
    */
   writeLease(id: LeaseId): EtcdError | undefined {
-    return this.isOpen ? undefined : this.#leaseRefusal(id, "write");
+    return this.isOpen ? undefined : this.#leaseRejection(id, "write");
   }
 
   readLease(id: LeaseId): EtcdError | undefined {
-    return this.isOpen ? undefined : this.#leaseRefusal(id, "read");
+    return this.isOpen ? undefined : this.#leaseRejection(id, "read");
   }
 
   /**
@@ -177,24 +177,24 @@ export class Access {
     }
   }
 
-  #refusal(span: KeySpan, right: Right): EtcdError | undefined {
+  #rejection(span: KeySpan, right: Right): EtcdError | undefined {
     // Almost all spans are single keys.
     return span.rangeEnd.length === 0
-      ? this.#keyRefusal(toLatin1(span.key), right)
+      ? this.#keyRejection(toLatin1(span.key), right)
       : (this.#credentialError() ?? this.#rangeError(intervalOf(span), right));
   }
 
   /** Every user may access a lease that has no keys. */
-  #leaseRefusal(id: LeaseId, right: Right): EtcdError | undefined {
-    const refusal = this.#credentialError();
-    const rights = refusal === undefined ? this.#state().rightsOf(this.#caller.user) : undefined;
+  #leaseRejection(id: LeaseId, right: Right): EtcdError | undefined {
+    const rejection = this.#credentialError();
+    const rights = rejection === undefined ? this.#state().rightsOf(this.#caller.user) : undefined;
     if (rights?.isRoot || this.#isLeaseWithin(id, rights?.[right] ?? noKeys)) return undefined;
-    return refusal ?? errPermissionDenied;
+    return rejection ?? errPermissionDenied;
   }
 
-  #keyRefusal(key: string, right: Right): EtcdError | undefined {
-    const refusal = this.#credentialError();
-    if (refusal !== undefined) return refusal;
+  #keyRejection(key: string, right: Right): EtcdError | undefined {
+    const rejection = this.#credentialError();
+    if (rejection !== undefined) return rejection;
     const rights = this.#state().rightsOf(this.#caller.user);
     const isAllowed = rights !== undefined && (rights.isRoot || rights[right].has(key));
     return isAllowed ? undefined : errPermissionDenied;
@@ -204,8 +204,8 @@ export class Access {
    * Refuses callers who are not identified, or whose token was issued for older users and roles.
    */
   #credentialError(): EtcdError | undefined {
-    const { user, authRevision, refusal = errUserEmpty } = this.#caller;
-    if (user === "") return refusal;
+    const { user, authRevision, rejection = errUserEmpty } = this.#caller;
+    if (user === "") return rejection;
     const isOld = authRevision !== undefined && authRevision < this.#state().revision;
     return isOld ? errAuthOldRevision : this.#revocation();
   }
@@ -222,8 +222,8 @@ export class Access {
   }
 
   #rangeError(interval: Interval, right: Right): EtcdError | undefined {
-    const { user, refusal = errUserEmpty } = this.#caller;
-    if (user === "") return refusal;
+    const { user, rejection = errUserEmpty } = this.#caller;
+    if (user === "") return rejection;
     const rights = this.#state().rightsOf(user);
     const isAllowed = rights !== undefined && (rights.isRoot || rights[right].covers(interval));
     return isAllowed ? undefined : errPermissionDenied;
@@ -232,11 +232,11 @@ export class Access {
 
 function first<T>(
   items: readonly T[],
-  refusalOf: (item: T) => EtcdError | undefined,
+  rejectionOf: (item: T) => EtcdError | undefined,
 ): EtcdError | undefined {
   for (const item of items) {
-    const refusal = refusalOf(item);
-    if (refusal !== undefined) return refusal;
+    const rejection = rejectionOf(item);
+    if (rejection !== undefined) return rejection;
   }
   return undefined;
 }

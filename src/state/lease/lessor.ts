@@ -31,7 +31,7 @@ export interface GrantedLease {
 /** Receives granted and removed leases, in the order of the log. */
 export interface LeaseSink {
   onGranted(lease: GrantedLease): void;
-  onGone(id: LeaseId): void;
+  onExited(id: LeaseId): void;
 }
 
 /** Finds the keys of slots. Keys that do not exist are left out. */
@@ -136,7 +136,7 @@ export class Lessor {
     assert(this.#leases.has(id) && !hasKeys, "a lease ends once, without keys");
     this.#leases.delete(id);
     this.#coverage.delete(id);
-    this.#sink?.onGone(id);
+    this.#sink?.onExited(id);
   }
 
   /**

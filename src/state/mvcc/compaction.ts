@@ -34,7 +34,7 @@ export class Compaction {
   }
 
   /** Why `revision` cannot be compacted; undefined if it can. */
-  refusal(revision: number): typeof errCompacted | undefined {
+  rejection(revision: number): typeof errCompacted | undefined {
     if (revision <= this.#state.compacted) return errCompacted;
     if (revision > this.#state.revision) return errFutureRevision;
     return undefined;

@@ -130,7 +130,7 @@ export class RangeSteps {
     this.#matched++;
     if (this.#best !== undefined) finds.push(this.#findOf(version));
     else if (this.#matched <= this.#rowsMax)
-      rows.push(this.#answerRow(this.#read(version.modified, version.sub)));
+      rows.push(this.#responseRow(this.#read(version.modified, version.sub)));
   }
 
   #findOf(version: KeyVersion): Find {
@@ -159,12 +159,12 @@ export class RangeSteps {
       if (find === undefined) return false;
       this.#told++;
       const row = find.row.length > 0 ? this.#noted(find.row) : this.#read(find.main, find.sub);
-      rows.push(this.#answerRow(row));
+      rows.push(this.#responseRow(row));
     }
     return this.#told < this.#rowsMax;
   }
 
-  #answerRow(row: Uint8Array): Uint8Array {
+  #responseRow(row: Uint8Array): Uint8Array {
     return this.#query.keysOnly ? withoutValue(row) : row;
   }
 

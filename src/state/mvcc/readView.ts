@@ -50,8 +50,8 @@ export class ReadView {
    */
   range(query: RangeQuery, answer?: ResponseBytes): RangeRows {
     const current = this.#state.revision;
-    const refusal = this.refusalAt(query.revision);
-    if (refusal !== undefined) throw refusal;
+    const rejection = this.rejectionAt(query.revision);
+    if (rejection !== undefined) throw rejection;
     this.#state.counters.ranges++;
     const revision = query.revision <= 0 ? current : query.revision;
     if (query.rangeEnd.length === 0) return this.#point(query, revision, answer);
@@ -82,7 +82,7 @@ export class ReadView {
   }
 
   /** Why a range at `revision` (0 or less: the current one) cannot be read; undefined if it can. */
-  refusalAt(revision: number): typeof errCompacted | undefined {
+  rejectionAt(revision: number): typeof errCompacted | undefined {
     if (revision > this.#state.revision) return errFutureRevision;
     if (revision > 0 && revision < this.#state.compacted) return errCompacted;
     return undefined;

@@ -208,9 +208,9 @@ export class Store {
    * @returns the reason if that is not possible.
    */
   compact(revision: number): EtcdError | undefined {
-    const refusal = this.#compaction.refusal(revision);
-    if (refusal === undefined) this.#compaction.start(revision);
-    return refusal;
+    const rejection = this.#compaction.rejection(revision);
+    if (rejection === undefined) this.#compaction.start(revision);
+    return rejection;
   }
 
   /**

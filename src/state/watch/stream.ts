@@ -41,8 +41,8 @@ export interface WatchSpec {
   readonly id: WatcherId;
 }
 
-export type CreateRefusal = "emptyRange" | "duplicateId" | "tooMany";
-export type CreateResult = WatcherId | CreateRefusal;
+export type CreateRejection = "emptyRange" | "duplicateId" | "tooMany";
+export type CreateResult = WatcherId | CreateRejection;
 
 /** The hub as its streams see it. */
 export interface WatchStreamHost {

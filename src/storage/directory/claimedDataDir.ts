@@ -37,7 +37,7 @@ export interface MemberBoot {
   /**
    * The first incarnation in this directory; a new directory of the same member has another one.
    */
-  readonly birth: number;
+  readonly logId: number;
   readonly logDirectory: string;
   readonly storeDirectory: string;
   /** False once `markStarted` was ever called: a missing log has then been lost. */
@@ -98,7 +98,7 @@ export class ClaimedDataDir {
     const { incarnation, birth, started } = identity;
     return {
       incarnation,
-      birth,
+      logId: birth,
       logDirectory: await this.#placeLog(id, { identity, lastIncarnation, wanted: logDirectory }),
       storeDirectory: storeIn(directory),
       mayCreate: !started,
@@ -117,8 +117,8 @@ export class ClaimedDataDir {
     id: MemberId,
     { identity, lastIncarnation, wanted }: LogPlacement,
   ): Promise<string> {
-    const home = path.join(memberDirectory(this.path, id), "log");
-    const from = identity.log === undefined ? home : path.resolve(this.path, identity.log);
+    const backend = path.join(memberDirectory(this.path, id), "log");
+    const from = identity.log === undefined ? backend : path.resolve(this.path, identity.log);
     const to =
       wanted === undefined || (await isSameDirectory(from, wanted)) ? from : path.resolve(wanted);
     const { incarnation, birth, started: isStarted } = identity;
@@ -126,10 +126,10 @@ export class ClaimedDataDir {
     const owner = { name, id, birth, incarnation };
     const lock = (directory: string): Promise<void> => this.#lockLog(directory);
     try {
-      const move = { from, to, home, owner, lastIncarnation, isStarted, lock };
+      const move = { from, to, backend, owner, lastIncarnation, isStarted, lock };
       const removeOldCopies = await placeLog(move);
       if (from !== to) {
-        const log = to === home ? undefined : this.#storedPath(to);
+        const log = to === backend ? undefined : this.#storedPath(to);
         await this.#change(id, (before) => ({ ...before, log }));
       }
       await removeOldCopies();

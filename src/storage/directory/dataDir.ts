@@ -63,8 +63,8 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
     new DataDirError({ kind: "foreign", directory, found });
   const root = stateDirectory(directory);
   if (root !== directory && names.includes(markerName)) {
-    const why = `it holds two sets of data: remove either ${nestedName}, or ${markerName} and member-*`;
-    throw new DataDirError({ kind: "io", directory, why });
+    const reason = `it holds two sets of data: remove either ${nestedName}, or ${markerName} and member-*`;
+    throw new DataDirError({ kind: "io", directory, why: reason });
   }
   if (root !== directory || names.includes(markerName))
     return { kind: "ours", ...(await readMarker(root)) };

@@ -42,8 +42,8 @@ export class DataDirError extends Error {
   /** Returns a DataDirError as it is, and wraps any other error as `io`. */
   static from(directory: string, error: unknown): DataDirError {
     if (error instanceof DataDirError) return error;
-    const why = error instanceof Error ? error.message : String(error);
-    return new DataDirError({ kind: "io", directory, why }, { cause: error });
+    const reason = error instanceof Error ? error.message : String(error);
+    return new DataDirError({ kind: "io", directory, why: reason }, { cause: error });
   }
 }
 

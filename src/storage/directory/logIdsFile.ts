@@ -6,41 +6,41 @@ import { MemberId } from "../../base/brand.ts";
 import { syncDirectory } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 
-export const birthsName = "births.json";
+export const logIdsFileName = "births.json";
 /** Each member that ever joined has a line; beyond this the oldest are removed. */
 const peersMax = 1_024;
 
 export class LogIdsFile {
   readonly #file: string;
-  readonly #births: Map<MemberId, number>;
+  readonly #peerLogIds: Map<MemberId, number>;
 
   /** @throws {DataDirError} for a file that is unreadable or damaged. */
   constructor(directory: string) {
-    this.#file = path.join(directory, birthsName);
-    this.#births = read(this.#file);
+    this.#file = path.join(directory, logIdsFileName);
+    this.#peerLogIds = read(this.#file);
   }
 
   get(peer: MemberId): number | undefined {
-    return this.#births.get(peer);
+    return this.#peerLogIds.get(peer);
   }
 
   /**
    * Durable on return.
    * @throws {DataDirError} if it could not be written.
    */
-  set(peer: MemberId, birth: number): void {
-    const births = new Map(this.#births).set(peer, birth);
-    while (births.size > peersMax) {
-      const [oldest] = births.keys();
-      if (oldest !== undefined) births.delete(oldest);
+  set(peer: MemberId, logId: number): void {
+    const peerLogIds = new Map(this.#peerLogIds).set(peer, logId);
+    while (peerLogIds.size > peersMax) {
+      const [oldest] = peerLogIds.keys();
+      if (oldest !== undefined) peerLogIds.delete(oldest);
     }
-    const json = Object.fromEntries([...births].map(([id, first]) => [id.toString(16), first]));
+    const json = Object.fromEntries([...peerLogIds].map(([id, first]) => [id.toString(16), first]));
     try {
       write(this.#file, `${JSON.stringify(json, undefined, 2)}\n`);
     } catch (error) {
       throw DataDirError.from(path.dirname(this.#file), error);
     }
-    this.#births.set(peer, birth);
+    this.#peerLogIds.set(peer, logId);
   }
 }
 
@@ -52,9 +52,9 @@ function read(file: string): Map<MemberId, number> {
     if (error instanceof Error && "code" in error && error.code === "ENOENT") return new Map();
     throw DataDirError.from(path.dirname(file), error);
   }
-  const births = parse(text);
-  if (births === undefined) throw new DataDirError({ kind: "damaged", file });
-  return births;
+  const peerLogIds = parse(text);
+  if (peerLogIds === undefined) throw new DataDirError({ kind: "damaged", file });
+  return peerLogIds;
 }
 
 function parse(text: string): Map<MemberId, number> | undefined {
@@ -65,12 +65,12 @@ function parse(text: string): Map<MemberId, number> | undefined {
     return undefined;
   }
   if (typeof json !== "object" || json === null) return undefined;
-  const births = new Map<MemberId, number>();
-  for (const [id, birth] of Object.entries(json)) {
-    if (!/^[0-9a-f]{1,16}$/.test(id) || !Number.isSafeInteger(birth)) return undefined;
-    births.set(MemberId(BigInt(`0x${id}`)), Number(birth));
+  const peerLogIds = new Map<MemberId, number>();
+  for (const [id, logId] of Object.entries(json)) {
+    if (!/^[0-9a-f]{1,16}$/.test(id) || !Number.isSafeInteger(logId)) return undefined;
+    peerLogIds.set(MemberId(BigInt(`0x${id}`)), Number(logId));
   }
-  return births;
+  return peerLogIds;
 }
 
 // Write a temporary file and rename it: after a power cut the old or the new file is there,

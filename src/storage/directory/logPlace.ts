@@ -30,7 +30,7 @@ export interface LogMove {
   /** Wanted folder; equal to `from` if the log stays in place. */
   readonly to: string;
   /** Default folder within the data directory; it needs neither note nor lock. */
-  readonly home: string;
+  readonly backend: string;
   readonly owner: LogOwnership;
   /** Of the previous start. */
   readonly lastIncarnation: number;
@@ -51,23 +51,23 @@ export interface LogMove {
  * @throws {DataDirError} if the log is missing, or `to` contains something else.
  */
 export async function placeLog(move: LogMove): Promise<() => Promise<void>> {
-  const { from, to, home, owner, isStarted } = move;
-  if (from === to && to === home) return async () => {};
+  const { from, to, backend, owner, isStarted } = move;
+  if (from === to && to === backend) return async () => {};
   const isThere = isStarted && (await hasLog(from, move));
   if (isStarted && !isThere) await adoptMoved(move);
   else if (from !== to) await moveLogs(move, { isThere });
-  else if (!isStarted) await makeRoom(move);
-  if (to !== home) await writeNote(to, owner);
+  else if (!isStarted) await makeSpace(move);
+  if (to !== backend) await writeNote(to, owner);
   return async () => {
     // Also removes what an earlier move left behind when it was interrupted.
-    if (to !== home) await removeLogs(home);
+    if (to !== backend) await removeLogs(backend);
     if (from !== to && isThere) await removeLogs(from);
   };
 }
 
-async function hasLog(directory: string, { home, owner, lock }: LogMove): Promise<boolean> {
+async function hasLog(directory: string, { backend, owner, lock }: LogMove): Promise<boolean> {
   if ((await logsIn(directory)).length === 0) return false;
-  if (directory === home) return true;
+  if (directory === backend) return true;
   await lock(directory);
   const note = await readNote(directory);
   if (!isOwn(note, owner)) throw foreign(directory, note);
@@ -80,13 +80,13 @@ async function hasLog(directory: string, { home, owner, lock }: LogMove): Promis
 async function adoptMoved({
   from,
   to,
-  home,
+  backend,
   owner,
   lastIncarnation,
   lock,
 }: LogMove): Promise<void> {
   const { name } = owner;
-  const note = to === home || from === to ? undefined : await readNote(to);
+  const note = to === backend || from === to ? undefined : await readNote(to);
   if (!isOwn(note, owner)) throw new DataDirError({ kind: "noLog", directory: from, member: name });
   if (note?.incarnation !== lastIncarnation) {
     throw new DataDirError({ kind: "oldLog", directory: to, member: name });
@@ -95,19 +95,19 @@ async function adoptMoved({
 }
 
 async function moveLogs(move: LogMove, { isThere }: { readonly isThere: boolean }): Promise<void> {
-  const { from, to, home, owner } = move;
-  await makeRoom(move);
+  const { from, to, backend, owner } = move;
+  await makeSpace(move);
   await removeLogs(to);
   if (!isThere) return;
   // Incarnation 0 marks the copy as incomplete, so that no start accepts it.
-  if (to !== home) await writeNote(to, { ...owner, incarnation: 0 });
+  if (to !== backend) await writeNote(to, { ...owner, incarnation: 0 });
   await copyLogs(from, to);
 }
 
 /** Files of an earlier attempt by the same member, or a note without a log, may be overwritten. */
-async function makeRoom({ to, home, owner, lock }: LogMove): Promise<void> {
+async function makeSpace({ to, backend, owner, lock }: LogMove): Promise<void> {
   await makeDirectoryDurably(to);
-  if (to === home) return;
+  if (to === backend) return;
   await lock(to);
   const note = await readNote(to);
   const [found] = await logsIn(to);

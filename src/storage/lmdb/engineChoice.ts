@@ -24,11 +24,11 @@ export function chooseAddon(wanted: StoreEngine, found: DataVersion | undefined)
     try {
       return loadAddon(name);
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
-      reasons.push(`${name}: ${why.split("\n", 1)[0]}`);
+      const reason = error instanceof Error ? error.message : String(error);
+      reasons.push(`${name}: ${reason.split("\n", 1)[0]}`);
     }
   }
-  throw new EngineFault({ kind: "noEngine", why: reasons.join("; ") });
+  throw new EngineFault({ kind: "noEngine", reason: reasons.join("; ") });
 }
 
 function candidates(wanted: StoreEngine, found: DataVersion | undefined): readonly EngineName[] {

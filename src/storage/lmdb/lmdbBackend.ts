@@ -197,7 +197,7 @@ class LmdbIncoming {
       onStep: ((step: BackendStep) => void) | undefined;
     },
     oldPath: string,
-    home: Owner,
+    backend: Owner,
   ) {
     this.#oldPath = oldPath;
     this.directory = options.directory;
@@ -206,8 +206,8 @@ class LmdbIncoming {
     this.steps = new IncomingSteps({
       submit: (batch, done) => this.engine.submit(batch, done),
       finish: (at, done) => this.#finish(at, done),
-      swap: (kind, done) => home.swap(kind, done),
-      abandon: () => home.onAbandon(),
+      swap: (kind, done) => backend.swap(kind, done),
+      abandon: () => backend.onAbandon(),
     });
     this.#onStep?.("begun");
   }

@@ -8,10 +8,10 @@ export const fullBelowBytes = 1024 * 1024;
 // LMDB reports an incomplete write, the sign of a full disk, as EIO.
 export function faultOf(error: unknown, directory: string): EngineFault {
   if (error instanceof EngineFault) return error;
-  const why = error instanceof Error ? error.message : String(error);
-  const cutShort = why.startsWith("Input/output error") && freeBytes(directory) < fullBelowBytes;
-  const noSpace = cutShort || why.startsWith("No space left") || why.startsWith("ENOSPC");
-  return new EngineFault(noSpace ? { kind: "noSpace" } : { kind: "io", why }, { cause: error });
+  const reason = error instanceof Error ? error.message : String(error);
+  const cutShort = reason.startsWith("Input/output error") && freeBytes(directory) < fullBelowBytes;
+  const noSpace = cutShort || reason.startsWith("No space left") || reason.startsWith("ENOSPC");
+  return new EngineFault(noSpace ? { kind: "noSpace" } : { kind: "io", reason }, { cause: error });
 }
 
 export function freeBytes(directory: string): number {

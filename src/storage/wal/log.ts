@@ -21,7 +21,7 @@ export interface LogWrite {
   /** Stores a repair floor in place of any earlier one. */
   readonly repair?: RepairFloor | undefined;
   /** Removes the repair floor: no acknowledged entry is missing any more. */
-  readonly refilled?: boolean | undefined;
+  readonly repaired?: boolean | undefined;
 }
 
 export interface RaftLog extends LogReader {
@@ -63,9 +63,9 @@ export interface RaftLog extends LogReader {
    */
   readonly isOutOfSpace: boolean;
   /** Whether entries with so much data still have a place. */
-  hasRoom(bytes: number): boolean;
+  hasSpace(bytes: number): boolean;
   /** After ENOSPC, checks in the background whether space is available again. */
-  lookForRoom(): void;
+  checkSpace(): void;
   /** Writes held-back changes, then releases everything. A save under way still gets its `done`. */
   close(): void;
 }

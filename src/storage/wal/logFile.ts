@@ -84,7 +84,7 @@ export class LogFile {
   }
 
   /** Retries an allocation that failed with ENOSPC. */
-  lookForRoom(): void {
+  checkSpace(): void {
     if (this.#isOutOfSpace && !this.#isPreparing) this.#prepare();
   }
 
@@ -175,7 +175,7 @@ export class LogFile {
    * @returns true if it is durable; else `done` is called in a later turn, in order.
    */
   sync(done: Done): boolean {
-    if (this.#fault) return this.#refuse(done);
+    if (this.#fault) return this.#reject(done);
     const mayBlock = this.#options.disk.isBackground !== true;
     if (this.#busy) {
       this.#wait(done);
@@ -184,7 +184,7 @@ export class LogFile {
     }
     if (mayBlock && this.#mode.next() === "inline") {
       if (this.#syncInline()) return true;
-      return this.#refuse(done);
+      return this.#reject(done);
     }
     this.#wait(done);
     this.#startSync();
@@ -193,7 +193,7 @@ export class LogFile {
 
   /** Like `sync`, for a save without a write: it only waits for earlier ones. */
   afterEarlier(done: Done): boolean {
-    if (this.#fault) return this.#refuse(done);
+    if (this.#fault) return this.#reject(done);
     if (!this.#busy) return true;
     this.#wait(done);
     return false;
@@ -274,7 +274,7 @@ export class LogFile {
     for (const { done } of this.#waiters.splice(0)) done(fault);
   }
 
-  #refuse(done: Done): false {
+  #reject(done: Done): false {
     const fault = this.#fault;
     // Keep the order: waiters of the sync under way fail first, when it ends.
     if (this.#busy) this.#wait(done);

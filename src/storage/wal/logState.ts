@@ -13,7 +13,7 @@ import type { LogSummary } from "./record.ts";
 export const noHardState: HardState = { term: Term(0), vote: noMember, commit: LogIndex(0) };
 
 /** Why an entry does not fit the log. */
-export type EntryRefusal = "gap" | "termBackwards";
+export type EntryRejection = "gap" | "termBackwards";
 
 export class LogState {
   hardState: HardState = noHardState;
@@ -53,7 +53,7 @@ export class LogState {
   }
 
   /** Adds the entry in place of everything from its index on. */
-  append(index: number, term: number, place: EntryLocation): EntryRefusal | undefined {
+  append(index: number, term: number, place: EntryLocation): EntryRejection | undefined {
     const { entries, base } = this;
     const empty = entries.next === entries.first;
     if (index <= base.index || (index > entries.next && !empty)) return "gap";

@@ -50,11 +50,11 @@ export class MemoryLog implements RaftLog {
   #pending: PendingSave[] = [];
   #dead = false;
 
-  hasRoom(): boolean {
+  hasSpace(): boolean {
     return true;
   }
 
-  lookForRoom(): void {}
+  checkSpace(): void {}
 
   constructor(options: MemoryLogOptions, contents?: Contents) {
     const base = { index: LogIndex(0), term: Term(0), membership: options.membership };
@@ -189,7 +189,7 @@ function apply(contents: Contents, write: LogWrite): void {
     contents.base = write.snapshot;
     contents.entries = [];
   }
-  if (write.repair || write.refilled) contents.repair = write.repair;
+  if (write.repair || write.repaired) contents.repair = write.repair;
   if (write.hardState) contents.hardState = write.hardState;
   const first = write.entries[0];
   if (first === undefined) return;

@@ -161,13 +161,13 @@ export class DiskRaftLog implements RaftLog {
     return this.#file.isOutOfSpace;
   }
 
-  hasRoom(bytes: number): boolean {
+  hasSpace(bytes: number): boolean {
     const reserved = Math.min(reservedBytesMax, this.#file.active.file.bytes / 8);
     return !this.isOutOfSpace || this.#file.fits(bytes + reserved);
   }
 
-  lookForRoom(): void {
-    this.#file.lookForRoom();
+  checkSpace(): void {
+    this.#file.checkSpace();
   }
 
   /** The fault that stopped the log, if any. */
@@ -194,16 +194,16 @@ export class DiskRaftLog implements RaftLog {
   }
 
   #append(write: LogWrite): void {
-    const { snapshot, entries, repair, refilled } = write;
+    const { snapshot, entries, repair, repaired } = write;
     const hardState = write.hardState ?? (this.#heldHardState ? this.#state.hardState : undefined);
     const isVote = !onlyCommitMoves({ hardState, entries: [] }, this.#state.hardState);
-    this.#begin(recordsBytes({ snapshot, hardState, entries, repair, refilled }));
+    this.#begin(recordsBytes({ snapshot, hardState, entries, repair, repaired }));
     if (snapshot) this.#batch.addBase(RecordType.snapshot, snapshot);
     if (hardState) this.#batch.addHardState(hardState);
-    if (repair || refilled) this.#batch.addRepair(repair);
+    if (repair || repaired) this.#batch.addRepair(repair);
     const offsets = entries.map((entry) => this.#batch.addEntry(entry));
     const { sequence } = this.#file.active;
-    if (repair || refilled) this.#setFloor(repair);
+    if (repair || repaired) this.#setFloor(repair);
     if (hardState) this.#state.hardState = hardState;
     if (snapshot) this.#reset(snapshot);
     const batchOffset = this.#file.write(this.#batch, this.#summaryWith(entries));
@@ -212,8 +212,8 @@ export class DiskRaftLog implements RaftLog {
     this.#heldHardState = false;
     for (const [i, entry] of entries.entries()) {
       const offset = (batchOffset ?? 0) + (offsets[i] ?? 0);
-      const refusal = this.#state.append(entry.index, entry.term, { sequence, offset });
-      assert(refusal === undefined, `entry ${entry.index} was checked`);
+      const rejection = this.#state.append(entry.index, entry.term, { sequence, offset });
+      assert(rejection === undefined, `entry ${entry.index} was checked`);
       this.#recent.push(entry);
     }
     if (isVote) this.#repeatVote();
@@ -306,7 +306,7 @@ function recordsBytes(write: LogWrite): number {
   let bytes = 0;
   if (write.snapshot) bytes += baseRecordBytes(write.snapshot);
   if (write.hardState) bytes += hardStateRecordBytes;
-  if (write.repair || write.refilled) bytes += repairRecordBytes;
+  if (write.repair || write.repaired) bytes += repairRecordBytes;
   for (const entry of write.entries) bytes += entryRecordBytes(entry);
   return bytes;
 }

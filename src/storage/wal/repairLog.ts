@@ -57,9 +57,9 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
   if (damage !== undefined && !mayRepair) throw new LogFault(damage.trouble);
   const note = isUnfinished ? found : noteOf(recovered);
   if (damage !== undefined) {
-    const why = new LogFault(damage.trouble).message;
+    const reason = new LogFault(damage.trouble).message;
     log.warn("the log is damaged: this member will not vote until a leader has repaired it", {
-      why,
+      why: reason,
     });
   }
   state.repair = note.floor.index > 0 ? note.floor : undefined;

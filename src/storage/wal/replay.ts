@@ -243,9 +243,9 @@ class Walk {
 
   #applyEntry(record: RecordHead, offset: number): void {
     const place = { sequence: this.#at.sequence, offset };
-    const refusal = this.#state.append(record.index, record.term, place);
-    if (refusal === undefined) return;
-    throw new LogFault({ kind: refusal, file: this.#at.file.name, index: record.index });
+    const rejection = this.#state.append(record.index, record.term, place);
+    if (rejection === undefined) return;
+    throw new LogFault({ kind: rejection, file: this.#at.file.name, index: record.index });
   }
 
   #applyHardState(record: RecordHead, inWindow: number): void {

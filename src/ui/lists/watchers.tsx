@@ -39,8 +39,8 @@ export function Watchers({ session }: { readonly session: Session }) {
   );
 }
 
-function listsOf({ roster, links }: Session) {
-  const asked = roster.flatMap(({ id, name }) => {
+function listsOf({ directory, links }: Session) {
+  const asked = directory.flatMap(({ id, name }) => {
     const link = links.of(id);
     return link?.isHeard
       ? [inspect(link.channel, "Watchers", {}).then((list) => ({ ...list, name }))]

@@ -3,12 +3,12 @@ import { signal } from "@preact/signals";
 import {
   type ActivitySample,
   type KeyChange,
-  pulseMs,
+  sampleMs,
   type Work,
 } from "../../server/inspect/protocol.ts";
 import type { Scene } from "../../server/inspect/scene.ts";
 
-const scenesMax = 300_000 / pulseMs;
+const scenesMax = 300_000 / sampleMs;
 const changesMax = 12;
 
 export interface LiveScene extends Scene {
@@ -29,10 +29,10 @@ export class History {
 
   /** Whether the next scene is overdue, as in a hidden tab, whose timers hardly run. */
   get isLate(): boolean {
-    return nowMs() - this.#lastMs > 2 * pulseMs;
+    return nowMs() - this.#lastMs > 2 * sampleMs;
   }
 
-  onPulse(pulse: ActivitySample): void {
+  onSample(pulse: ActivitySample): void {
     this.#pulses.push(pulse);
     // Every member tells the same changes.
     const known = this.#changes[0]?.revision ?? 0;

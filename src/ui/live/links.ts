@@ -39,7 +39,7 @@ export class Links implements Channel {
   }
 
   /** The pulse of the member that has applied the most, among those that are heard. */
-  newestPulse(): ActivitySample | undefined {
+  newestSample(): ActivitySample | undefined {
     return this.#all()
       .flatMap(({ isHeard, pulse }) => (isHeard && pulse ? [pulse] : []))
       .sort((a, b) => b.raft.applied - a.raft.applied)[0];
@@ -56,8 +56,8 @@ export class Links implements Channel {
   }
 
   /** Connects to new members, and leaves those that are gone. */
-  follow(roster: readonly MemberDirectoryEntry[]): void {
-    const urls = roster.filter(({ id }) => id !== this.home.id).flatMap(pageUrlOf);
+  follow(directory: readonly MemberDirectoryEntry[]): void {
+    const urls = directory.filter(({ id }) => id !== this.home.id).flatMap(pageUrlOf);
     for (const url of urls) if (!this.#others.has(url)) this.#others.set(url, this.#open(url));
     for (const [url, link] of this.#others) {
       if (urls.includes(url)) continue;

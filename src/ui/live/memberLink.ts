@@ -10,17 +10,17 @@ import {
   type ActivitySample,
   type Hello,
   inspectPath,
-  pulseMs,
+  sampleMs,
 } from "../../server/inspect/protocol.ts";
 import { inspect } from "./inspect.ts";
 
-const silentAfterMs = 6 * pulseMs;
+const silentAfterMs = 6 * sampleMs;
 const retryMs = 300;
 
 export interface LinkEvents {
   /** @returns whether this is a member of the cluster. Nobody else is sent a token. */
   onHello(hello: Hello): boolean;
-  onPulse(pulse: ActivitySample, link: MemberLink): void;
+  onSample(pulse: ActivitySample, link: MemberLink): void;
   onError(error: unknown): void;
 }
 
@@ -85,15 +85,15 @@ export class MemberLink {
     this.id = id;
     return new Promise((resolve, reject) => {
       this.channel.stream(inspectPath("Activity"), {
-        onMessage: (message) => this.#onPulse(JSON.parse(utf8Text(message))),
+        onMessage: (message) => this.#onSample(JSON.parse(utf8Text(message))),
         onEnd: (error) => (error === undefined ? resolve() : reject(error)),
       });
     });
   }
 
-  #onPulse(pulse: ActivitySample): void {
+  #onSample(pulse: ActivitySample): void {
     this.#heardMs = performance.now();
     this.pulse = pulse;
-    this.#events.onPulse(pulse, this);
+    this.#events.onSample(pulse, this);
   }
 }

@@ -11,9 +11,9 @@ import {
   type DashboardAction,
   type Hello,
   type MemberDirectoryEntry,
-  pulseMs,
   type RequestOf,
   type ResponseOf,
+  sampleMs,
 } from "../../server/inspect/protocol.ts";
 import type { Id, SceneMember } from "../../server/inspect/scene.ts";
 import { messageOf, refreshMs } from "../kit/tasks.ts";
@@ -42,16 +42,16 @@ export class Session {
   readonly links: Links;
   readonly client: Client;
   readonly #closing = new AbortController();
-  readonly #timer = setInterval(() => this.#addScene(), pulseMs);
-  #roster: readonly MemberDirectoryEntry[] = [];
+  readonly #timer = setInterval(() => this.#addScene(), sampleMs);
+  #directory: readonly MemberDirectoryEntry[] = [];
   #harm: ActiveFaults = { down: [], paused: [], cuts: [] };
 
   constructor(credentials: Credentials | undefined) {
     this.links = new Links(credentials, {
       onHello: (hello) => this.#onHello(hello),
-      onPulse: (pulse, link) => {
+      onSample: (pulse, link) => {
         // Two addresses may lead to one member, whose work must count once.
-        if (this.links.of(link.id ?? "") === link) this.#onPulse(pulse);
+        if (this.links.of(link.id ?? "") === link) this.#onSample(pulse);
       },
       onError: (error) => this.#onError(messageOf(error)),
     });
@@ -67,8 +67,8 @@ export class Session {
     return this.hello.value?.mayWrite === true;
   }
 
-  get roster(): readonly MemberDirectoryEntry[] {
-    return this.#roster;
+  get directory(): readonly MemberDirectoryEntry[] {
+    return this.#directory;
   }
 
   ask<Name extends CallName>(name: Name, request: RequestOf<Name>): Promise<ResponseOf<Name>> {
@@ -94,13 +94,13 @@ export class Session {
   #onHello(hello: Hello): boolean {
     const { clusterId } = this.hello.value ?? hello;
     if (hello.clusterId === clusterId) this.hello.value = hello;
-    else if (this.links.newestPulse() === undefined) this.reopenAt.value = location.pathname;
+    else if (this.links.newestSample() === undefined) this.reopenAt.value = location.pathname;
     return hello.clusterId === clusterId;
   }
 
-  #onPulse(pulse: ActivitySample): void {
+  #onSample(pulse: ActivitySample): void {
     const isFirst = this.phase.value === "connecting";
-    this.history.onPulse(pulse);
+    this.history.onSample(pulse);
     if (isFirst || this.history.isLate) this.#addScene();
     if (!isFirst) return;
     this.phase.value = "open";
@@ -128,10 +128,10 @@ export class Session {
   }
 
   #addScene(): void {
-    const pulse = this.links.newestPulse();
+    const pulse = this.links.newestSample();
     if (pulse !== undefined) this.#learn(pulse);
-    if (this.#roster.length === 0) return;
-    const members = this.#roster.map(({ id, name }) => ({
+    if (this.#directory.length === 0) return;
+    const members = this.#directory.map(({ id, name }) => ({
       id,
       name: name || id.slice(0, 6),
       health: this.#healthOf(id),
@@ -141,16 +141,16 @@ export class Session {
     this.history.add({ members, cuts: this.#harm.cuts });
   }
 
-  #learn({ roster, isRoot, alarms }: ActivitySample): void {
+  #learn({ directory, isRoot, alarms }: ActivitySample): void {
     // A member has no name before its first start. It stands last.
-    this.#roster = roster.toSorted(
+    this.#directory = directory.toSorted(
       (a, b) => Number(!a.name) - Number(!b.name) || byName.compare(a.name, b.name),
     );
-    this.links.follow(roster);
+    this.links.follow(directory);
     this.isRoot.value = isRoot;
     this.alarms.value = alarms.join(", ");
     // Members admit only the pages of members.
-    if (!roster.some(({ id }) => id === this.links.home.id))
+    if (!directory.some(({ id }) => id === this.links.home.id))
       this.reopenAt.value = this.links.otherUrls[0];
   }
 

@@ -201,8 +201,8 @@ test("every flag that dev shares with the server produces the same option", () =
   const served: Readonly<Record<string, unknown>> = {
     ...server(args),
     ...server(args)?.settings,
-    ...server(args)?.clients.door,
-    clientConnectionsMax: server(args)?.clients.door.connectionsMax,
+    ...server(args)?.clients.listeners,
+    clientConnectionsMax: server(args)?.clients.listeners.connectionsMax,
   };
   for (const [, option] of Object.values(samples)) {
     assert.deepEqual(devConfig(args)[option], served[option], option);

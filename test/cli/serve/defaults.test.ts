@@ -114,6 +114,6 @@ test("an empty flag leaves the word to its variable, one with a value does not",
   const environment = { ETCD_NAME: "variable", ETCD_AUTO_TLS: "true" };
   const found = config({ args: ["--name=", "--auto-tls=false"], environment });
   assert.equal(found.name, "variable");
-  assert.equal(found.clients.door.tls, undefined);
+  assert.equal(found.clients.listeners.tls, undefined);
   assert.deepEqual(found.warnings, ["--auto-tls shadows the variable ETCD_AUTO_TLS"]);
 });

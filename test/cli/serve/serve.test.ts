@@ -22,7 +22,7 @@ function config({ args = [], environment = {}, file }: Given): ServeConfig {
   return serveConfig({ args, environment, readFile });
 }
 
-function refusal(given: Given): { readonly message: string; readonly exitCode: number } {
+function rejection(given: Given): { readonly message: string; readonly exitCode: number } {
   try {
     config(given);
   } catch (error) {
@@ -62,7 +62,7 @@ test("without any flag it is etcd's single member", () => {
   assert.deepEqual(found.clients, {
     listen: { host: "localhost", port: 2379 },
     urls: ["http://localhost:2379"],
-    door: { main: { secure: false, serves: "all" }, more: [] },
+    listeners: { main: { secure: false, serves: "all" }, more: [] },
   });
   assert.deepEqual(found.advertiseClientUrls, ["http://localhost:2379"]);
   assert.deepEqual(
@@ -267,7 +267,7 @@ test("clients are met at several addresses, with TLS or without, HTTP apart, by 
     ],
   });
   assert.deepEqual(found.clients.listen, { host: "a", port: 1 });
-  assert.deepEqual(found.clients.door, {
+  assert.deepEqual(found.clients.listeners, {
     tls: {
       certFile: "c",
       keyFile: "k",
@@ -307,7 +307,7 @@ test("certificates beside plain URLs are a warning, whichever part of them is sa
   ];
   for (const [args, url, passedOver] of rows) {
     const found = config({ args });
-    assert.equal(found.clients.door.tls, undefined, args.join(" "));
+    assert.equal(found.clients.listeners.tls, undefined, args.join(" "));
     assert.equal(found.warnings.length, 1, args.join(" "));
     assert.match(found.warnings.join(), url);
     assert.match(found.warnings.join(), passedOver);
@@ -331,7 +331,7 @@ test("a mistake is told in the place where the user finds it", () => {
     [{ environment: { ETCD_PROXY: "on" } }, /^ETCD_PROXY is not supported/, 1],
   ];
   for (const [given, message, exitCode] of rows) {
-    const found = refusal(given);
+    const found = rejection(given);
     assert.match(found.message, message);
     assert.equal(found.exitCode, exitCode, found.message);
   }
@@ -400,11 +400,11 @@ test("a file is read as editors, shells and web pages leave it", () => {
   ];
   const args = ["--config-file=f"];
   assert.equal(config({ args, file }).name, "käse");
-  assert.deepEqual(config({ args, file }).clients.door.tls, { auto: true });
+  assert.deepEqual(config({ args, file }).clients.listeners.tls, { auto: true });
   for (const [what, other] of rows) {
     assert.deepEqual(config({ args, file: other }), config({ args, file }), what);
   }
-  const { message } = refusal({ args, file: Buffer.from(`\n${file}`, "latin1") });
+  const { message } = rejection({ args, file: Buffer.from(`\n${file}`, "latin1") });
   assert.match(message, /^f: line 2 is not UTF-8 but in an older code page/);
 });
 
@@ -452,22 +452,22 @@ test("whoever has data needs nothing of what begins a cluster", () => {
 });
 
 test("what clients are told and asked, and what counts as slow", () => {
-  const door = (...args: readonly string[]): unknown => {
-    const { main, more, ...rest } = config({ args }).clients.door;
+  const listeners = (...args: readonly string[]): unknown => {
+    const { main, more, ...rest } = config({ args }).clients.listeners;
     return rest;
   };
-  const never = { afterMs: Number.POSITIVE_INFINITY, answerMsMax: 0 };
+  const never = { afterMs: Number.POSITIVE_INFINITY, responseMsMax: 0 };
   const rows: readonly (readonly [arg: string, want: object])[] = [
     ["--enable-grpc-gateway=false", { json: false }],
     ["--max-client-connections=50000", { connectionsMax: 50_000 }],
     ["--max-concurrent-streams=100", { streamsMax: 100 }],
-    ["--grpc-keepalive-interval=10s", { keepAlive: { afterMs: 10_000, answerMsMax: 20_000 } }],
+    ["--grpc-keepalive-interval=10s", { keepAlive: { afterMs: 10_000, responseMsMax: 20_000 } }],
     ["--grpc-keepalive-interval=0", { keepAlive: never }],
     ["--grpc-keepalive-timeout=0s", { keepAlive: never }],
   ];
-  for (const [arg, want] of rows) assert.deepEqual(door(arg), want, arg);
+  for (const [arg, want] of rows) assert.deepEqual(listeners(arg), want, arg);
   assert.match(
-    refusal({ args: ["--max-concurrent-streams=4294967296"] }).message,
+    rejection({ args: ["--max-concurrent-streams=4294967296"] }).message,
     /from 0 to 4294967295$/,
   );
   const slow = ["--experimental-warning-apply-duration=1s", "--warning-unary-request-duration=2s"];
@@ -490,10 +490,10 @@ test("data are compared where a flag or a feature gate asks for it", () => {
     assert.deepEqual(config({ args }).settings.dataChecks, want, `${args}`);
   const { warnings } = config({ args: ["--feature-gates=LeaseCheckpoint=true"] });
   assert.deepEqual(warnings, ["--feature-gates: LeaseCheckpoint is ignored: it is always on"]);
-  const refused = (gates: string): string =>
-    refusal({ args: [`--feature-gates=${gates}`] }).message;
-  assert.equal(refused("Nothing=true"), "unrecognized feature gate: Nothing");
-  assert.equal(refused("AllAlpha"), "missing bool value for AllAlpha");
+  const rejected = (gates: string): string =>
+    rejection({ args: [`--feature-gates=${gates}`] }).message;
+  assert.equal(rejected("Nothing=true"), "unrecognized feature gate: Nothing");
+  assert.equal(rejected("AllAlpha"), "missing bool value for AllAlpha");
 });
 
 test("a quota is one that is said, and above 0", () => {
@@ -509,7 +509,7 @@ test("a quota is one that is said, and above 0", () => {
     },
   ];
   for (const { args, want } of rows) assert.deepEqual(config({ args }).settings.quota, want);
-  assert.match(refusal({ args: ["--quota-alarm=off"] }).message, /must be auto or manual$/);
+  assert.match(rejection({ args: ["--quota-alarm=off"] }).message, /must be auto or manual$/);
 });
 
 test("where the log goes, and when its file is put aside", () => {
@@ -536,14 +536,14 @@ test("where the log goes, and when its file is put aside", () => {
     [[...rotated, '--log-rotation-config-json={"maxage":"1d"}'], /maxage is a whole number$/],
     [["--log-format=xml"], /must be json or console$/],
   ];
-  for (const [args, message] of rows) assert.match(refusal({ args }).message, message);
+  for (const [args, message] of rows) assert.match(rejection({ args }).message, message);
 });
 
 test("unsupported flags are rejected, not ignored", () => {
   for (const [name, { kind, status, fallback }] of Object.entries(serverFlags)) {
     if (status !== "unsupported") continue;
     const other = kind === "bool" ? String(fallback !== "true") : kind === "integer" ? "7" : "x";
-    assert.match(refusal({ args: [`--${name}=${other}`] }).message, /is not supported/, name);
+    assert.match(rejection({ args: [`--${name}=${other}`] }).message, /is not supported/, name);
     assert.doesNotThrow(() => config({ args: [`--${name}=${fallback}`] }), name);
   }
 });
@@ -601,7 +601,7 @@ test("every mistake is one line, with etcd's exit code", () => {
     [["--config-file", "none.yaml"], /none\.yaml: ENOENT/, 1],
   ];
   for (const [args, message, exitCode] of rows) {
-    const found = refusal({ args });
+    const found = rejection({ args });
     assert.match(found.message, message);
     assert.equal(found.exitCode, exitCode, found.message);
     assert.doesNotMatch(found.message, /\n/);
@@ -621,7 +621,7 @@ test("a file with other shapes or no YAML at all is refused with its path", () =
     ["\tname: a", /^f: line 1: Tabs are not allowed as indentation$/],
   ];
   for (const [file, message] of rows) {
-    assert.match(refusal({ args: ["--config-file=f"], file }).message, message);
+    assert.match(rejection({ args: ["--config-file=f"], file }).message, message);
   }
 });
 
@@ -648,9 +648,9 @@ test("TLS between members, as flags and as a file", () => {
     keyFile: "k",
     trustedCaFile: "a",
   });
-  assert.match(refusal({ args: https }).message, /KeyFile and CertFile are not presented$/);
+  assert.match(rejection({ args: https }).message, /KeyFile and CertFile are not presented$/);
   assert.match(
-    refusal({ args: ["--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"] }).message,
+    rejection({ args: ["--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"] }).message,
     /^AllowedCN and AllowedHostname are mutually exclusive/,
   );
 });
@@ -671,7 +671,7 @@ test("versions and cipher suites hold for clients and peers alike", () => {
       "--tls-max-version=TLS1.2",
     ],
   });
-  assert.deepEqual(found.clients.door.tls, { ...files, clientCertAuth: false, ...limits });
+  assert.deepEqual(found.clients.listeners.tls, { ...files, clientCertAuth: false, ...limits });
   assert.deepEqual(found.peerTls, { ...files, ...limits });
 });
 

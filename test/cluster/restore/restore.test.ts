@@ -227,7 +227,7 @@ test("a damaged file is refused or restored, and never half of it stays", async 
   const many: Row[] = [];
   for (let i = 2; i < 400; i++) many.push([revisionOf(i), put(`k${i}`, [i, i, 1])]);
   const whole = etcdFileOf({ ...state, key: many });
-  let refused = 0;
+  let rejected = 0;
   for (let round = 0; round < 40; round++) {
     const file = Buffer.from(whole);
     const cut = round % 10 === 0 ? random.integer(file.length) : file.length;
@@ -240,9 +240,9 @@ test("a damaged file is refused or restored, and never half of it stays", async 
     assert.ok(code === 0 || code === 1, `seed ${seed}, round ${round}: ${stderr}`);
     assert.equal(existsSync(dataDir), code === 0);
     if (code === 0) await opened(dataDir, (applier) => assert.ok(applier.revision >= 1));
-    else refused++;
+    else rejected++;
   }
-  assert.ok(refused > 10, `seed ${seed}: ${refused} refused`);
+  assert.ok(rejected > 10, `seed ${seed}: ${rejected} refused`);
 });
 
 test("an empty folder is filled, and what a crash left there is replaced", async () => {

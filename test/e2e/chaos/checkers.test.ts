@@ -190,7 +190,7 @@ test("watches: what was told, and lies, gaps and repeats of it", () => {
     ["another previous pair", [e1, event(12, a, second, second), e3, e4, e5]],
     ["a put for a deletion", [e1, e2, e3, e4, event(14, b, both, both)]],
   ];
-  for (const [why, lie] of rows) {
-    assert.throws(() => checkWatch(lie, range, parts), /^Violation: k7\/ to k70, event \d/, why);
+  for (const [reason, lie] of rows) {
+    assert.throws(() => checkWatch(lie, range, parts), /^Violation: k7\/ to k70, event \d/, reason);
   }
 });

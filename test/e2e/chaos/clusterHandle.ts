@@ -125,7 +125,7 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
       if (stream) createInterface({ input: stream }).on("line", (line) => this.#onLine(line));
     }
     await new Promise<void>((resolve, reject) => {
-      const fail = (why: string) => reject(new Error(`the cluster ${why}\n${this.output}`));
+      const fail = (reason: string) => reject(new Error(`the cluster ${reason}\n${this.output}`));
       const timer = setTimeout(() => fail(`is not there after ${startMsMax} ms`), startMsMax);
       child.on("message", (message) => {
         const report = message as Report;
@@ -148,14 +148,14 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
         for (const { name } of report.places) this.#everSeen.add(name);
         break;
       case "crash":
-        this.accidents.push(`${report.name} went down by itself: ${report.why}`);
+        this.accidents.push(`${report.name} went down by itself: ${report.reason}`);
         break;
       case "done":
         this.#waiting.get(report.id)?.resolve(report.whom);
         this.#waiting.delete(report.id);
         break;
       case "failed":
-        this.#waiting.get(report.id)?.reject(new Error(report.why));
+        this.#waiting.get(report.id)?.reject(new Error(report.reason));
         this.#waiting.delete(report.id);
         break;
     }

@@ -45,7 +45,7 @@ async function obey({ id, order }: Request): Promise<void> {
   try {
     tell({ kind: "done", id, whom: await carryOut(order) });
   } catch (error) {
-    tell({ kind: "failed", id, why: error instanceof Error ? error.message : String(error) });
+    tell({ kind: "failed", id, reason: error instanceof Error ? error.message : String(error) });
   }
 }
 
@@ -212,10 +212,10 @@ function find(target: string): MemberHandle | undefined {
   );
 }
 
-function onNotice({ name, kind, why }: MemberNotice): void {
-  if (kind === "serving" || (kind === "down" && why === killedByOrder)) return;
+function onNotice({ name, kind, reason }: MemberNotice): void {
+  if (kind === "serving" || (kind === "down" && reason === killedByOrder)) return;
   if (kind === "removed" && !isFirst({ name })) tellMembers();
-  else tell({ kind: "crash", name, why: `${kind}: ${why}` });
+  else tell({ kind: "crash", name, reason: `${kind}: ${reason}` });
 }
 
 function tellMembers(): void {

@@ -2,18 +2,18 @@
 // finished gRPC client it never reconnects or retries by itself: each of those is the test's to decide.
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
 
-export type GrpcAnswer =
+export type GrpcResponse =
   | { readonly kind: "ok"; readonly message: Buffer }
   | { readonly kind: "refused"; readonly code: number; readonly text: string }
   /** No answer: whatever was asked may have happened or may yet happen. */
-  | { readonly kind: "lost"; readonly why: string }
+  | { readonly kind: "lost"; readonly reason: string }
   /** It never left: there was no connection. */
-  | { readonly kind: "unsent"; readonly why: string };
+  | { readonly kind: "unsent"; readonly reason: string };
 
 export interface StreamHooks {
   onMessage(message: Buffer): void;
   /** Called once, last, however it ended. */
-  onEnd(why: string): void;
+  onEnd(reason: string): void;
 }
 
 export interface GrpcStream {
@@ -29,7 +29,7 @@ const prefixBytes = 5;
 export class GrpcSession {
   readonly #session: ClientHttp2Session;
   #wasConnected = false;
-  #why = "the connection was closed";
+  #reason = "the connection was closed";
 
   constructor(endpoint: string) {
     this.#session = connect(`http://${endpoint}`);
@@ -37,7 +37,7 @@ export class GrpcSession {
       this.#wasConnected = true;
     });
     this.#session.on("error", (error) => {
-      this.#why = error.message;
+      this.#reason = error.message;
     });
   }
 
@@ -47,11 +47,11 @@ export class GrpcSession {
   }
 
   /** Never rejects. After `msMax` the call is cancelled and lost. */
-  call(path: string, message: Uint8Array, msMax: number): Promise<GrpcAnswer> {
+  call(path: string, message: Uint8Array, msMax: number): Promise<GrpcResponse> {
     return new Promise((resolve) => {
       const stream = this.#open(path);
       if (stream === undefined) {
-        resolve({ kind: "unsent", why: this.#why });
+        resolve({ kind: "unsent", reason: this.#reason });
         return;
       }
       let late = false;
@@ -59,11 +59,11 @@ export class GrpcSession {
         late = true;
         stream.close(constants.NGHTTP2_CANCEL);
       }, msMax);
-      const answer = new Answer(stream);
+      const answer = new Response(stream);
       stream.on("close", () => {
         clearTimeout(timer);
-        const why = late ? `no answer in ${msMax} ms` : this.#why;
-        resolve(answer.status ?? { kind: this.#wasConnected ? "lost" : "unsent", why });
+        const reason = late ? `no answer in ${msMax} ms` : this.#reason;
+        resolve(answer.status ?? { kind: this.#wasConnected ? "lost" : "unsent", reason });
       });
       stream.end(framed(message));
     });
@@ -72,10 +72,10 @@ export class GrpcSession {
   stream(path: string, hooks: StreamHooks): GrpcStream | undefined {
     const stream = this.#open(path);
     if (stream === undefined) return undefined;
-    const answer = new Answer(stream, (message) => hooks.onMessage(message));
+    const answer = new Response(stream, (message) => hooks.onMessage(message));
     stream.on("close", () => {
       const { status } = answer;
-      hooks.onEnd(status?.kind === "refused" ? `${status.code} ${status.text}` : this.#why);
+      hooks.onEnd(status?.kind === "refused" ? `${status.code} ${status.text}` : this.#reason);
     });
     return {
       send: (message) => void stream.write(framed(message)),
@@ -99,19 +99,19 @@ export class GrpcSession {
         te: "trailers",
       });
       stream.on("error", (error) => {
-        this.#why = error.message;
+        this.#reason = error.message;
       });
       return stream;
     } catch (error) {
       // The session went away between the question and the request.
-      this.#why = String(error);
+      this.#reason = String(error);
       return undefined;
     }
   }
 }
 
 /** What arrives on one stream: messages, and the status at its end. */
-class Answer {
+class Response {
   readonly #onMessage: (message: Buffer) => void;
   #bytes: Buffer = Buffer.alloc(0);
   #message: Buffer | undefined;
@@ -136,7 +136,7 @@ class Answer {
   }
 
   /** undefined: it ended without a status. */
-  get status(): GrpcAnswer | undefined {
+  get status(): GrpcResponse | undefined {
     if (this.#code === undefined) return undefined;
     if (this.#code !== 0) return { kind: "refused", code: this.#code, text: this.#text };
     if (this.#message === undefined) return { kind: "refused", code: 13, text: "no message" };

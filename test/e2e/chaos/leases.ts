@@ -5,7 +5,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { check } from "../../../src/simulator/violation.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { bytesOf, fieldsOf, listOf } from "./call.ts";
-import { type GrpcAnswer, GrpcSession } from "./grpcSession.ts";
+import { type GrpcResponse, GrpcSession } from "./grpcSession.ts";
 import type { Reachable } from "./reachable.ts";
 
 const name = "leases";
@@ -147,12 +147,12 @@ class Caller {
     this.#random = random;
   }
 
-  async call(method: string, type: string, fields: object): Promise<GrpcAnswer> {
+  async call(method: string, type: string, fields: object): Promise<GrpcResponse> {
     if (this.#session?.isOpen !== true || this.#random.oneIn(4)) this.#move();
     const session = this.#session;
     if (session === undefined) {
       await wait(retryMs);
-      return { kind: "unsent", why: "the process is down" };
+      return { kind: "unsent", reason: "the process is down" };
     }
     const path = `/etcdserverpb.${method}`;
     const answer = await session.call(path, encodeMessage(type, fields), callMsMax);

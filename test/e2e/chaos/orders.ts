@@ -48,6 +48,6 @@ export type Report =
   /** First when the cluster serves, then whenever somebody comes or goes. */
   | { readonly kind: "members"; readonly places: readonly Place[] }
   | { readonly kind: "done"; readonly id: number; readonly whom: string }
-  | { readonly kind: "failed"; readonly id: number; readonly why: string }
+  | { readonly kind: "failed"; readonly id: number; readonly reason: string }
   /** A member went down that nobody killed. */
-  | { readonly kind: "crash"; readonly name: string; readonly why: string };
+  | { readonly kind: "crash"; readonly name: string; readonly reason: string };

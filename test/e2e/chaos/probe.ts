@@ -159,8 +159,8 @@ export class Probe {
       const answer = await this.#call(at, "/etcdserverpb.KV/Range", message, tryMsMax);
       if (answer.kind === "ok") return revisionOf(decodeMessage("RangeResponse", answer.message));
       if (performance.now() > endMs) {
-        const why = `${this.#cluster.names[at]} does not serve ${serveMsMax} ms after the faults`;
-        throw new Error(`${why}: ${JSON.stringify(answer)}\n${this.#cluster.output}`);
+        const reason = `${this.#cluster.names[at]} does not serve ${serveMsMax} ms after the faults`;
+        throw new Error(`${reason}: ${JSON.stringify(answer)}\n${this.#cluster.output}`);
       }
       await wait(retryMs);
     }

@@ -12,13 +12,13 @@ import type { Past, Probe } from "./probe.ts";
 export const keyCount = 6;
 export const pollMs = 5;
 /** Answers that clients get when nothing is wrong: the cluster goes on, not only up. */
-const answersToGoOn = 30;
+const responsesToGoOn = 30;
 const goOnMsMax = 30_000;
 
 /** Resolves when clients got some more answers. */
 export async function goesOn(load: Load): Promise<void> {
   const fromMs = performance.now();
-  const wanted = load.answered + answersToGoOn;
+  const wanted = load.answered + responsesToGoOn;
   while (load.answered < wanted) {
     const waitedMs = Math.round(performance.now() - fromMs);
     if (waitedMs > goOnMsMax) throw new Error(`clients get no answers for ${waitedMs} ms`);

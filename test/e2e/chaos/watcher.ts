@@ -156,8 +156,8 @@ export class Watcher {
   #take(message: Buffer): void {
     const answer = decodeMessage("WatchResponse", message);
     const { created, canceled, cancel_reason, compact_revision } = answer;
-    const why = `${cancel_reason ?? "no reason"}, compacted ${compact_revision ?? "nothing"}`;
-    check(canceled !== true, name, () => `it was cancelled: ${why}`);
+    const reason = `${cancel_reason ?? "no reason"}, compacted ${compact_revision ?? "nothing"}`;
+    check(canceled !== true, name, () => `it was cancelled: ${reason}`);
     if (created === true) return;
     const revision = revisionOf(answer);
     const events = listOf(answer.events).map(fieldsOf).map(eventOf);

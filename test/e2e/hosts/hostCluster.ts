@@ -208,9 +208,9 @@ export class HostCluster implements Reachable, AsyncDisposable {
       const host = hosts[i % hosts.length] ?? 0;
       const answer = await this.call(host, `/etcdserverpb.Cluster/${method}`, request);
       if (answer.kind === "ok") return answer.message;
-      const isRefused = answer.kind === "refused";
+      const isRejected = answer.kind === "refused";
       // Asked again, because an answer was lost on the way.
-      if (isRefused && /Peer URLs already exists|member not found/.test(answer.text)) {
+      if (isRejected && /Peer URLs already exists|member not found/.test(answer.text)) {
         return Buffer.alloc(0);
       }
       if (performance.now() > endMs) {

@@ -13,12 +13,12 @@ const proxyOffset = 100;
 /** Why there can be no hosts here; false: there can. */
 export async function noLoopbackReason(): Promise<string | false> {
   const server = createServer();
-  const why = await new Promise<string | false>((resolve) => {
+  const reason = await new Promise<string | false>((resolve) => {
     server.once("error", (error) => resolve(`127.0.0.2 is no address here: ${error.message}`));
     server.listen(0, "127.0.0.2", () => resolve(false));
   });
   server.close();
-  return why;
+  return reason;
 }
 
 export class LoopbackLab implements Site {

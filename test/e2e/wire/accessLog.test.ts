@@ -121,14 +121,14 @@ test("reads and watches are told when they are wanted", async () => {
   }
   const told = await lines(3, ({ method }) => /Range$|Watch$/.test(`${method}`));
   const outcomes = told.map(({ request, outcome, error }) => [request, outcome, error]);
-  const why = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+  const reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
   const [read, ...watches] = outcomes;
   assert.deepEqual(read, [{ key: "0xff00" }, "PermissionDenied", "etcdserver: permission denied"]);
   assert.deepEqual(
     new Set(watches),
     new Set([
       [{ key: "a" }, "OK", undefined],
-      [{ key: "a", range_end: "z" }, "Canceled", why],
+      [{ key: "a", range_end: "z" }, "Canceled", reason],
     ]),
   );
 });

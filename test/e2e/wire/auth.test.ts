@@ -85,9 +85,9 @@ test("CVE-2023-32082: a lease does not reveal the keys of other users", async ()
 
 test("GHSA-xg4h-6gfc-h4m8: permission for one key does not allow watching others", async () => {
   for (const end of ["\0", "b"]) {
-    const refused = await ann.watch("a", end).next();
-    assert.ok(refused.kind === "ok");
-    const { canceled, cancel_reason } = decodeMessage("WatchResponse", refused.message);
+    const rejected = await ann.watch("a", end).next();
+    assert.ok(rejected.kind === "ok");
+    const { canceled, cancel_reason } = decodeMessage("WatchResponse", rejected.message);
     const reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
     assert.deepEqual({ canceled, cancel_reason }, { canceled: true, cancel_reason: reason });
   }
@@ -138,7 +138,7 @@ test("a storm of logins holds up no put", async () => {
   await makeUsers(client);
   const user = await new User(client).logIn("ann");
   let pending = 120;
-  const answers = Array.from({ length: pending }, async (_, number) => {
+  const responses = Array.from({ length: pending }, async (_, number) => {
     const fields = { name: "ann", password: `wrong ${number}` };
     const answer = await user.ask("Auth/Authenticate", "AuthenticateRequest", fields);
     pending--;
@@ -147,7 +147,7 @@ test("a storm of logins holds up no put", async () => {
   for (let put = 0; put < 20; put++) assert.equal(await user.put("w"), "ok");
   assert.ok(pending > 0, "puts are done before the logins are");
   // Those that wait are given up: a server that is busy otherwise may take long for all of them.
-  const first = await Promise.race(answers);
+  const first = await Promise.race(responses);
   assert.match(first, /too many requests|authentication failed/);
   client.close();
 });

@@ -101,16 +101,16 @@ const commands: readonly (readonly [string, string])[] = [
 for (const { path, version } of findEtcdctls()) {
   test(`etcdctl ${version}`, { skip: noEtcd }, async () => {
     const printed = await sameFromBoth(async (endpoint) => {
-      const answers: string[] = [];
+      const responses: string[] = [];
       for (const [user, command] of commands) {
         const args = [...(user === "" ? [] : ["--user", user]), ...command.split(" ")];
         const call = { binary: { path, version }, endpoints: [endpoint], args };
         const { code, stdout, stderr } = await etcdctl(call);
         // The log of the client itself has its time.
         const said = stderr.split("\n").filter((line) => !line.startsWith("{"));
-        answers.push(`${user} ${command}: ${code} ${stdout}${said.join(" ")}`);
+        responses.push(`${user} ${command}: ${code} ${stdout}${said.join(" ")}`);
       }
-      return answers;
+      return responses;
     });
     assert.match(printed[0] ?? "", /0 OK/);
     assert.match(printed[2] ?? "", /permission denied/);
@@ -161,7 +161,7 @@ for user, password in [("ann", "ann"), ("root", "root"), ("ann", "wrong")]:
 
 test("npm's etcd3", { skip: noEtcd }, async () => {
   const printed = await sameFromBoth(async (endpoint) => {
-    const answers: string[] = [];
+    const responses: string[] = [];
     for (const [username, password] of [
       ["ann", "ann"],
       ["root", "root"],
@@ -173,13 +173,13 @@ test("npm's etcd3", { skip: noEtcd }, async () => {
           .put(key)
           .value("js")
           .then(() => client.get(key).string());
-        answers.push(
+        responses.push(
           `${username} ${key} ${await asked.catch((e: Error) => `${e.name} ${e.message}`)}`,
         );
       }
       client.close();
     }
-    return answers;
+    return responses;
   });
   assert.equal(printed[0], "ann a js");
   assert.match(printed[1] ?? "", /permission denied/);
@@ -197,7 +197,7 @@ test("curl", { skip: noEtcd }, async () => {
     const { token } = JSON.parse(await post("auth/authenticate", ann));
     const key = Buffer.from("a").toString("base64");
     const secret = Buffer.from("secret").toString("base64");
-    const answers = [
+    const responses = [
       await post("kv/put", { key, value: key }, token),
       await post("kv/range", { key }, token),
       await post("kv/put", { key: secret }, token),
@@ -206,7 +206,7 @@ test("curl", { skip: noEtcd }, async () => {
       await post("auth/authenticate", { ...ann, password: "x" }),
       await post("auth/user/list", {}, token),
     ];
-    return answers.map((answer) => {
+    return responses.map((answer) => {
       const { message, code, kvs } = JSON.parse(answer);
       return JSON.stringify([message, code, kvs?.[0]?.value]);
     });

@@ -14,12 +14,12 @@ const callCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(1_000));
 /** Each stands in src/docs/reference/limits.md. */
 const known: readonly Known[] = [
   {
-    why: "every user may ask for the status",
+    reason: "every user may ask for the status",
     isIt: ({ path }, _caller, wanted, got) =>
       path.endsWith("/Status") && wanted.startsWith("7") && got === "{}",
   },
   {
-    why: "GHSA-xg4h-6gfc-h4m8: the right to one key lets etcd 3.5.30 watch all from it on",
+    reason: "GHSA-xg4h-6gfc-h4m8: the right to one key lets etcd 3.5.30 watch all from it on",
     isIt: ({ path, fields }, _caller, wanted, got) =>
       path.endsWith("/Watch") &&
       JSON.stringify(fields).includes('"range_end":{"type":"Buffer","data":[0]}') &&
@@ -27,7 +27,7 @@ const known: readonly Known[] = [
       got.includes("permission denied"),
   },
   {
-    why: "etcd lets out what it says to itself",
+    reason: "etcd lets out what it says to itself",
     isIt: (_call, _caller, wanted, got) =>
       /^2 auth: /.test(wanted) && got.replace(/^\d+ etcdserver: /, "2 auth: ") === wanted,
   },
@@ -50,5 +50,5 @@ test("random calls of random users get the answers of a real etcd", { skip }, as
       .sort()
       .join("\n"),
   );
-  t.diagnostic([...found].map(([why, count]) => `${why}: ${count}`).join(", "));
+  t.diagnostic([...found].map(([reason, count]) => `${reason}: ${count}`).join(", "));
 });

@@ -80,7 +80,7 @@ suite("three processes and a bad peer", () => {
   }
 
   /** What the last member answers to a good upgrade of the first that was changed a little. */
-  async function assertRefused(headers: Headers, status: number, what: string): Promise<void> {
+  async function assertRejected(headers: Headers, status: number, what: string): Promise<void> {
     const [low, high] = [at(0), at(2)];
     const good = handshakeHeaders({ clusterId, id: low.id }, high.id);
     assert.equal(await upgrade(high.url, { ...good, ...headers }), status, what);
@@ -90,14 +90,14 @@ suite("three processes and a bad peer", () => {
     handshakeHeaders({ clusterId: cluster, id }, to);
 
   test("bad peer: an upgrade with an Origin is refused", async () => {
-    await assertRefused({ origin: "http://evil" }, 403, "another site");
-    await assertRefused({ origin: at(2).url.replace("ws", "http") }, 403, "its own address");
+    await assertRejected({ origin: "http://evil" }, 403, "another site");
+    await assertRejected({ origin: at(2).url.replace("ws", "http") }, 403, "its own address");
     await allServe("after pages");
   });
 
   test("bad peer: an upgrade with another cluster id is refused", async () => {
     const other = introducedAs(at(0).id, { cluster: clusterId ^ 1n });
-    await assertRefused(other, 412, "cluster id");
+    await assertRejected(other, 412, "cluster id");
     await allServe("after another cluster");
   });
 
@@ -110,7 +110,7 @@ suite("three processes and a bad peer", () => {
       { what: "version text", headers: { "x-quorlet-protocol": "1-" }, status: 400 },
       { what: "lane", headers: { "x-quorlet-lane": "fast" }, status: 400 },
     ];
-    for (const { what, headers, status } of rows) await assertRefused(headers, status, what);
+    for (const { what, headers, status } of rows) await assertRejected(headers, status, what);
     await allServe("after upgrades");
   });
 

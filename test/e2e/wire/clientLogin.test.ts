@@ -44,7 +44,7 @@ const ways = [
   { name: "with a real etcd", skip: binary ? false : noEtcdReason, on: onEtcd },
 ] as const;
 
-const refusedWith = (code: number, message: string) => (error: unknown) => {
+const rejectedWith = (code: number, message: string) => (error: unknown) => {
   assert.ok(error instanceof CallError, `${error}`);
   const { reason, maybeApplied } = error;
   const told = { code: error.code, message: error.message, reason, maybeApplied };
@@ -62,7 +62,7 @@ for (const { name, skip, on } of ways) {
       await watch.ready();
       await makeUsers(wire);
       await client.put("a", "1");
-      const denied = refusedWith(7, "etcdserver: permission denied");
+      const denied = rejectedWith(7, "etcdserver: permission denied");
       await assert.rejects(client.put("secret", "x"), denied);
       const root = await new User(wire).logIn("root");
       // The tokens of whoever gets a password are over.
@@ -78,7 +78,7 @@ for (const { name, skip, on } of ways) {
       }
       const stranger = clientOf({ user: "ann", password: "wrong" });
       const text = "etcdserver: authentication failed, invalid user ID or password";
-      await assert.rejects(stranger.put("a", "3"), refusedWith(3, text));
+      await assert.rejects(stranger.put("a", "3"), rejectedWith(3, text));
       await assert.rejects(stranger.watch("a").ready(), /authentication failed/);
       for (const one of [client, stranger, wire]) one.close();
     });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { Client, credentials } from "@grpc/grpc-js";
-import { BothDoors, type Door } from "../../support/bothProtocols.ts";
+import { BothListeners, type TestListener } from "../../support/bothProtocols.ts";
 import { hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { goClient, noGo } from "../../support/goClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
@@ -19,13 +19,13 @@ const noTls = hasOpenssl() ? false : noOpensslReason;
 const noCurl = works("curl", ["--version"]) ? false : "no curl on the path";
 const noGateway = hasModule("etcd3gw");
 const noGrpcio = hasModule("etcd3");
-const kept: { both?: BothDoors } = {};
+const kept: { both?: BothListeners } = {};
 before(async () => {
-  if (noTls === false) kept.both = await BothDoors.start();
+  if (noTls === false) kept.both = await BothListeners.start();
 });
 after(() => kept.both?.[Symbol.asyncDispose]());
 
-function both(): BothDoors {
+function both(): BothListeners {
   assert.ok(kept.both);
   return kept.both;
 }
@@ -45,7 +45,7 @@ function hasModule(name: string): string | false {
 }
 
 /** Runs `check` for the plain address and for that with TLS. */
-async function onBoth(check: (door: Door) => Promise<void>): Promise<void> {
+async function onBoth(check: (door: TestListener) => Promise<void>): Promise<void> {
   assert.equal(both().doors.length, 2);
   for (const door of both().doors) await check(door);
 }

@@ -5,7 +5,7 @@ import { runDifferential } from "../../support/differential.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { scaled } from "../../support/scale.ts";
 import { Server } from "../../support/server.ts";
-import type { WireAnswer } from "../../support/wireClient.ts";
+import type { WireResponse } from "../../support/wireClient.ts";
 
 const binary = findEtcd();
 const skip = binary ? false : noEtcdReason;
@@ -30,7 +30,7 @@ test("two real etcds do not differ, and a changed answer is found", { skip }, as
   t.diagnostic(`seed ${seed}`);
   const changedAt = 100;
   let reached = 0;
-  const tamper = (_: unknown, answer: WireAnswer, number: number): WireAnswer => {
+  const tamper = (_: unknown, answer: WireResponse, number: number): WireResponse => {
     reached = number;
     if (number < changedAt) return answer;
     return answer.kind === "ok" ? changed(answer.message) : { ...answer, text: `${answer.text}.` };
@@ -41,7 +41,7 @@ test("two real etcds do not differ, and a changed answer is found", { skip }, as
 });
 
 /** The same answer with its header revision set to 1,000,000 by a later copy of the field. */
-function changed(message: Buffer): WireAnswer {
+function changed(message: Buffer): WireResponse {
   const header = Buffer.from("0a0418c0843d", "hex");
   return { kind: "ok", message: Buffer.concat([message, header]) };
 }

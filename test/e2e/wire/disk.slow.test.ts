@@ -187,7 +187,7 @@ onEachEngine(
       const { bavail, bsize } = statfsSync(cluster.folder);
       writeFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - roomLeftBytes)));
       const clients = cluster.names.map((name) => new KvClient(cluster.member(name).endpoint));
-      for (const client of clients) await writeUntilRefused(client);
+      for (const client of clients) await writeUntilRejected(client);
       for (const client of clients) {
         await assert.rejects(client.put("full", "1"), noSpace, "at any time");
         assert.equal((await client.get("full"))?.value, undefined, "a read needs no disk");
@@ -222,7 +222,7 @@ const logTimeoutMs = 10_000;
 const noSpace = /database space exceeded/;
 
 /** Large ones use up what is left. */
-async function writeUntilRefused(client: KvClient): Promise<void> {
+async function writeUntilRejected(client: KvClient): Promise<void> {
   for (let i = 0; ; i++) {
     const error = await client.put(`bulk${i % 20}`, `${i}`.padEnd(50_000, ".")).then(
       () => undefined,

@@ -120,12 +120,12 @@ test("users, roles and the switch come along", { skip: noUsers }, async () => {
   const told: string[] = [];
   for (const server of [wire, copy]) {
     const [root, ann] = [await new User(server).logIn("root"), await new User(server).logIn("ann")];
-    const answers = [await ann.put("a"), await ann.put("secret")];
+    const responses = [await ann.put("a"), await ann.put("secret")];
     for (const [method, name, fields] of questions) {
       const { header, ...answer } = await root.answer(`Auth/${method}`, name, fields);
-      answers.push(JSON.stringify(answer));
+      responses.push(JSON.stringify(answer));
     }
-    told.push(answers.join("\n"));
+    told.push(responses.join("\n"));
     server.close();
   }
   assert.equal(told[1], told[0]);

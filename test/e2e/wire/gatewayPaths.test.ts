@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { gatewayPaths } from "../../../src/server/gateway/routes.ts";
 import { canonical, canonicalText } from "../../support/canonicalJson.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
-import { type GatewayAnswer, GatewayClient } from "../../support/gatewayClient.ts";
+import { GatewayClient, type GatewayResponse } from "../../support/gatewayClient.ts";
 import { type RunningCluster, Server } from "../../support/server.ts";
 
 const binary = findEtcd();
@@ -288,7 +288,7 @@ class Side {
 }
 
 /** Of a file whose length is each server's own: what the messages are like. */
-function shapeOfSnapshot({ contentType, text }: GatewayAnswer): string {
+function shapeOfSnapshot({ contentType, text }: GatewayResponse): string {
   const messages = text
     .trimEnd()
     .split("\n")

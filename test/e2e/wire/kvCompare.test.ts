@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  canonicalAnswer,
+  canonicalResponse,
   encodingFault,
   isPlainlySame,
   responseTypeOf,
 } from "../../support/kvCompare.ts";
 import { KvGenerator, type KvMethod, type KvRequest } from "../../support/kvGenerator.ts";
 import { encodeMessage } from "../../support/messages.ts";
-import type { WireAnswer } from "../../support/wireClient.ts";
+import type { WireResponse } from "../../support/wireClient.ts";
 
 const header = { cluster_id: "1", member_id: "2", revision: 9, raft_term: "3" };
 const [a, b, c] = ["a", "b", "c"].map((key) => ({
@@ -22,32 +22,39 @@ const [a, b, c] = ["a", "b", "c"].map((key) => ({
 }));
 
 test("answers that differ in one field differ", () => {
-  const rows: readonly { method: KvMethod; one: object; two: object; why: string }[] = [
+  const rows: readonly { method: KvMethod; one: object; two: object; reason: string }[] = [
     {
       method: "Put",
       one: { header },
       two: { header: { ...header, revision: 8 } },
-      why: "revision",
+      reason: "revision",
     },
-    { method: "Put", one: { header }, two: { header: { revision: 9 } }, why: "ids left out" },
-    { method: "Put", one: { header }, two: { header, prev_kv: {} }, why: "empty and absent pair" },
-    { method: "Put", one: { prev_kv: a }, two: { prev_kv: { ...a, lease: 8 } }, why: "lease" },
-    { method: "Range", one: { kvs: [a, b] }, two: { kvs: [b, a] }, why: "order of keys" },
-    { method: "Range", one: { kvs: [a] }, two: { kvs: [a], more: true }, why: "more" },
-    { method: "Range", one: { count: 1 }, two: { count: 2 }, why: "count" },
-    { method: "DeleteRange", one: { deleted: 1 }, two: { deleted: 2 }, why: "deleted" },
-    { method: "DeleteRange", one: { prev_kvs: [a] }, two: { prev_kvs: [] }, why: "prev_kvs" },
-    { method: "Txn", one: { succeeded: true }, two: {}, why: "succeeded" },
-    { method: "Txn", one: put({ header }), two: put({}), why: "ids in a nested header" },
+    { method: "Put", one: { header }, two: { header: { revision: 9 } }, reason: "ids left out" },
+    {
+      method: "Put",
+      one: { header },
+      two: { header, prev_kv: {} },
+      reason: "empty and absent pair",
+    },
+    { method: "Put", one: { prev_kv: a }, two: { prev_kv: { ...a, lease: 8 } }, reason: "lease" },
+    { method: "Range", one: { kvs: [a, b] }, two: { kvs: [b, a] }, reason: "order of keys" },
+    { method: "Range", one: { kvs: [a] }, two: { kvs: [a], more: true }, reason: "more" },
+    { method: "Range", one: { count: 1 }, two: { count: 2 }, reason: "count" },
+    { method: "DeleteRange", one: { deleted: 1 }, two: { deleted: 2 }, reason: "deleted" },
+    { method: "DeleteRange", one: { prev_kvs: [a] }, two: { prev_kvs: [] }, reason: "prev_kvs" },
+    { method: "Txn", one: { succeeded: true }, two: {}, reason: "succeeded" },
+    { method: "Txn", one: put({ header }), two: put({}), reason: "ids in a nested header" },
   ];
-  for (const { method, one, two, why } of rows) {
+  for (const { method, one, two, reason } of rows) {
     const request = requestOf(method, {});
-    const texts = [one, two].map((fields) => canonicalAnswer(request, answerOf(method, fields)));
-    assert.notEqual(texts[0], texts[1], why);
-    assert.ok(!isPlainlySame(request, answerOf(method, one), answerOf(method, two)), why);
+    const texts = [one, two].map((fields) =>
+      canonicalResponse(request, responseOf(method, fields)),
+    );
+    assert.notEqual(texts[0], texts[1], reason);
+    assert.ok(!isPlainlySame(request, responseOf(method, one), responseOf(method, two)), reason);
   }
   const other = { ...header, member_id: "200000", raft_term: "4" };
-  const same = [header, other].map((head) => answerOf("Put", { header: head, prev_kv: a }));
+  const same = [header, other].map((head) => responseOf("Put", { header: head, prev_kv: a }));
   const [one, two] = same;
   assert.ok(
     one && two && isPlainlySame(requestOf("Put", {}), one, two),
@@ -58,13 +65,13 @@ test("answers that differ in one field differ", () => {
 test("errors differ by code and by text", () => {
   const request = requestOf("Put", {});
   const error = { kind: "error", code: 3, text: "etcdserver: key is not provided" } as const;
-  const others: readonly WireAnswer[] = [
+  const others: readonly WireResponse[] = [
     { ...error, code: 5 },
     { ...error, text: "key is not provided" },
-    answerOf("Put", {}),
+    responseOf("Put", {}),
   ];
   for (const other of others) {
-    assert.notEqual(canonicalAnswer(request, error), canonicalAnswer(request, other));
+    assert.notEqual(canonicalResponse(request, error), canonicalResponse(request, other));
   }
 });
 
@@ -72,8 +79,8 @@ test("ties of a sort may come in any order, other pairs may not", () => {
   const late = { ...c, mod_revision: 8 };
   const byMod = requestOf("Range", { sort_target: 3 });
   const same = (one: object, two: object) =>
-    canonicalAnswer(byMod, answerOf("Range", one)) ===
-    canonicalAnswer(byMod, answerOf("Range", two));
+    canonicalResponse(byMod, responseOf("Range", one)) ===
+    canonicalResponse(byMod, responseOf("Range", two));
   assert.ok(same({ kvs: [a, b, late] }, { kvs: [b, a, late] }), "a and b tie");
   assert.ok(!same({ kvs: [a, b, late] }, { kvs: [a, late, b] }), "the late one is last");
   assert.ok(!same({ kvs: [a, b] }, { kvs: [a, c] }), "a run of ties holds the same pairs");
@@ -91,7 +98,7 @@ test("zeros on the wire are a fault of the encoding", () => {
   ]);
   assert.match(encodingFault("DeleteRange", { kind: "ok", message }) ?? "", /canonical/);
   assert.equal(
-    encodingFault("DeleteRange", answerOf("DeleteRange", { header, deleted: 2 })),
+    encodingFault("DeleteRange", responseOf("DeleteRange", { header, deleted: 2 })),
     undefined,
   );
 });
@@ -113,6 +120,6 @@ function requestOf(method: KvMethod, message: Record<string, unknown>): KvReques
   return { method, bytes: new Uint8Array(0), message };
 }
 
-function answerOf(method: KvMethod, fields: object): WireAnswer {
+function responseOf(method: KvMethod, fields: object): WireResponse {
   return { kind: "ok", message: Buffer.from(encodeMessage(responseTypeOf[method], fields)) };
 }

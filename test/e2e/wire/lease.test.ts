@@ -33,13 +33,15 @@ const types: Readonly<Record<string, readonly [string, string]>> = {
   "KV/Txn": ["TxnRequest", "TxnResponse"],
 };
 
-type Answer = { readonly refusal: string } | { readonly fields: Readonly<Record<string, unknown>> };
+type Response =
+  | { readonly rejection: string }
+  | { readonly fields: Readonly<Record<string, unknown>> };
 
-async function answerOf(client: WireClient, { method, fields }: Call): Promise<Answer> {
+async function responseOf(client: WireClient, { method, fields }: Call): Promise<Response> {
   const [request = "", response = ""] = types[method] ?? [];
   const answer = await client.call(`/etcdserverpb.${method}`, encodeMessage(request, fields));
   return answer.kind === "error"
-    ? { refusal: `${answer.code} ${answer.text}` }
+    ? { rejection: `${answer.code} ${answer.text}` }
     : { fields: decodeMessage(response, answer.message) };
 }
 
@@ -49,8 +51,8 @@ interface Header {
 }
 
 /** The answer as text, without what may differ: ids of the cluster, order of lists. */
-function textOf(answer: Answer): string {
-  if ("refusal" in answer) return answer.refusal;
+function textOf(answer: Response): string {
+  if ("rejection" in answer) return answer.rejection;
   const { header, keys, leases, ...rest } = answer.fields;
   const { revision }: Header = header ?? {};
   const sorted = [keys, leases].map((list) =>
@@ -64,7 +66,7 @@ function textOf(answer: Answer): string {
 }
 
 const ask = async (client: WireClient, call: Call): Promise<string> =>
-  textOf(await answerOf(client, call));
+  textOf(await responseOf(client, call));
 
 /** A leader that comes gives each lease this much more than it had, at most: both have it from etcd. */
 const leaderExtensionSec = 1;
@@ -76,8 +78,8 @@ class Side {
   /** The answer as text, without the seconds that are left, which fit the grant. */
   async ask(client: WireClient, call: Call): Promise<string> {
     const sentMs = performance.now();
-    const answer = await answerOf(client, call);
-    if ("refusal" in answer) return textOf(answer);
+    const answer = await responseOf(client, call);
+    if ("rejection" in answer) return textOf(answer);
     const { header, ID, TTL, grantedTTL } = answer.fields;
     const { raft_term: term }: Header = header ?? {};
     if (call.method === "Lease/LeaseGrant") this.#grants.set(ID, { sentMs, term });
@@ -280,7 +282,7 @@ async function keepAlives(endpoint: string): Promise<readonly string[]> {
     assert.ok(plain && led);
     for (const id of ["5", "999", "-6", "0", "5"]) {
       plain.send(id);
-      await plain.heard(plain.answers.length + 1);
+      await plain.heard(plain.responses.length + 1);
     }
     plain.halfClose();
     led.halfClose();
@@ -315,16 +317,16 @@ test("a lease that is kept alive lives; its keys go with it, in one revision, an
     const reader = new WireClient(second);
     await ask(reader, everything).finally(() => reader.close());
     watch.create(prefix);
-    await watch.until("the watch", () => watch.answers.length === 1);
+    await watch.until("the watch", () => watch.responses.length === 1);
     const begunMs = performance.now();
     let renewedMs = begunMs;
     while (renewedMs - begunMs < 4_000) {
       renewedMs = performance.now();
       stream.send("5");
-      const answers = await stream.heard(stream.answers.length + 1);
-      assert.equal(answers.at(-1), "5 for 2");
+      const responses = await stream.heard(stream.responses.length + 1);
+      assert.equal(responses.at(-1), "5 for 2");
     }
-    const events = () => watch.answers.flatMap((answer) => answer.events ?? []);
+    const events = () => watch.responses.flatMap((answer) => answer.events ?? []);
     assert.equal(events().length, 0);
     await watch.until("the end of the lease", () => events().length === 2);
     const livedMs = performance.now() - renewedMs;
@@ -334,7 +336,7 @@ test("a lease that is kept alive lives; its keys go with it, in one revision, an
     const [one, two] = events().map(({ kv }) => kv?.mod_revision);
     assert.equal(one, two, "one revision");
     stream.send("5");
-    assert.equal((await stream.heard(stream.answers.length + 1)).at(-1), "5 for 0");
+    assert.equal((await stream.heard(stream.responses.length + 1)).at(-1), "5 for 0");
   } finally {
     wire.close();
     watch.close();

@@ -41,14 +41,14 @@ test("a start surveys the store, and a watcher gets a long deletion whole", asyn
   const range = { key: putOf(0).key, range_end: putOf(doomed.length).key };
   const stream = new WatchClient(endpoint, { hasleader: "true" });
   stream.create({ ...range, prev_kv: true });
-  await stream.until("created", () => stream.answers.length === 1);
+  await stream.until("created", () => stream.responses.length === 1);
   const caller = await GrpcConnection.open(endpoint);
   const messageOf = () => encodeMessage("DeleteRangeRequest", range);
   await callAll([caller], { path: "/etcdserverpb.KV/DeleteRange", count: 1, messageOf });
-  await stream.until("the events", () => stream.answers.length === 2);
+  await stream.until("the events", () => stream.responses.length === 2);
   for (const each of [caller, stream]) each.close();
   assert.deepEqual(
-    stream.answers[1]?.events?.map(({ kv, prev_kv }) => [kv?.key, prev_kv?.value]),
+    stream.responses[1]?.events?.map(({ kv, prev_kv }) => [kv?.key, prev_kv?.value]),
     doomed.map(({ key, value }) => [key, value]),
   );
 });

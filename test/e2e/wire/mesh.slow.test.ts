@@ -198,19 +198,19 @@ test("a port in use is one line, and nothing is made", async (t) => {
   const dataDir = join(cluster.folder, "never");
   const args = cluster.args({ name: "m1", dataDir });
   const rows = [
-    { flags: ["--listen-peer", taken], why: "the peer port" },
-    { flags: ["--listen-client", taken], why: "the client port" },
+    { flags: ["--listen-peer", taken], reason: "the peer port" },
+    { flags: ["--listen-client", taken], reason: "the client port" },
   ];
-  for (const { flags, why } of rows) {
+  for (const { flags, reason } of rows) {
     const { status, stdout, stderr } = runToEnd([...args, ...flags]);
-    assert.equal(status, 1, why);
-    assert.equal(stdout, "", why);
+    assert.equal(status, 1, reason);
+    assert.equal(stdout, "", reason);
     assert.equal(
       JSON.parse(stderr).msg,
       `${taken} is in use by another process: stop that process or choose another port`,
-      why,
+      reason,
     );
-    assert.equal(existsSync(dataDir), false, why);
+    assert.equal(existsSync(dataDir), false, reason);
   }
 });
 

@@ -7,7 +7,7 @@ import { type Family, parseMetrics } from "../../support/metricsPage.ts";
 import { Server } from "../../support/server.ts";
 
 /** Parts that are not here, and that etcd's boards do not read. */
-const leftOut: readonly (readonly [names: RegExp, why: string])[] = [
+const leftOut: readonly (readonly [names: RegExp, reason: string])[] = [
   [/^etcd_grpc_proxy_/, "counts of the proxy, which a server never moves either"],
   [/^etcd_debugging_store_/, "the store of version 2, which etcd itself gave up"],
   [/^go_(memstats_|gc_go|sched_)/, "how Go's runtime keeps its memory"],

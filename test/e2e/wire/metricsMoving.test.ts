@@ -8,7 +8,7 @@ import { GrpcStats } from "../../../src/server/grpc/stats.ts";
 import { constantFamilies } from "../../../src/server/metrics/constantFamilies.ts";
 import { writeGrpc } from "../../../src/server/metrics/grpcFamilies.ts";
 import { MetricsText } from "../../../src/server/metrics/text.ts";
-import { type GatewayAnswer, GatewayClient } from "../../support/gatewayClient.ts";
+import { GatewayClient, type GatewayResponse } from "../../support/gatewayClient.ts";
 import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { WatchClient } from "../../support/watchClient.ts";
@@ -46,7 +46,7 @@ const readByBoards = [
 
 /** Right as they are: what would move them does not happen here. */
 const fixed: Readonly<Record<string, string>> = {
-  ...Object.fromEntries(constantFamilies.map(({ name, why }) => [name, why])),
+  ...Object.fromEntries(constantFamilies.map(({ name, reason }) => [name, reason])),
   etcd_cluster_version: "of the release",
   etcd_server_version: "of the release",
   etcd_server_go_version: "of Node",
@@ -189,7 +189,7 @@ async function untilMoved(
   }
 }
 
-async function good(answer: Promise<GatewayAnswer>): Promise<string> {
+async function good(answer: Promise<GatewayResponse>): Promise<string> {
   const { status, text } = await answer;
   assert.equal(status, 200, text);
   return text;
@@ -224,9 +224,9 @@ async function everydayWork(ask: GatewayClient): Promise<void> {
 async function slowWatcher(pages: Pages, leader: MemberHandle, ask: GatewayClient): Promise<void> {
   const watch = new WatchClient(leader.endpoint);
   watch.create({ key: Buffer.from("w") });
-  await watch.until("a watcher", () => watch.answers.length === 1);
+  await watch.until("a watcher", () => watch.responses.length === 1);
   watch.send({ progress_request: {} });
-  await watch.until("its progress", () => watch.answers.length === 2);
+  await watch.until("its progress", () => watch.responses.length === 2);
   watch.pause();
   const names = [
     "etcd_debugging_mvcc_slow_watcher_total",
@@ -254,7 +254,7 @@ async function newMember(pages: Pages, cluster: Cluster, ask: GatewayClient): Pr
   await pages.look([added]);
   const [first] = cluster.members;
   assert.ok(first);
-  const promote = (id: bigint): Promise<GatewayAnswer> =>
+  const promote = (id: bigint): Promise<GatewayResponse> =>
     ask.post("/v3/cluster/member/promote", { ID: `${id}` });
   assert.equal((await promote(first.id)).status, 400);
   for (const endMs = performance.now() + waitMsMax; ; ) {

@@ -7,7 +7,7 @@ import { type RunningCluster, Server } from "../../support/server.ts";
 import { WireClient } from "../../support/wireClient.ts";
 
 interface Row {
-  readonly why: string;
+  readonly reason: string;
   readonly method: string;
   readonly bytes: Uint8Array;
   /** 0: the call succeeds. */
@@ -29,80 +29,80 @@ const invalidSort = { code: 3, text: "etcdserver: invalid sort option", since: "
 
 const rows: readonly Row[] = [
   {
-    why: "an empty message",
+    reason: "an empty message",
     method: put,
     bytes: hex(""),
     code: 3,
     text: "etcdserver: key is not provided",
   },
-  { why: "bytes cut short", method: put, bytes: hex("0a05"), code: 13 },
-  { why: "a tag alone", method: put, bytes: hex("0a"), code: 13 },
-  { why: "wrong wire type", method: put, bytes: hex("0801"), code: 13 },
+  { reason: "bytes cut short", method: put, bytes: hex("0a05"), code: 13 },
+  { reason: "a tag alone", method: put, bytes: hex("0a"), code: 13 },
+  { reason: "wrong wire type", method: put, bytes: hex("0801"), code: 13 },
   {
-    why: "varint of 11 bytes",
+    reason: "varint of 11 bytes",
     method: range,
     bytes: hex("0a016b18ffffffffffffffffffff01"),
     code: 13,
   },
-  { why: "field number 0", method: range, bytes: hex("0a016b0001"), code: 13 },
-  { why: "wire type 7", method: range, bytes: hex("0a016b0f"), code: 13 },
-  { why: "a group that does not end", method: range, bytes: hex("0a016b8b01"), code: 13 },
-  { why: "the end of no group", method: range, bytes: hex("0a016b8c01"), code: 13 },
-  { why: "an unknown group is skipped", method: range, bytes: hex("0a016b8b018c01"), code: 0 },
-  { why: "a bool of 2 is true", method: range, bytes: hex("0a016b4802"), code: 0 },
+  { reason: "field number 0", method: range, bytes: hex("0a016b0001"), code: 13 },
+  { reason: "wire type 7", method: range, bytes: hex("0a016b0f"), code: 13 },
+  { reason: "a group that does not end", method: range, bytes: hex("0a016b8b01"), code: 13 },
+  { reason: "the end of no group", method: range, bytes: hex("0a016b8c01"), code: 13 },
+  { reason: "an unknown group is skipped", method: range, bytes: hex("0a016b8b018c01"), code: 0 },
+  { reason: "a bool of 2 is true", method: range, bytes: hex("0a016b4802"), code: 0 },
   {
-    why: "unknown method",
+    reason: "unknown method",
     method: "/etcdserverpb.KV/Nope",
     bytes: hex(""),
     code: 12,
     text: "unknown method Nope for service etcdserverpb.KV",
   },
   {
-    why: "unknown service",
+    reason: "unknown service",
     method: "/no.Such/Nope",
     bytes: hex(""),
     code: 12,
     text: "unknown service no.Such",
   },
   {
-    why: "a value above max-request-bytes",
+    reason: "a value above max-request-bytes",
     method: put,
     bytes: putOf(1_600_000),
     code: 3,
     text: "etcdserver: request is too large",
   },
-  { why: "a value just below it", method: put, bytes: putOf(1_572_864 - 100), code: 0 },
+  { reason: "a value just below it", method: put, bytes: putOf(1_572_864 - 100), code: 0 },
   {
-    why: "a message above the transport's limit",
+    reason: "a message above the transport's limit",
     method: put,
     bytes: putOf(2_200_000),
     code: 8,
     text: "grpc: received message larger than max (2200008 vs. 2097152)",
   },
-  { why: "txns nested 100 deep", method: txn, bytes: nestedTxn(100), code: 0 },
+  { reason: "txns nested 100 deep", method: txn, bytes: nestedTxn(100), code: 0 },
   {
-    why: "txns nested 10,000 deep",
+    reason: "txns nested 10,000 deep",
     method: txn,
     bytes: nestedTxn(10_000),
     code: 3,
     text: "etcdserver: too many operations in txn request",
   },
   {
-    why: "unknown sort order is none",
+    reason: "unknown sort order is none",
     method: range,
     bytes: encodeMessage("RangeRequest", { ...everything, sort_order: 3 }),
     code: 0,
     before: "3.6",
   },
   {
-    why: "negative sort order is none",
+    reason: "negative sort order is none",
     method: range,
     bytes: encodeMessage("RangeRequest", { ...everything, sort_order: -1 }),
     code: 0,
     before: "3.6",
   },
   {
-    why: "unknown sort target",
+    reason: "unknown sort target",
     method: range,
     bytes: encodeMessage("RangeRequest", { ...everything, sort_target: 9 }),
     ...invalidSort,
@@ -128,11 +128,11 @@ test("a real etcd answers them as listed", { skip: binary ? false : noEtcdReason
 async function askAll(cluster: RunningCluster, endpoint: string, list: readonly Row[]) {
   const client = new WireClient(endpoint);
   try {
-    for (const { why, method, bytes, code, text } of list) {
+    for (const { reason, method, bytes, code, text } of list) {
       const answer = await client.call(method, bytes);
       const got = answer.kind === "ok" ? { code: 0, text: "" } : answer;
-      assert.equal(got.code, code, `${cluster.name}, ${why}: ${got.text}`);
-      if (text !== undefined) assert.equal(got.text, text, `${cluster.name}, ${why}`);
+      assert.equal(got.code, code, `${cluster.name}, ${reason}: ${got.text}`);
+      if (text !== undefined) assert.equal(got.text, text, `${cluster.name}, ${reason}`);
     }
   } finally {
     client.close();

@@ -17,15 +17,15 @@ const value = new Uint8Array(64 << 10).fill(7);
 const callers = 16;
 const binary = findEtcdctls().at(0);
 
-const refusal = "8 etcdserver: mvcc: database space exceeded";
+const rejection = "8 etcdserver: mvcc: database space exceeded";
 
 /** Puts over a few keys until each caller was refused. @returns how many were acknowledged. */
 async function fill(client: Client): Promise<number> {
   let acked = 0;
   const caller = async (id: number): Promise<void> => {
     for (;;) {
-      const refused = await refusalOf(client, `load/${id}`);
-      if (refused !== undefined) return assert.equal(refused, refusal);
+      const rejected = await rejectionOf(client, `load/${id}`);
+      if (rejected !== undefined) return assert.equal(rejected, rejection);
       acked++;
     }
   };
@@ -33,7 +33,7 @@ async function fill(client: Client): Promise<number> {
   return acked;
 }
 
-async function refusalOf(client: Client, key: string): Promise<string | undefined> {
+async function rejectionOf(client: Client, key: string): Promise<string | undefined> {
   try {
     await client.put(key, value);
     return undefined;
@@ -44,7 +44,7 @@ async function refusalOf(client: Client, key: string): Promise<string | undefine
 }
 
 /** What operators are told to do: old history and what nobody needs goes. */
-async function makeRoom(client: Client): Promise<void> {
+async function makeSpace(client: Client): Promise<void> {
   const { header } = await client.delete({ prefix: "load/" });
   await client.compact(header.revision, { physical: true });
 }
@@ -61,12 +61,12 @@ onEachEngine("a full store goes on when there is room again", async (storeEngine
     alarms.map(({ kind }) => kind),
     ["noSpace"],
   );
-  await makeRoom(client);
+  await makeSpace(client);
   await retryTransient(
     async () => assert.deepEqual(await client.maintenance.alarms(), []),
     "the alarm is cleared",
   );
-  assert.equal(await refusalOf(client, "after"), undefined);
+  assert.equal(await rejectionOf(client, "after"), undefined);
   client.close();
 });
 
@@ -79,8 +79,8 @@ test("etcd refuses alike, and waits for its operator", async (t) => {
   const client = connect(`http://${etcd.endpoints[0]}`);
   const acked = await fill(client);
   assert.ok(acked * value.length > 0.8 * quotaBytes, `${acked} puts`);
-  await makeRoom(client);
-  assert.equal(await refusalOf(client, "after"), refusal);
+  await makeSpace(client);
+  assert.equal(await rejectionOf(client, "after"), rejection);
   for (const args of [
     ["defrag", "--command-timeout=30s"],
     ["alarm", "disarm"],
@@ -88,6 +88,6 @@ test("etcd refuses alike, and waits for its operator", async (t) => {
     const answer = await etcdctl({ binary, endpoints: etcd.endpoints, args });
     assert.equal(answer.code, 0, answer.stderr);
   }
-  assert.equal(await refusalOf(client, "after"), undefined);
+  assert.equal(await rejectionOf(client, "after"), undefined);
   client.close();
 });

@@ -45,7 +45,7 @@ test("a voter with a replaced log is detected from the stored log ID", async () 
   const { clusterId, members } = seedMembers(seeds, token);
   const [one, , three] = members;
   assert.ok(one && three);
-  const asThree = (birth: number) => handshakeHeaders({ clusterId, id: three.id, birth }, one.id);
+  const asThree = (logId: number) => handshakeHeaders({ clusterId, id: three.id, logId }, one.id);
   // Alone of three: nothing can be committed, so no birth is in any log.
   const start = () => cluster.spawn({ name: "m1", dataDir: cluster.dataDir("m1"), token });
   const known = 101;

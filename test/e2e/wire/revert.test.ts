@@ -224,14 +224,14 @@ for (const { name, skip, start } of servers) {
     await client.put("app/a", "2");
     const { revision } = (await client.put("app/a", "3")).header;
     await client.compact(revision - 1);
-    const refusals = [
+    const rejections = [
       { revision: revision - 2, message: "etcdserver: mvcc: required revision has been compacted" },
       {
         revision: revision + 1,
         message: "etcdserver: mvcc: required revision is a future revision",
       },
     ];
-    for (const { revision: wanted, message } of refusals) {
+    for (const { revision: wanted, message } of rejections) {
       await assert.rejects(client.revert(range, { revision: wanted }), { message });
     }
     for (const wanted of [0, -1, 1.5, Number.NaN]) {
@@ -410,14 +410,17 @@ test("quorlet revert ends with the reason when no member answers", async () => {
 
 test("quorlet revert refuses a line that does not say what to revert", async () => {
   const rows = [
-    { args: [], why: 'required flag(s) "prefix", "to-revision" not set' },
-    { args: ["--to-revision=3"], why: 'required flag(s) "prefix" not set' },
-    { args: ["--prefix=a", "--to-revision=0"], why: "--to-revision must be at least 1, got 0" },
-    { args: ["--prefix=a", "--to-revision=3", "b"], why: "revert takes no arguments, only flags" },
+    { args: [], reason: 'required flag(s) "prefix", "to-revision" not set' },
+    { args: ["--to-revision=3"], reason: 'required flag(s) "prefix" not set' },
+    { args: ["--prefix=a", "--to-revision=0"], reason: "--to-revision must be at least 1, got 0" },
+    {
+      args: ["--prefix=a", "--to-revision=3", "b"],
+      reason: "revert takes no arguments, only flags",
+    },
   ];
-  for (const { args, why } of rows) {
+  for (const { args, reason } of rows) {
     const { code, stderr } = await ownCtl({ tool: "quorlet", args: ["revert", ...args] });
     assert.notEqual(code, 0);
-    assert.ok(stderr.startsWith(`Error: ${why}\n`), stderr);
+    assert.ok(stderr.startsWith(`Error: ${reason}\n`), stderr);
   }
 });

@@ -6,7 +6,7 @@ import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { type RunningCluster, Server } from "../../support/server.ts";
 import { retryTransient } from "../../support/turns.ts";
-import { WatchClient, type WireWatchAnswer } from "../../support/watchClient.ts";
+import { WatchClient, type WireWatchResponse } from "../../support/watchClient.ts";
 import { WireClient } from "../../support/wireClient.ts";
 
 const binary = findEtcd();
@@ -21,21 +21,21 @@ interface Case {
 }
 type Step =
   /** Waits for so many more answers. */
-  | { readonly send: object; readonly answers: number }
-  | { readonly raw: string; readonly answers: number }
-  | { readonly put: string; readonly value?: string; readonly answers: number }
-  | { readonly txn: readonly string[]; readonly answers: number }
+  | { readonly send: object; readonly responses: number }
+  | { readonly raw: string; readonly responses: number }
+  | { readonly put: string; readonly value?: string; readonly responses: number }
+  | { readonly txn: readonly string[]; readonly responses: number }
   | { readonly compact: number };
 
-const create = (fields: object, answers = 1): Step => ({
+const create = (fields: object, responses = 1): Step => ({
   send: { create_request: fields },
-  answers,
+  responses,
 });
-const cancel = (watch_id: string | number, answers = 1): Step => ({
+const cancel = (watch_id: string | number, responses = 1): Step => ({
   send: { cancel_request: { watch_id } },
-  answers,
+  responses,
 });
-const progress = (answers: number): Step => ({ send: { progress_request: {} }, answers });
+const progress = (responses: number): Step => ({ send: { progress_request: {} }, responses });
 
 /** Each begins with revisions 2 to 6 of "k" and compaction at 4; what gives no answer is followed by a create. */
 const cases: readonly Case[] = [
@@ -49,7 +49,7 @@ const cases: readonly Case[] = [
   },
   {
     name: "an empty key",
-    steps: [create({}), create({ range_end: bytes("\0") }), { put: "k", answers: 1 }],
+    steps: [create({}), create({ range_end: bytes("\0") }), { put: "k", responses: 1 }],
   },
   {
     name: "given, repeated, negative and huge ids",
@@ -90,8 +90,8 @@ const cases: readonly Case[] = [
     name: "previous pairs, gone with the compaction",
     steps: [
       create({ key: k, start_revision: 4, prev_kv: true }, 2),
-      { put: "k", value: "new", answers: 1 },
-      { txn: ["-k", "+l"], answers: 1 },
+      { put: "k", value: "new", responses: 1 },
+      { txn: ["-k", "+l"], responses: 1 },
     ],
   },
   {
@@ -100,8 +100,8 @@ const cases: readonly Case[] = [
       create({ key: k, filters: [0] }),
       create({ key: k, filters: [1] }),
       create({ key: k, filters: [7, -1] }),
-      { put: "k", answers: 2 },
-      { txn: ["-k"], answers: 2 },
+      { put: "k", responses: 2 },
+      { txn: ["-k"], responses: 2 },
     ],
   },
   {
@@ -117,15 +117,15 @@ const cases: readonly Case[] = [
   },
   {
     name: "nothing set, and unknown fields",
-    steps: [{ raw: "", answers: 0 }, { raw: "22020801", answers: 0 }, create({ key: k })],
+    steps: [{ raw: "", responses: 0 }, { raw: "22020801", responses: 0 }, create({ key: k })],
   },
   {
     name: "a future start gets nothing older",
     steps: [
       create({ key: k, start_revision: 9 }),
-      { put: "k", value: "7", answers: 0 },
-      { put: "k", value: "8", answers: 0 },
-      { put: "k", value: "9", answers: 1 },
+      { put: "k", value: "7", responses: 0 },
+      { put: "k", value: "8", responses: 0 },
+      { put: "k", value: "9", responses: 1 },
     ],
   },
 ];
@@ -143,11 +143,11 @@ async function play(cluster: RunningCluster, { steps }: Case): Promise<string[]>
       else if ("put" in step) await put(kv, step.put, step.value ?? "v");
       else if ("txn" in step) await txn(kv, step.txn);
       else await compact(kv, step.compact);
-      wanted += "answers" in step ? step.answers : 0;
+      wanted += "responses" in step ? step.responses : 0;
       const count = wanted;
-      await stream.until(`${count} answers`, () => stream.answers.length >= count);
+      await stream.until(`${count} answers`, () => stream.responses.length >= count);
       // Between watchers a revision has no order: etcd takes them as its map gives them.
-      const fresh = stream.answers.slice(shown.length);
+      const fresh = stream.responses.slice(shown.length);
       shown.push(...fresh.toSorted((a, b) => Number(watchIdOf(a) - watchIdOf(b))).map(show));
     }
     return shown;
@@ -157,10 +157,10 @@ async function play(cluster: RunningCluster, { steps }: Case): Promise<string[]>
   }
 }
 
-const watchIdOf = (answer: WireWatchAnswer): bigint => BigInt(answer.watch_id ?? 0);
+const watchIdOf = (answer: WireWatchResponse): bigint => BigInt(answer.watch_id ?? 0);
 
 /** Ids of cluster, member and term differ by nature. */
-function show(answer: WireWatchAnswer): string {
+function show(answer: WireWatchResponse): string {
   const revision = answer.header?.revision;
   return JSON.stringify({ ...answer, header: { revision } }, (_, value: unknown) =>
     value instanceof Uint8Array ? Buffer.from(value).toString("latin1") : value,
@@ -248,12 +248,12 @@ test("bytes that are no request end the stream, and no other", async () => {
   const endpoint = server.endpoints[0] ?? "";
   const [bad, good] = [new WatchClient(endpoint), new WatchClient(endpoint)];
   good.create({ key: k });
-  await good.until("created", () => good.answers.length === 1);
+  await good.until("created", () => good.responses.length === 1);
   bad.sendBytes(Buffer.from("0a7f", "hex"));
   assert.equal((await bad.ended()).code, 13);
   const kv = new WireClient(endpoint);
   await put(kv, "k", "v");
-  await good.until("an event", () => good.answers.length === 2);
+  await good.until("an event", () => good.responses.length === 2);
   for (const each of [bad, good, kv]) each.close();
 });
 
@@ -263,9 +263,9 @@ test("half-close keeps the events coming; the end of the server is Unavailable",
   stream.create({ key: k });
   stream.halfClose();
   const kv = new WireClient(server.endpoints[0] ?? "");
-  await stream.until("created", () => stream.answers.length === 1);
+  await stream.until("created", () => stream.responses.length === 1);
   await put(kv, "k", "v");
-  await stream.until("an event", () => stream.answers.length === 2);
+  await stream.until("an event", () => stream.responses.length === 2);
   await server.stop();
   assert.equal((await stream.ended()).code, 14);
   stream.close();
@@ -281,7 +281,7 @@ test("a member that loses its leader ends streams with hasleader, and only those
   const free = new WatchClient(endpoint);
   for (const stream of [led, free]) {
     stream.create({ key: k });
-    await stream.until("created", () => stream.answers.length === 1);
+    await stream.until("created", () => stream.responses.length === 1);
   }
   await Promise.all(others.map((name) => processes.member(name).child.kill9()));
   assert.deepEqual(await led.ended(), { code: 14, text: "etcdserver: no leader" });
@@ -303,14 +303,14 @@ test("10,000 creations in a burst, streams dropped half way: memory and service 
       stream.create({ key: bytes(`key${i}`), range_end: i % 2 === 0 ? bytes("~") : bytes("") });
     }
     const enough = round === 0 ? 10_000 : 100;
-    await stream.until("creations", () => stream.answers.length >= enough);
+    await stream.until("creations", () => stream.responses.length >= enough);
     stream.close();
   }
   const after = new WatchClient(endpoint);
   after.create({ key: k });
-  await after.until("created", () => after.answers.length === 1);
+  await after.until("created", () => after.responses.length === 1);
   await put(kv, "k", "v");
-  await after.until("an event", () => after.answers.length === 2);
+  await after.until("an event", () => after.responses.length === 2);
   const grownMib = rssMib(server) - before;
   t.diagnostic(`grown by ${grownMib} MiB`);
   assert.ok(grownMib < 200, `grown by ${grownMib} MiB`);
@@ -329,14 +329,14 @@ test("a client that does not read holds up nobody and costs no memory; it gets e
   const [slow, fast] = [new WatchClient(endpoint), new WatchClient(endpoint)];
   for (const stream of [slow, fast]) {
     stream.create({ key: k });
-    await stream.until("created", () => stream.answers.length === 1);
+    await stream.until("created", () => stream.responses.length === 1);
   }
   slow.pause();
   const value = "x".repeat(400_000);
   const puts = 400;
   for (let i = 0; i < puts; i++) await put(kv, "k", value);
   const revisions = (stream: WatchClient): number[] =>
-    stream.answers.flatMap(({ events = [] }) =>
+    stream.responses.flatMap(({ events = [] }) =>
       events.map(({ kv: pair }) => Number(pair?.mod_revision)),
     );
   await fast.until("all events", () => revisions(fast).length === puts);

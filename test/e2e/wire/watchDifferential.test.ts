@@ -6,7 +6,7 @@ import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { scaled } from "../../support/scale.ts";
 import { type RunningCluster, Server } from "../../support/server.ts";
-import { WatchClient, type WireEvent, type WireWatchAnswer } from "../../support/watchClient.ts";
+import { WatchClient, type WireEvent, type WireWatchResponse } from "../../support/watchClient.ts";
 import { WireClient } from "../../support/wireClient.ts";
 
 const binary = findEtcd();
@@ -50,7 +50,7 @@ class Side {
     for (const stream of this.streams) {
       // etcd tells no progress either while it keeps the id of a watcher whose history is compacted.
       const letGo = (): void => {
-        for (const { watch_id = "0", compact_revision } of stream.answers) {
+        for (const { watch_id = "0", compact_revision } of stream.responses) {
           if (compact_revision === undefined || this.#gone.has(watch_id)) continue;
           this.#gone.add(watch_id);
           stream.send({ cancel_request: { watch_id } });
@@ -58,8 +58,8 @@ class Side {
       };
       let seen = 0;
       const heard = (): boolean => {
-        while (seen < stream.answers.length) {
-          const answer = stream.answers[seen++];
+        while (seen < stream.responses.length) {
+          const answer = stream.responses[seen++];
           const isProgress = answer?.watch_id === "-1" && answer.created !== true;
           if (isProgress && Number(answer.header?.revision) >= this.revision) return true;
         }
@@ -103,7 +103,7 @@ test("random writes, compactions and watches: the streams of a real etcd", { ski
       }
       assert.deepEqual([...(got?.[s]?.keys() ?? [])].sort(), [...watchers.keys()].sort());
     }
-    for (const side of sides) for (const stream of side.streams) judgeMessages(stream.answers);
+    for (const side of sides) for (const stream of side.streams) judgeMessages(stream.responses);
     t.diagnostic(`${actCount} acts, revision ${sides[0].revision}, ${events} lines compared`);
   } finally {
     for (const side of sides) side.close();
@@ -201,17 +201,17 @@ function txnOf(act: number, pick: number): object {
 /** As many creations were answered as were asked for; the first is that of the idle watcher. */
 async function created(stream: WatchClient | undefined, count: number): Promise<void> {
   const done = (): boolean =>
-    (stream?.answers.filter((answer) => answer.created === true).length ?? 0) >= count;
+    (stream?.responses.filter((answer) => answer.created === true).length ?? 0) >= count;
   await stream?.until(`${count} creations`, done);
 }
 
 /** Cancels a watcher and waits for the word that it is gone, unless it never was. */
 async function cancelled(stream: WatchClient | undefined, id: number): Promise<void> {
-  const own = (answer: WireWatchAnswer): boolean => answer.watch_id === String(id);
-  if (stream === undefined || !stream.answers.some(own)) return;
+  const own = (answer: WireWatchResponse): boolean => answer.watch_id === String(id);
+  if (stream === undefined || !stream.responses.some(own)) return;
   stream.send({ cancel_request: { watch_id: id } });
-  const done = (answer: WireWatchAnswer): boolean => own(answer) && answer.canceled === true;
-  await stream.until(`the end of watcher ${id}`, () => stream.answers.some(done));
+  const done = (answer: WireWatchResponse): boolean => own(answer) && answer.canceled === true;
+  await stream.until(`the end of watcher ${id}`, () => stream.responses.some(done));
 }
 
 /** Names the first line that differs; whole streams are long. */
@@ -223,12 +223,12 @@ function assertSame(got: readonly string[], want: readonly string[], what: strin
 /** By watcher: what it was told, one line each; how live events are batched is left out. */
 function told(stream: WatchClient): ReadonlyMap<string, string[]> {
   const byId = new Map<string, string[]>();
-  for (const answer of stream.answers) {
+  for (const answer of stream.responses) {
     const { watch_id = "0", created, canceled, header, compact_revision, cancel_reason } = answer;
     const isProgress = !created && !canceled && (answer.events ?? []).length === 0;
     // The answer to a cancel may overtake, and be overtaken.
-    const isAnswer = canceled === true && !created && compact_revision === undefined;
-    if (isProgress || isAnswer) continue;
+    const isResponse = canceled === true && !created && compact_revision === undefined;
+    if (isProgress || isResponse) continue;
     const lines = byId.get(watch_id) ?? [];
     byId.set(watch_id, lines);
     if (created) lines.push(`created at ${header?.revision}`);
@@ -244,9 +244,9 @@ const lineOf = ({ type, kv, prev_kv }: WireEvent): string =>
   );
 
 /** No watcher gets a revision in two messages, and none out of order. */
-function judgeMessages(answers: readonly WireWatchAnswer[]): void {
+function judgeMessages(responses: readonly WireWatchResponse[]): void {
   const lasts = new Map<string, number>();
-  for (const { watch_id = "0", events = [], header } of answers) {
+  for (const { watch_id = "0", events = [], header } of responses) {
     if (events.length === 0) continue;
     const revisions = events.map(({ kv }) => Number(kv?.mod_revision));
     assert.ok((revisions[0] ?? 0) > (lasts.get(watch_id) ?? 0), "a revision in one message");

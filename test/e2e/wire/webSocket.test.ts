@@ -48,9 +48,9 @@ async function rawSocket({ url = socketUrl(), origin }: { url?: string; origin?:
 test("calls are pipelined, answered and refused as anywhere else", async () => {
   const keys = Array.from({ length: 300 }, (_, i) => `ws/${i}`);
   await Promise.all(keys.map((key) => client.put(key, key)));
-  const answers = await Promise.all(keys.map((key) => client.get(key)));
+  const responses = await Promise.all(keys.map((key) => client.get(key)));
   assert.deepEqual(
-    answers.map((pair) => pair?.text()),
+    responses.map((pair) => pair?.text()),
     keys,
   );
   await assert.rejects(

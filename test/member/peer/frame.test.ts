@@ -151,97 +151,117 @@ test("hostile headers are told apart by a reason", () => {
     return number;
   };
   const rows = [
-    { frame: bytes(), why: /version/, what: "nothing" },
-    { frame: bytes(1, 1, 0), why: /version/, what: "less than a prefix" },
-    { frame: bytes(2, 1, 1, 0, 0, 0, 0x90), why: /version/, what: "another version" },
-    { frame: bytes(1, 9, 1, 0, 0, 0, 0x90), why: /version/, what: "an unknown lane" },
-    { frame: bytes(1, 2, 1, 0, 0, 0, 0x90), why: /version/, what: "the bulk lane" },
+    { frame: bytes(), reason: /version/, what: "nothing" },
+    { frame: bytes(1, 1, 0), reason: /version/, what: "less than a prefix" },
+    { frame: bytes(2, 1, 1, 0, 0, 0, 0x90), reason: /version/, what: "another version" },
+    { frame: bytes(1, 9, 1, 0, 0, 0, 0x90), reason: /version/, what: "an unknown lane" },
+    { frame: bytes(1, 2, 1, 0, 0, 0, 0x90), reason: /version/, what: "the bulk lane" },
     {
       frame: rawFrame(bytes(0x90), { claimedBytes: 0xffff_ffff }),
-      why: /truncated/,
+      reason: /truncated/,
       what: "4 GiB",
     },
-    { frame: rawFrame(bytes()), why: /not an array/, what: "no header" },
-    { frame: rawFrame(bytes(0xdd, 0xff, 0xff, 0xff, 0xff)), why: /too many/, what: "2^32 numbers" },
-    { frame: rawFrame(bytes(0xdd, 0, 1)), why: /truncated/, what: "half an array head" },
+    { frame: rawFrame(bytes()), reason: /not an array/, what: "no header" },
+    {
+      frame: rawFrame(bytes(0xdd, 0xff, 0xff, 0xff, 0xff)),
+      reason: /too many/,
+      what: "2^32 numbers",
+    },
+    { frame: rawFrame(bytes(0xdd, 0, 1)), reason: /truncated/, what: "half an array head" },
     {
       frame: rawFrame(bytes(0xdc, 0xff, 0xff)),
-      why: /truncated/,
+      reason: /truncated/,
       what: "65,535 numbers in 3 bytes",
     },
-    { frame: rawFrame(bytes(0xdb, 0xff, 0xff, 0xff, 0xff)), why: /not an array/, what: "string" },
+    {
+      frame: rawFrame(bytes(0xdb, 0xff, 0xff, 0xff, 0xff)),
+      reason: /not an array/,
+      what: "string",
+    },
     {
       frame: rawFrame(bytes(0x91, 0xc6, 0xff, 0xff, 0xff, 0xff)),
-      why: /type 0xc6/,
+      reason: /type 0xc6/,
       what: "bin 32",
     },
-    { frame: rawFrame(bytes(0x91, 0xd4, 0x70, 0)), why: /type 0xd4/, what: "extension 0x70" },
-    { frame: rawFrame(bytes(0xd4, 0x72, 0x40)), why: /not an array/, what: "record definition" },
-    { frame: rawFrame(bytes(0x91, 0x82, 1, 1, 2, 2)), why: /type 0x82/, what: "a map" },
-    { frame: rawFrame(bytes(0x91, 0xcf, 0, 0, 0, 0, 0, 0, 0, 1)), why: /0xcf/, what: "a bigint" },
-    { frame: rawFrame(Buffer.alloc(100_000, 0x91)), why: /type 0x91/, what: "depth 100,000" },
-    { frame: rawFrame(packed(10, -1)), why: /type 0xff/, what: "a negative term" },
-    { frame: rawFrame(packed(10, -70_000)), why: /type 0xd2/, what: "a very negative term" },
-    { frame: rawFrame(packed(10, 2 ** 53)), why: /not a counter/, what: "term 2^53" },
-    { frame: rawFrame(float64(Number.NaN)), why: /not a counter/, what: "not a number" },
-    { frame: rawFrame(float64(-0)), why: /not a counter/, what: "minus zero" },
-    { frame: rawFrame(packed(10, 1.5)), why: /not a counter/, what: "a fraction" },
+    { frame: rawFrame(bytes(0x91, 0xd4, 0x70, 0)), reason: /type 0xd4/, what: "extension 0x70" },
+    { frame: rawFrame(bytes(0xd4, 0x72, 0x40)), reason: /not an array/, what: "record definition" },
+    { frame: rawFrame(bytes(0x91, 0x82, 1, 1, 2, 2)), reason: /type 0x82/, what: "a map" },
+    {
+      frame: rawFrame(bytes(0x91, 0xcf, 0, 0, 0, 0, 0, 0, 0, 1)),
+      reason: /0xcf/,
+      what: "a bigint",
+    },
+    { frame: rawFrame(Buffer.alloc(100_000, 0x91)), reason: /type 0x91/, what: "depth 100,000" },
+    { frame: rawFrame(packed(10, -1)), reason: /type 0xff/, what: "a negative term" },
+    { frame: rawFrame(packed(10, -70_000)), reason: /type 0xd2/, what: "a very negative term" },
+    { frame: rawFrame(packed(10, 2 ** 53)), reason: /not a counter/, what: "term 2^53" },
+    { frame: rawFrame(float64(Number.NaN)), reason: /not a counter/, what: "not a number" },
+    { frame: rawFrame(float64(-0)), reason: /not a counter/, what: "minus zero" },
+    { frame: rawFrame(packed(10, 1.5)), reason: /not a counter/, what: "a fraction" },
     {
       frame: rawFrame(bytes(0x92, 10, 1, 0)),
-      why: /after its end/,
+      reason: /after its end/,
       what: "bytes after the header",
     },
   ];
-  refuseAll(rows);
+  rejectAll(rows);
 });
 
 test("hostile messages are told apart by a reason", () => {
   const append = (...rest: readonly number[]): Uint8Array => packed(1, 5, 10, 5, 10, ...rest);
   const rows = [
-    { frame: rawFrame(packed(10, 1), { payload: [7] }), why: /after its end/, what: "a tail" },
-    { frame: rawFrame(packed(0, 1)), why: /unknown message kind 0/, what: "kind 0" },
-    { frame: rawFrame(packed(12, 1)), why: /unknown message kind 12/, what: "a kind of tomorrow" },
-    { frame: rawFrame(packed(3, 1, 5)), why: /truncated/, what: "half a heartbeat" },
-    { frame: rawFrame(packed(6, 1, 2, 0)), why: /flag/, what: "a flag of 2" },
+    { frame: rawFrame(packed(10, 1), { payload: [7] }), reason: /after its end/, what: "a tail" },
+    { frame: rawFrame(packed(0, 1)), reason: /unknown message kind 0/, what: "kind 0" },
+    {
+      frame: rawFrame(packed(12, 1)),
+      reason: /unknown message kind 12/,
+      what: "a kind of tomorrow",
+    },
+    { frame: rawFrame(packed(3, 1, 5)), reason: /truncated/, what: "half a heartbeat" },
+    { frame: rawFrame(packed(6, 1, 2, 0)), reason: /flag/, what: "a flag of 2" },
     {
       frame: rawFrame(append(1, 1, 5, 3, 1, 1), { payload: [0] }),
-      why: /kind 3/,
+      reason: /kind 3/,
       what: "entry kind",
     },
-    { frame: rawFrame(append(2, 1, 5, 0, 3, 1)), why: /payload is truncated/, what: "no payload" },
-    { frame: rawFrame(append(1, 0, 5, 0, 0)), why: /run/, what: "an empty run" },
-    { frame: rawFrame(append(1, 0, 5, 0, 2, 0, 0)), why: /run/, what: "a run too long" },
-    { frame: rawFrame(append(large, 0)), why: /too many entries/, what: "2^53 entries" },
+    {
+      frame: rawFrame(append(2, 1, 5, 0, 3, 1)),
+      reason: /payload is truncated/,
+      what: "no payload",
+    },
+    { frame: rawFrame(append(1, 0, 5, 0, 0)), reason: /run/, what: "an empty run" },
+    { frame: rawFrame(append(1, 0, 5, 0, 2, 0, 0)), reason: /run/, what: "a run too long" },
+    { frame: rawFrame(append(large, 0)), reason: /too many entries/, what: "2^53 entries" },
     {
       frame: rawFrame(append(1, large, 5, 0, 1, 1)),
-      why: /payload is truncated/,
+      reason: /payload is truncated/,
       what: "2^53 bytes",
     },
     {
       frame: rawFrame(append(1, 2, 5, 0, 1, 1), { payload: [1, 2] }),
-      why: /differ/,
+      reason: /differ/,
       what: "an entry shorter than the payload",
     },
     {
       frame: rawFrame(packed(1, 5, large, 5, 1, 1, 0, 5, 0, 1, 0)),
-      why: /index/,
+      reason: /index/,
       what: "index 2^53",
     },
     {
       frame: rawFrame(packed(11, 5, 1, 1, 60_000, 60_000, 0)),
-      why: /too many/,
+      reason: /too many/,
       what: "120,000 ids",
     },
   ];
-  refuseAll(rows);
+  rejectAll(rows);
 });
 
-function refuseAll(rows: readonly { frame: Uint8Array; why: RegExp; what: string }[]): void {
-  for (const { frame, why, what } of rows) {
+function rejectAll(rows: readonly { frame: Uint8Array; reason: RegExp; what: string }[]): void {
+  for (const { frame, reason, what } of rows) {
     const before = process.memoryUsage().arrayBuffers;
     const decoded = decodeFrame({ from, to, bytes: frame });
     assert.equal(decoded.kind, "bad", what);
-    assert.match(decoded.kind === "bad" ? decoded.why : "", why, what);
+    assert.match(decoded.kind === "bad" ? decoded.reason : "", reason, what);
     assert.ok(process.memoryUsage().arrayBuffers - before < 10_000_000, `${what}: big memory`);
   }
 }
@@ -265,20 +285,20 @@ const forward = (...lengths: readonly number[]): Message => ({
 test("a full frame takes no more, stays whole, and the next one does", () => {
   const limits = { frameBytesMax: 1_500, sharedBytesMax: 1_000, messagesMax: 3, entriesMax: 4 };
   const rows = [
-    { held: [heartbeat, heartbeat, heartbeat], next: heartbeat, why: "messagesMax" },
-    { held: [forward(1, 1, 1)], next: forward(1, 1), why: "entriesMax" },
-    { held: [forward(600)], next: forward(600), why: "sharedBytesMax" },
-    { held: [heartbeat], next: forward(1_200), why: "a long one travels alone" },
-    { held: [forward(1_200)], next: heartbeat, why: "and nothing behind it" },
+    { held: [heartbeat, heartbeat, heartbeat], next: heartbeat, reason: "messagesMax" },
+    { held: [forward(1, 1, 1)], next: forward(1, 1), reason: "entriesMax" },
+    { held: [forward(600)], next: forward(600), reason: "sharedBytesMax" },
+    { held: [heartbeat], next: forward(1_200), reason: "a long one travels alone" },
+    { held: [forward(1_200)], next: heartbeat, reason: "and nothing behind it" },
   ];
-  for (const { held, next, why } of rows) {
+  for (const { held, next, reason } of rows) {
     const writer = new FrameWriter(limits);
-    for (const message of held) assert.equal(writer.add(message), true, why);
-    assert.equal(writer.add(next), false, why);
+    for (const message of held) assert.equal(writer.add(message), true, reason);
+    assert.equal(writer.add(next), false, reason);
     const first = decodeFrame({ from, to, bytes: writer.finish() }, limits);
-    assert.equal(first.kind === "messages" && first.messages.length, held.length, why);
-    assert.equal(writer.add(next), true, why);
-    assert.equal(writer.count, 1, why);
+    assert.equal(first.kind === "messages" && first.messages.length, held.length, reason);
+    assert.equal(writer.add(next), true, reason);
+    assert.equal(writer.count, 1, reason);
   }
   assert.throws(() => new FrameWriter(limits).add(forward(2_000)), /larger than a frame/);
 });
@@ -286,13 +306,13 @@ test("a full frame takes no more, stays whole, and the next one does", () => {
 test("a receiver keeps the same limits", () => {
   const limits = { frameBytesMax: 1_000, sharedBytesMax: 1_000, messagesMax: 3, entriesMax: 4 };
   const rows = [
-    { frame: frameOf([heartbeat, heartbeat, heartbeat, heartbeat]), why: /too many messages/ },
-    { frame: frameOf([forward(1, 1, 1), forward(1, 1)]), why: /too many entries/ },
-    { frame: frameOf([forward(1_000)]), why: /too large/ },
+    { frame: frameOf([heartbeat, heartbeat, heartbeat, heartbeat]), reason: /too many messages/ },
+    { frame: frameOf([forward(1, 1, 1), forward(1, 1)]), reason: /too many entries/ },
+    { frame: frameOf([forward(1_000)]), reason: /too large/ },
   ];
-  for (const { frame, why } of rows) {
+  for (const { frame, reason } of rows) {
     const decoded = decodeFrame({ from, to, bytes: frame }, limits);
-    assert.match(decoded.kind === "bad" ? decoded.why : "", why);
+    assert.match(decoded.kind === "bad" ? decoded.reason : "", reason);
   }
 });
 

@@ -60,7 +60,7 @@ const calls = [
   { write: (w: BatchWriter) => w.end(9), want: [18, 9], name: "end" },
   { write: (w: BatchWriter) => w.credit(9, 65_536), want: [19, 9, 65_536], name: "credit" },
 ];
-const answers = [
+const responses = [
   { write: (w: BatchWriter) => w.part(70_000, message), want: [8, 70_000, message], name: "part" },
   {
     write: (w: BatchWriter) => w.answer(70_000, message),
@@ -92,7 +92,7 @@ const plain = (values: unknown): unknown => {
 };
 
 test("any msgpack library reads a batch", () => {
-  for (const rows of [calls, answers]) {
+  for (const rows of [calls, responses]) {
     const writer = new BatchWriter();
     for (const { write } of rows) write(writer);
     assert.deepEqual(plain(unpackMultiple(writer.finish())), plain(rows.map(({ want }) => want)));
@@ -103,7 +103,7 @@ test("any msgpack library reads a batch", () => {
 test("a batch of any msgpack library is read", () => {
   for (const [rows, read] of [
     [calls, readCalls],
-    [answers, readResponses],
+    [responses, readResponses],
   ] as const) {
     const [ours, theirs] = [recorder(), recorder()];
     const writer = new BatchWriter();
@@ -132,29 +132,29 @@ test("a large message is carried whole and costs the next batch nothing", () => 
 
 test("what is no batch is refused, without reading past its end or taking what it claims", () => {
   const rows = [
-    { hex: "c1", why: "a byte that msgpack does not use" },
-    { hex: "94", why: "nothing after the head" },
-    { hex: "930401", why: "a record cut off" },
-    { hex: "930401c6ffffffff", why: "4 GiB in nine bytes" },
-    { hex: "930401c7ff0001", why: "an extension for bytes" },
-    { hex: "d470 01", why: "extension 0x70" },
-    { hex: "d572400193a161a162", why: "a record definition" },
-    { hex: "dd00000003 04 01 c400", why: "a long array head" },
-    { hex: "ddffffffff", why: "an array of 4 G" },
-    { hex: "92".repeat(100_000), why: "a hundred thousand levels" },
-    { hex: "9304ff c400", why: "a negative id" },
-    { hex: "9304cb3ff0000000000000 c400", why: "a float as id" },
-    { hex: "9304cf0000000100000000 c400", why: "an id above 32 bits" },
-    { hex: "930401a161", why: "text for bytes" },
-    { hex: "940401c40000", why: "a field too many" },
-    { hex: "9263 01", why: "an unknown kind" },
-    { hex: "930401c40000", why: "a trailing byte" },
-    { hex: "8104c0", why: "a map" },
+    { hex: "c1", reason: "a byte that msgpack does not use" },
+    { hex: "94", reason: "nothing after the head" },
+    { hex: "930401", reason: "a record cut off" },
+    { hex: "930401c6ffffffff", reason: "4 GiB in nine bytes" },
+    { hex: "930401c7ff0001", reason: "an extension for bytes" },
+    { hex: "d470 01", reason: "extension 0x70" },
+    { hex: "d572400193a161a162", reason: "a record definition" },
+    { hex: "dd00000003 04 01 c400", reason: "a long array head" },
+    { hex: "ddffffffff", reason: "an array of 4 G" },
+    { hex: "92".repeat(100_000), reason: "a hundred thousand levels" },
+    { hex: "9304ff c400", reason: "a negative id" },
+    { hex: "9304cb3ff0000000000000 c400", reason: "a float as id" },
+    { hex: "9304cf0000000100000000 c400", reason: "an id above 32 bits" },
+    { hex: "930401a161", reason: "text for bytes" },
+    { hex: "940401c40000", reason: "a field too many" },
+    { hex: "9263 01", reason: "an unknown kind" },
+    { hex: "930401c40000", reason: "a trailing byte" },
+    { hex: "8104c0", reason: "a map" },
   ];
-  for (const { hex, why } of rows) {
+  for (const { hex, reason } of rows) {
     const bytes = Buffer.from(hex.replaceAll(" ", ""), "hex");
-    assert.equal(readResponses(bytes, recorder().visitor), false, why);
-    assert.equal(readCalls(bytes, recorder().visitor), false, why);
+    assert.equal(readResponses(bytes, recorder().visitor), false, reason);
+    assert.equal(readCalls(bytes, recorder().visitor), false, reason);
   }
 });
 

@@ -18,7 +18,7 @@ import {
   setting,
   u32,
 } from "./rawPeer.ts";
-import { openDoor, openLastingDoor, type TestDoor } from "./testDoor.ts";
+import { openListener, openSharedListener, type TestHttpListener } from "./testDoor.ts";
 
 const { data, headers, continuation, priority, rstStream, settings, pushPromise, ping, goaway } =
   FrameType;
@@ -27,12 +27,12 @@ const { endHeaders, endStream, padded } = Flag;
 const { protocolError, flowControlError, frameSizeError, enhanceYourCalm } = ErrorCode;
 const { streamClosed, compressionError } = ErrorCode;
 
-let door: TestDoor;
+let door: TestHttpListener;
 let healthy: RawPeer;
 let healthyId = 1;
 
 before(async () => {
-  door = await openLastingDoor({
+  door = await openSharedListener({
     http2: {
       streamsPerConnectionMax: 50,
       resetsBurstMax: 100,
@@ -77,108 +77,128 @@ const insertLong = Buffer.from([
 const indexed = (count: number): Buffer => Buffer.alloc(count, 0xbe);
 
 const connectionRows: readonly {
-  readonly why: string;
+  readonly reason: string;
   readonly send: Buffer;
   readonly code: number;
 }[] = [
   {
-    why: "a frame of 16,385 bytes",
+    reason: "a frame of 16,385 bytes",
     send: frameBytes(data, 0, 1, zeros(16_385)),
     code: frameSizeError,
   },
   {
-    why: "a frame that claims 16 MiB",
+    reason: "a frame that claims 16 MiB",
     send: Buffer.from("ffffff000000000001", "hex"),
     code: frameSizeError,
   },
   {
-    why: "HEADERS on stream 0",
+    reason: "HEADERS on stream 0",
     send: frameBytes(headers, endHeaders, 0, hang),
     code: protocolError,
   },
-  { why: "HEADERS on an even stream", send: hangFrame(2), code: protocolError },
+  { reason: "HEADERS on an even stream", send: hangFrame(2), code: protocolError },
   {
-    why: "a smaller id that was never used",
+    reason: "a smaller id that was never used",
     send: Buffer.concat([hangFrame(5), hangFrame(3)]),
     code: protocolError,
   },
-  { why: "DATA on stream 0", send: frameBytes(data, 0, 0, zeros(1)), code: protocolError },
-  { why: "DATA on an idle stream", send: frameBytes(data, 0, 7, zeros(1)), code: protocolError },
+  { reason: "DATA on stream 0", send: frameBytes(data, 0, 0, zeros(1)), code: protocolError },
+  { reason: "DATA on an idle stream", send: frameBytes(data, 0, 7, zeros(1)), code: protocolError },
   {
-    why: "RST_STREAM on an idle stream",
+    reason: "RST_STREAM on an idle stream",
     send: frameBytes(rstStream, 0, 7, u32(8)),
     code: protocolError,
   },
-  { why: "RST_STREAM on stream 0", send: frameBytes(rstStream, 0, 0, u32(8)), code: protocolError },
   {
-    why: "RST_STREAM of 3 bytes",
+    reason: "RST_STREAM on stream 0",
+    send: frameBytes(rstStream, 0, 0, u32(8)),
+    code: protocolError,
+  },
+  {
+    reason: "RST_STREAM of 3 bytes",
     send: frameBytes(rstStream, 0, 1, zeros(3)),
     code: frameSizeError,
   },
   {
-    why: "WINDOW_UPDATE on an idle stream",
+    reason: "WINDOW_UPDATE on an idle stream",
     send: frameBytes(windowUpdate, 0, 7, u32(1)),
     code: protocolError,
   },
   {
-    why: "WINDOW_UPDATE of 3 bytes",
+    reason: "WINDOW_UPDATE of 3 bytes",
     send: frameBytes(windowUpdate, 0, 0, zeros(3)),
     code: frameSizeError,
   },
-  { why: "WINDOW_UPDATE of 0", send: frameBytes(windowUpdate, 0, 0, u32(0)), code: protocolError },
   {
-    why: "a connection window beyond 2^31-1",
+    reason: "WINDOW_UPDATE of 0",
+    send: frameBytes(windowUpdate, 0, 0, u32(0)),
+    code: protocolError,
+  },
+  {
+    reason: "a connection window beyond 2^31-1",
     send: frameBytes(windowUpdate, 0, 0, u32(0x7fff_ffff)),
     code: flowControlError,
   },
-  { why: "SETTINGS on a stream", send: frameBytes(settings, 0, 1, zeros(0)), code: protocolError },
-  { why: "SETTINGS of 5 bytes", send: frameBytes(settings, 0, 0, zeros(5)), code: frameSizeError },
   {
-    why: "an acknowledgement with a payload",
+    reason: "SETTINGS on a stream",
+    send: frameBytes(settings, 0, 1, zeros(0)),
+    code: protocolError,
+  },
+  {
+    reason: "SETTINGS of 5 bytes",
+    send: frameBytes(settings, 0, 0, zeros(5)),
+    code: frameSizeError,
+  },
+  {
+    reason: "an acknowledgement with a payload",
     send: frameBytes(settings, Flag.ack, 0, zeros(6)),
     code: frameSizeError,
   },
   {
-    why: "ENABLE_PUSH of 2",
+    reason: "ENABLE_PUSH of 2",
     send: frameBytes(settings, 0, 0, setting(Setting.enablePush, 2)),
     code: protocolError,
   },
   {
-    why: "an initial window of 2^31",
+    reason: "an initial window of 2^31",
     send: frameBytes(settings, 0, 0, setting(Setting.initialWindowSize, 2 ** 31)),
     code: flowControlError,
   },
   {
-    why: "MAX_FRAME_SIZE of 16,383",
+    reason: "MAX_FRAME_SIZE of 16,383",
     send: frameBytes(settings, 0, 0, setting(Setting.maxFrameSize, 16_383)),
     code: protocolError,
   },
   {
-    why: "MAX_FRAME_SIZE of 2^24",
+    reason: "MAX_FRAME_SIZE of 2^24",
     send: frameBytes(settings, 0, 0, setting(Setting.maxFrameSize, 2 ** 24)),
     code: protocolError,
   },
-  { why: "PING on a stream", send: frameBytes(ping, 0, 1, zeros(8)), code: protocolError },
-  { why: "PING of 7 bytes", send: frameBytes(ping, 0, 0, zeros(7)), code: frameSizeError },
-  { why: "GOAWAY of 7 bytes", send: frameBytes(goaway, 0, 0, zeros(7)), code: frameSizeError },
-  { why: "PRIORITY on stream 0", send: frameBytes(priority, 0, 0, zeros(5)), code: protocolError },
+  { reason: "PING on a stream", send: frameBytes(ping, 0, 1, zeros(8)), code: protocolError },
+  { reason: "PING of 7 bytes", send: frameBytes(ping, 0, 0, zeros(7)), code: frameSizeError },
+  { reason: "GOAWAY of 7 bytes", send: frameBytes(goaway, 0, 0, zeros(7)), code: frameSizeError },
   {
-    why: "PUSH_PROMISE",
+    reason: "PRIORITY on stream 0",
+    send: frameBytes(priority, 0, 0, zeros(5)),
+    code: protocolError,
+  },
+  {
+    reason: "PUSH_PROMISE",
     send: frameBytes(pushPromise, endHeaders, 1, zeros(4)),
     code: protocolError,
   },
   {
-    why: "CONTINUATION out of the blue",
+    reason: "CONTINUATION out of the blue",
     send: frameBytes(continuation, endHeaders, 1, zeros(0)),
     code: protocolError,
   },
   {
-    why: "PING inside a header block",
+    reason: "PING inside a header block",
     send: Buffer.concat([frameBytes(headers, 0, 1, hang), frameBytes(ping, 0, 0, zeros(8))]),
     code: protocolError,
   },
   {
-    why: "CONTINUATION of another stream",
+    reason: "CONTINUATION of another stream",
     send: Buffer.concat([
       frameBytes(headers, 0, 1, hang),
       frameBytes(continuation, endHeaders, 3, zeros(0)),
@@ -186,27 +206,27 @@ const connectionRows: readonly {
     code: protocolError,
   },
   {
-    why: "padding longer than its frame",
+    reason: "padding longer than its frame",
     send: frameBytes(headers, endHeaders | padded, 1, Buffer.from([200, 0x82])),
     code: protocolError,
   },
   {
-    why: "priority fields cut off",
+    reason: "priority fields cut off",
     send: frameBytes(headers, endHeaders | Flag.priority, 1, zeros(4)),
     code: protocolError,
   },
   {
-    why: "an invalid header block",
+    reason: "an invalid header block",
     send: frameBytes(headers, endHeaders, 1, Buffer.from([0xff, 0x00])),
     code: compressionError,
   },
   {
-    why: "HEADERS on a stream that both sides ended",
+    reason: "HEADERS on a stream that both sides ended",
     send: Buffer.concat([echo(1), hangFrame(1)]),
     code: streamClosed,
   },
   {
-    why: "CONTINUATION without an end",
+    reason: "CONTINUATION without an end",
     send: Buffer.concat([
       frameBytes(headers, 0, 1, hang),
       many(100, frameBytes(continuation, 0, 1, zeros(0))),
@@ -214,7 +234,7 @@ const connectionRows: readonly {
     code: enhanceYourCalm,
   },
   {
-    why: "a header block of 80 KiB",
+    reason: "a header block of 80 KiB",
     send: Buffer.concat([
       frameBytes(headers, 0, 1, hang),
       many(5, frameBytes(continuation, 0, 1, indexed(16_384))),
@@ -222,42 +242,42 @@ const connectionRows: readonly {
     code: enhanceYourCalm,
   },
   {
-    why: "a flood of PINGs",
+    reason: "a flood of PINGs",
     send: many(1100, frameBytes(ping, 0, 0, zeros(8))),
     code: enhanceYourCalm,
   },
   {
-    why: "a flood of SETTINGS",
+    reason: "a flood of SETTINGS",
     send: many(30, frameBytes(settings, 0, 0, zeros(0))),
     code: enhanceYourCalm,
   },
   {
-    why: "a flood of acknowledgements",
+    reason: "a flood of acknowledgements",
     send: many(1100, frameBytes(settings, Flag.ack, 0, zeros(0))),
     code: enhanceYourCalm,
   },
   {
-    why: "a flood of PRIORITY",
+    reason: "a flood of PRIORITY",
     send: many(1100, frameBytes(priority, 0, 9, zeros(5))),
     code: enhanceYourCalm,
   },
   {
-    why: "a flood of WINDOW_UPDATE",
+    reason: "a flood of WINDOW_UPDATE",
     send: many(1100, frameBytes(windowUpdate, 0, 0, u32(1))),
     code: enhanceYourCalm,
   },
   {
-    why: "a flood of unknown frames",
+    reason: "a flood of unknown frames",
     send: many(1100, frameBytes(0xbe, 0, 0, zeros(3))),
     code: enhanceYourCalm,
   },
   {
-    why: "a flood of empty DATA",
+    reason: "a flood of empty DATA",
     send: Buffer.concat([hangFrame(1), many(1100, frameBytes(data, 0, 1, zeros(0)))]),
     code: enhanceYourCalm,
   },
   {
-    why: "a flood of DATA that is only padding",
+    reason: "a flood of DATA that is only padding",
     send: Buffer.concat([
       hangFrame(1),
       many(1100, frameBytes(data, padded, 1, Buffer.from([2, 0, 0]))),
@@ -265,7 +285,7 @@ const connectionRows: readonly {
     code: enhanceYourCalm,
   },
   {
-    why: "rapid reset",
+    reason: "rapid reset",
     send: Buffer.concat(
       Array.from({ length: 120 }, (_, i) =>
         Buffer.concat([hangFrame(2 * i + 1), frameBytes(rstStream, 0, 2 * i + 1, u32(8))]),
@@ -274,7 +294,7 @@ const connectionRows: readonly {
     code: enhanceYourCalm,
   },
   {
-    why: "rapid refusals",
+    reason: "rapid refusals",
     send: Buffer.concat(
       Array.from({ length: 120 }, (_, i) =>
         frameBytes(headers, endHeaders, 2 * i + 1, headerBlock([["X", ""]])),
@@ -284,8 +304,8 @@ const connectionRows: readonly {
   },
 ];
 
-for (const { why, send, code } of connectionRows) {
-  test(`the connection ends: ${why}`, async () => {
+for (const { reason, send, code } of connectionRows) {
+  test(`the connection ends: ${reason}`, async () => {
     const peer = await RawPeer.start(door.port);
     peer.send(send);
     assert.equal((await peer.goaway()).code, code);
@@ -304,22 +324,22 @@ const good: readonly Pair[] = [
 ];
 
 const streamRows: readonly {
-  readonly why: string;
+  readonly reason: string;
   readonly send: Buffer;
   readonly code: number;
 }[] = [
   {
-    why: "a stream window beyond 2^31-1",
+    reason: "a stream window beyond 2^31-1",
     send: Buffer.concat([hangFrame(1), frameBytes(windowUpdate, 0, 1, u32(0x7fff_ffff))]),
     code: flowControlError,
   },
   {
-    why: "WINDOW_UPDATE of 0 on a stream",
+    reason: "WINDOW_UPDATE of 0 on a stream",
     send: Buffer.concat([hangFrame(1), frameBytes(windowUpdate, 0, 1, u32(0))]),
     code: protocolError,
   },
   {
-    why: "DATA after END_STREAM",
+    reason: "DATA after END_STREAM",
     send: Buffer.concat([
       hangFrame(1),
       frameBytes(data, endStream, 1, grpcMessage("")),
@@ -328,7 +348,7 @@ const streamRows: readonly {
     code: streamClosed,
   },
   {
-    why: "HEADERS after END_STREAM",
+    reason: "HEADERS after END_STREAM",
     send: Buffer.concat([
       hangFrame(1),
       frameBytes(data, endStream, 1, grpcMessage("")),
@@ -337,12 +357,12 @@ const streamRows: readonly {
     code: streamClosed,
   },
   {
-    why: "DATA on a stream that both sides ended",
+    reason: "DATA on a stream that both sides ended",
     send: Buffer.concat([echo(1), frameBytes(data, 0, 1, zeros(1))]),
     code: streamClosed,
   },
   {
-    why: "trailers that do not end the stream",
+    reason: "trailers that do not end the stream",
     send: Buffer.concat([
       hangFrame(1),
       frameBytes(headers, endHeaders, 1, headerBlock([["a", "b"]])),
@@ -350,7 +370,7 @@ const streamRows: readonly {
     code: protocolError,
   },
   {
-    why: "trailers with a pseudo-header",
+    reason: "trailers with a pseudo-header",
     send: Buffer.concat([
       hangFrame(1),
       frameBytes(headers, endHeaders | endStream, 1, headerBlock([[":path", "/"]])),
@@ -358,51 +378,51 @@ const streamRows: readonly {
     code: protocolError,
   },
   {
-    why: "PRIORITY of 4 bytes",
+    reason: "PRIORITY of 4 bytes",
     send: Buffer.concat([hangFrame(1), frameBytes(priority, 0, 1, zeros(4))]),
     code: frameSizeError,
   },
-  { why: "an upper-case name", send: malformed([...good, ["X-Y", "z"]]), code: protocolError },
+  { reason: "an upper-case name", send: malformed([...good, ["X-Y", "z"]]), code: protocolError },
   {
-    why: "a connection header",
+    reason: "a connection header",
     send: malformed([...good, ["connection", "close"]]),
     code: protocolError,
   },
   {
-    why: "a line break in a value",
+    reason: "a line break in a value",
     send: malformed([...good, ["a", "b\r\nc: d"]]),
     code: protocolError,
   },
   {
-    why: "no :path",
+    reason: "no :path",
     send: malformed(good.filter(([name]) => name !== ":path")),
     code: protocolError,
   },
   {
-    why: "an empty :path",
+    reason: "an empty :path",
     send: malformed([...good.slice(0, 2), [":path", ""]]),
     code: protocolError,
   },
-  { why: ":path twice", send: malformed([[":path", "/"], ...good]), code: protocolError },
+  { reason: ":path twice", send: malformed([[":path", "/"], ...good]), code: protocolError },
   {
-    why: "an unknown pseudo-header",
+    reason: "an unknown pseudo-header",
     send: malformed([[":status", "200"], ...good]),
     code: protocolError,
   },
   {
-    why: "a pseudo-header behind a header",
+    reason: "a pseudo-header behind a header",
     send: malformed([["a", "b"], ...good]),
     code: protocolError,
   },
   {
-    why: "a list of 4 MB in 1 KB of block",
+    reason: "a list of 4 MB in 1 KB of block",
     send: frameBytes(headers, endHeaders, 1, Buffer.concat([hang, insertLong, indexed(1000)])),
     code: enhanceYourCalm,
   },
 ];
 
-for (const { why, send, code } of streamRows) {
-  test(`only the stream ends: ${why}`, async () => {
+for (const { reason, send, code } of streamRows) {
+  test(`only the stream ends: ${reason}`, async () => {
     const peer = await RawPeer.start(door.port);
     peer.send(send);
     assert.equal(await peer.resetOf(1), code);
@@ -419,8 +439,8 @@ test("streams beyond the limit are told so at once, and served again when others
   assert.equal(told.payload.readUInt16BE(0), Setting.maxHeaderListSize, "no bound to wait at");
   assert.equal(told.payload.length, 6);
   for (let i = 0; i < 51; i++) peer.headers(2 * i + 1, hang);
-  const refused = await peer.heads(101);
-  assert.equal(refused.get(101)?.get("grpc-status"), "8");
+  const rejected = await peer.heads(101);
+  assert.equal(rejected.get(101)?.get("grpc-status"), "8");
   peer.frame(rstStream, 0, 1, u32(ErrorCode.cancel));
   peer.call(103, "/test.T/Echo", "room");
   assert.deepEqual((await peer.answer(103)).body, grpcMessage("room"));
@@ -467,7 +487,10 @@ test("DATA beyond the stream's window: only the stream pays", async () => {
 
 test("DATA beyond the connection's window ends the connection", async (t) => {
   // Never flushed, so that no update comes in between.
-  const small = await openDoor(t, { http2: { connectionWindowBytes: 65_535 }, requestFlush() {} });
+  const small = await openListener(t, {
+    http2: { connectionWindowBytes: 65_535 },
+    requestFlush() {},
+  });
   const peer = await RawPeer.start(small.port);
   const streams = Array.from({ length: 5 }, (_, i) => hangFrame(2 * i + 1));
   const full = Array.from({ length: 5 }, (_, i) =>
@@ -480,23 +503,23 @@ test("DATA beyond the connection's window ends the connection", async (t) => {
 test("a wrong preface and a missing SETTINGS", async () => {
   const rows = [
     {
-      why: "HTTP/2 only by its first bytes",
+      reason: "HTTP/2 only by its first bytes",
       send: Buffer.from("PRI * HTTP/1.0\r\n\r\nSM\r\n\r\n"),
     },
     {
-      why: "PING before SETTINGS",
+      reason: "PING before SETTINGS",
       send: Buffer.concat([connectionPreface, frameBytes(ping, 0, 0, zeros(8))]),
     },
     {
-      why: "an acknowledgement first",
+      reason: "an acknowledgement first",
       send: Buffer.concat([connectionPreface, frameBytes(settings, Flag.ack, 0, zeros(0))]),
     },
   ];
-  for (const { why, send } of rows) {
+  for (const { reason, send } of rows) {
     const peer = await RawPeer.open(door.port);
     peer.acknowledges = false;
     peer.send(send);
-    assert.equal((await peer.goaway()).code, protocolError, why);
+    assert.equal((await peer.goaway()).code, protocolError, reason);
     await peer.closed();
   }
   await assertHealthy();

@@ -14,7 +14,7 @@ import type { Pair } from "./hpackEncoder.ts";
 import { ManualTimers } from "./manualTimers.ts";
 import { connectionHost } from "./memoryHost.ts";
 import { frameBytes, grpcHeaders, grpcMessage, RawPeer, setting, u32 } from "./rawPeer.ts";
-import { openDoor, pattern } from "./testDoor.ts";
+import { openListener, pattern } from "./testDoor.ts";
 
 const { data, headers, windowUpdate } = FrameType;
 const mib = 1 << 20;
@@ -41,7 +41,7 @@ async function drink(
 }
 
 test("an answer of 1 MiB fits through a window of 7 bytes, later of 5,000", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(7)]);
   peer.call(1, "/test.T/Big", `${mib}`);
   const body = await drink(peer, 1, (frame) => (frame < 50 ? 7 : 5000));
@@ -50,7 +50,7 @@ test("an answer of 1 MiB fits through a window of 7 bytes, later of 5,000", asyn
 });
 
 test("an answer in parts is the same bytes, through windows of any size", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(7)]);
   peer.call(1, "/test.T/Parts", `${mib}`);
   const body = await drink(peer, 1, (frame) => (frame < 50 ? 7 : 5000));
@@ -63,7 +63,7 @@ test("an answer in parts is the same bytes, through windows of any size", async 
 });
 
 test("an initial window that shrinks makes open windows negative (RFC 9113, 6.9.2)", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(1000)]);
   peer.call(1, "/test.T/Big", "3000");
   const first = await peer.next(({ type }) => type === data, "DATA");
@@ -83,7 +83,7 @@ test("an initial window that shrinks makes open windows negative (RFC 9113, 6.9.
 });
 
 test("an initial window that pushes an open window beyond 2^31-1 ends the connection", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const peer = await RawPeer.start(port);
   peer.headers(1, grpcHeaders("/test.T/Hang"));
   peer.window(1, 0x7fff_ffff - 65_535);
@@ -92,7 +92,7 @@ test("an initial window that pushes an open window beyond 2^31-1 ends the connec
 });
 
 test("the connection's window is shared in turns", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
   peer.call(1, "/test.T/Big", "200000");
   peer.call(3, "/test.T/Big", "200000");
@@ -108,7 +108,7 @@ test("the connection's window is shared in turns", async (t) => {
 });
 
 test("a short answer does not overtake a long one that waits for the connection's window", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
   peer.call(1, "/test.T/Big", "200000");
   for (let total = 0; total < 65_535; ) {
@@ -126,7 +126,7 @@ test("a short answer does not overtake a long one that waits for the connection'
 });
 
 test("the last bytes of the connection's window are not overdrawn", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
   peer.call(1, "/test.T/Big", `${65_535 - 5 - 100}`);
   await peer.answer(1);
@@ -138,7 +138,7 @@ test("the last bytes of the connection's window are not overdrawn", async (t) =>
 });
 
 test("a closed stream window blocks only its stream", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(10)]);
   peer.window(0, mib);
   peer.call(1, "/test.T/Big", "100000");
@@ -154,7 +154,7 @@ test("a closed stream window blocks only its stream", async (t) => {
 });
 
 test("a message of 2 MiB comes in without the client asking, and the windows come back", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(4 * mib)]);
   peer.window(0, 64 * mib);
   const message = grpcMessage(pattern(2 * mib));
@@ -185,7 +185,7 @@ async function sendWithin(peer: RawPeer, id: number, message: Buffer): Promise<v
 }
 
 test("long messages beyond what may be lent wait for each other, and all arrive", async (t) => {
-  const { port } = await openDoor(t, { http2: { lentBytesPerConnectionMax: 300_000 } });
+  const { port } = await openListener(t, { http2: { lentBytesPerConnectionMax: 300_000 } });
   const peer = await RawPeer.start(port, [initialWindow(4 * mib)]);
   peer.window(0, 64 * mib);
   const message = grpcMessage(pattern(250_000));
@@ -217,7 +217,7 @@ test("long messages beyond what may be lent wait for each other, and all arrive"
 });
 
 test("a stream that goes away while it waits for a loan lets the next one have it", async (t) => {
-  const { port } = await openDoor(t, { http2: { lentBytesPerConnectionMax: 1_000_000 } });
+  const { port } = await openListener(t, { http2: { lentBytesPerConnectionMax: 1_000_000 } });
   const peer = await RawPeer.start(port);
   const claim = (id: number, bytes: number): void => {
     peer.headers(id, grpcHeaders("/test.T/Hang"));
@@ -237,7 +237,7 @@ test("a stream that goes away while it waits for a loan lets the next one have i
 });
 
 test("unfinished messages are bounded by refusal", async (t) => {
-  const { port } = await openDoor(t, { http2: { heldBytesPerConnectionMax: 100_000 } });
+  const { port } = await openListener(t, { http2: { heldBytesPerConnectionMax: 100_000 } });
   const peer = await RawPeer.start(port);
   for (let id = 1; id < 15; id += 2) {
     peer.headers(id, grpcHeaders("/test.T/Echo"));
@@ -251,7 +251,7 @@ test("unfinished messages are bounded by refusal", async (t) => {
 
 for (const path of ["/test.T/Big", "/test.T/Parts"]) {
   test(`answers that nobody gives window for are bounded by refusal, and the room comes back: ${path}`, async (t) => {
-    const { port } = await openDoor(t, { http2: { queuedBytesPerConnectionMax: mib } });
+    const { port } = await openListener(t, { http2: { queuedBytesPerConnectionMax: mib } });
     const peer = await RawPeer.start(port, [initialWindow(0)]);
     peer.window(0, 64 * mib);
     for (let id = 1; id < 7; id += 2) peer.call(id, path, `${mib - 5}`);
@@ -271,8 +271,8 @@ async function unread(
   more: readonly Pair[] = [],
 ): Promise<{ peer: RawPeer; timers: ManualTimers }> {
   const timers = new ManualTimers();
-  const http2 = { queuedBytesPerConnectionMax: mib, answerStallMsMax: 10_000 };
-  const { port } = await openDoor(t, { timers, http2 });
+  const http2 = { queuedBytesPerConnectionMax: mib, responseStallMsMax: 10_000 };
+  const { port } = await openListener(t, { timers, http2 });
   const peer = await RawPeer.start(port, [initialWindow(0)]);
   peer.window(0, 64 * mib);
   for (const id of [1, 3, 5]) peer.call(id, "/test.T/Big", `${mib - 5}`, more);
@@ -329,7 +329,7 @@ test("an answer without a deadline is dropped when its reader gives no window fo
 
 test("reads wait for their turn until their clients have taken what was read before", async (t) => {
   const http2 = { queuedBytesPerConnectionMax: 8 * mib };
-  const { port, seen } = await openDoor(t, { http2 });
+  const { port, seen } = await openListener(t, { http2 });
   const peer = await RawPeer.start(port, [initialWindow(0)]);
   const ids = Array.from({ length: 20 }, (_, i) => 2 * i + 1);
   for (const id of ids) peer.call(id, "/test.T/Read", `${mib - 5}`);
@@ -356,7 +356,7 @@ test("reads wait for their turn until their clients have taken what was read bef
 test("who takes nothing has long for it, and less while others wait for the room", async (t) => {
   const timers = new ManualTimers();
   const http2 = { queuedBytesServerMax: 8 * mib };
-  const { port, seen } = await openDoor(t, { timers, http2 });
+  const { port, seen } = await openListener(t, { timers, http2 });
   const [deaf, small, other] = await Promise.all(
     [1, 2, 3].map(() => RawPeer.start(port, [initialWindow(0)])),
   );
@@ -393,7 +393,7 @@ test("who takes nothing has long for it, and less while others wait for the room
 test("a client that does not read its socket is no longer read, then closed; others are served", async (t) => {
   const timers = new ManualTimers();
   const limits = { outputBytesHigh: 64_000, outputBytesMax: 128_000, stallMsMax: 5000 };
-  const { port, seen } = await openDoor(t, { timers, http2: limits });
+  const { port, seen } = await openListener(t, { timers, http2: limits });
   const deaf = await RawPeer.start(port, [initialWindow(0x7fff_ffff)]);
   await deaf.next(({ type, flags }) => type === FrameType.settings && flags === Flag.ack, "ack");
   deaf.socket.pause();
@@ -444,7 +444,7 @@ test("a connection whose socket takes nothing is not read until it has taken all
 });
 
 test("a client that reads slowly gets all of it, framed in bounded portions", async (t) => {
-  const { port } = await openDoor(t, { http2: { outputBytesHigh: 32_768 } });
+  const { port } = await openListener(t, { http2: { outputBytesHigh: 32_768 } });
   const peer = await RawPeer.start(port, [initialWindow(0x7fff_ffff)]);
   peer.window(0, 0x7000_0000);
   peer.socket.pause();

@@ -145,12 +145,12 @@ test("answers repeat their two fields by index", () => {
 
 test("a smaller table of the peer is acknowledged and respected", () => {
   const rows = [
-    { sizes: [65_536], tableBytes: usual.tableBytes, first: head, why: "growth needs no word" },
-    { sizes: [usual.tableBytes], tableBytes: usual.tableBytes, first: head, why: "just enough" },
-    { sizes: [usual.tableBytes - 1], tableBytes: 0, first: head, why: "too small for both" },
-    { sizes: [0, 4096], tableBytes: 0, first: head, why: "the smallest counts" },
+    { sizes: [65_536], tableBytes: usual.tableBytes, first: head, reason: "growth needs no word" },
+    { sizes: [usual.tableBytes], tableBytes: usual.tableBytes, first: head, reason: "just enough" },
+    { sizes: [usual.tableBytes - 1], tableBytes: 0, first: head, reason: "too small for both" },
+    { sizes: [0, 4096], tableBytes: 0, first: head, reason: "the smallest counts" },
   ];
-  for (const { sizes, tableBytes, first, why } of rows) {
+  for (const { sizes, tableBytes, first, reason } of rows) {
     for (const settled of [false, true]) {
       const blocks = new ResponseBlocks(usual);
       const peer = new Reader();
@@ -158,13 +158,13 @@ test("a smaller table of the peer is acknowledged and respected", () => {
       for (const size of sizes) blocks.onTableSize(size);
       const update = Math.min(...sizes) < 4096;
       const block = blocks.head();
-      assert.equal(((block[0] ?? 0) & 0xe0) === 0x20, update, `${why}: update`);
-      assert.equal(peer.read(block), first, why);
+      assert.equal(((block[0] ?? 0) & 0xe0) === 0x20, update, `${reason}: update`);
+      assert.equal(peer.read(block), first, reason);
       for (let i = 0; i < 2; i++) {
-        assert.equal(peer.read(blocks.trailers()), "grpc-status=0", why);
-        assert.equal(peer.read(blocks.head()), head, why);
+        assert.equal(peer.read(blocks.trailers()), "grpc-status=0", reason);
+        assert.equal(peer.read(blocks.head()), head, reason);
       }
-      assert.equal(peer.tableBytes, tableBytes, why);
+      assert.equal(peer.tableBytes, tableBytes, reason);
     }
   }
 });

@@ -37,7 +37,7 @@ function testHost(timers: ManualTimers): ConnectionHost {
     },
     limits: { ...defaultGrpcLimits, streamBacklogBytesMax: 1000 },
     timers,
-    onMistake(error) {
+    onInternalError(error) {
       throw error;
     },
   });
@@ -47,7 +47,7 @@ function testHost(timers: ManualTimers): ConnectionHost {
     usual: usualFields,
     pool: new ChunkPool(),
     timers,
-    answers: new ResponseCapacity(100_000),
+    responses: new ResponseCapacity(100_000),
     held: new ByteBudget(200_000),
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
     onDirty() {},
@@ -165,7 +165,7 @@ function play(seed: number): { readonly written: number } {
   connection.destroy();
   pending = [];
   assert.equal(connection.streamCount, 0);
-  assert.equal(host.answers.bytes, 0, "bytes of answers");
+  assert.equal(host.responses.bytes, 0, "bytes of answers");
   assert.equal(host.held.bytes, 0, "held bytes");
   assert.equal(timers.pending <= 1, true, "alarms");
   return { written };

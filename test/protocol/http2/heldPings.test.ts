@@ -28,7 +28,7 @@ function openConnection() {
     return receiver;
   };
   const server = new Http2Server({
-    handler: { route: () => ({ open }), refuse() {} },
+    handler: { route: () => ({ open }), reject() {} },
     usual: usualFields,
     limits: defaultHttp2Limits,
     timers,
@@ -42,8 +42,8 @@ function openConnection() {
       const names: string[] = [];
       new Http2FrameReader().push(chunk, 0, {
         onFrame({ type, flags, bytes, from }) {
-          const isAnswer = type === FrameType.ping && flags === Flag.ack;
-          names.push(isAnswer ? `ping ${bytes[from]}` : `${type}`);
+          const isResponse = type === FrameType.ping && flags === Flag.ack;
+          names.push(isResponse ? `ping ${bytes[from]}` : `${type}`);
           return true;
         },
       });

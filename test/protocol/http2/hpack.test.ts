@@ -144,27 +144,27 @@ test("Huffman: every octet, alone and beside others", () => {
 
 test("broken blocks end in COMPRESSION_ERROR", () => {
   const rows = [
-    { block: [0x80], why: "index 0" },
-    { block: [0xbe], why: "index behind the tables" },
-    { block: [0xff, 0xff, 0xff, 0xff, 0xff, 0x7f], why: "an integer of 35 bits" },
-    { block: [0xff, ...Array<number>(64).fill(0x80), 0x00], why: "an integer padded for ever" },
-    { block: [0xff], why: "an integer cut off" },
-    { block: [0x40], why: "a literal without a name" },
-    { block: [0x00, 0x05, 0x61], why: "a string longer than the block" },
-    { block: [0x00, 0x01, 0x61], why: "a literal without a value" },
-    { block: [0x3f, 0xe2, 0x1f], why: "a table of 4097 bytes" },
-    { block: [0x82, 0x20], why: "a table size update after a field" },
-    { block: [0x00, 0x84, 0xff, 0xff, 0xff, 0xff, 0x00], why: "EOS in a name" },
-    { block: [0x00, 0x81, 0x1c, 0x00], why: "Huffman padding of zeros" },
-    { block: [0x00, 0x82, 0x1f, 0xff, 0x00], why: "Huffman padding of more than 7 bits" },
+    { block: [0x80], reason: "index 0" },
+    { block: [0xbe], reason: "index behind the tables" },
+    { block: [0xff, 0xff, 0xff, 0xff, 0xff, 0x7f], reason: "an integer of 35 bits" },
+    { block: [0xff, ...Array<number>(64).fill(0x80), 0x00], reason: "an integer padded for ever" },
+    { block: [0xff], reason: "an integer cut off" },
+    { block: [0x40], reason: "a literal without a name" },
+    { block: [0x00, 0x05, 0x61], reason: "a string longer than the block" },
+    { block: [0x00, 0x01, 0x61], reason: "a literal without a value" },
+    { block: [0x3f, 0xe2, 0x1f], reason: "a table of 4097 bytes" },
+    { block: [0x82, 0x20], reason: "a table size update after a field" },
+    { block: [0x00, 0x84, 0xff, 0xff, 0xff, 0xff, 0x00], reason: "EOS in a name" },
+    { block: [0x00, 0x81, 0x1c, 0x00], reason: "Huffman padding of zeros" },
+    { block: [0x00, 0x82, 0x1f, 0xff, 0x00], reason: "Huffman padding of more than 7 bits" },
   ];
-  for (const { block, why } of rows) {
+  for (const { block, reason } of rows) {
     const decoder = new HpackDecoder({ listBytesMax });
     const bytes = Buffer.from(block);
     assert.throws(
       () => decoder.decode(bytes, 0, bytes.length),
       (fault) => fault instanceof ConnectionFault && fault.code === ErrorCode.compressionError,
-      why,
+      reason,
     );
   }
 });

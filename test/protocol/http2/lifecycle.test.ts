@@ -16,13 +16,13 @@ import { Listener } from "../../../src/server/listener/listener.ts";
 import { ManualTimers } from "./manualTimers.ts";
 import { connectionHost } from "./memoryHost.ts";
 import { grpcHeaders, grpcMessage, RawPeer, u32 } from "./rawPeer.ts";
-import { openDoor, pattern } from "./testDoor.ts";
+import { openListener, pattern } from "./testDoor.ts";
 
 const isAck = ({ type, flags }: { type: number; flags: number }): boolean =>
   type === FrameType.settings && flags === Flag.ack;
 
 test("HTTP/1 is told so, garbage is closed, and both take no more than their bytes", async (t) => {
-  const door = await openDoor(t);
+  const door = await openListener(t);
   const rows = [
     { send: "GET /health HTTP/1.1\r\n\r\n", want: /^HTTP\/1\.1 505 .*gRPC only\n$/s },
     { send: "POST / HTTP/1.1\r\n\r\n", want: /^HTTP\/1\.1 505 / },
@@ -46,7 +46,7 @@ test("HTTP/1 is told so, garbage is closed, and both take no more than their byt
 
 test("connections that never get going are ended by deadline", async (t) => {
   const timers = new ManualTimers();
-  const door = await openDoor(t, { timers });
+  const door = await openListener(t, { timers });
   const silent = await RawPeer.open(door.port);
   const undecided = await RawPeer.open(door.port);
   undecided.send(Buffer.from("P"));
@@ -75,8 +75,8 @@ test("connections that never get going are ended by deadline", async (t) => {
 
 test("a peer that was silent for long is asked, and closed when nobody answers", async (t) => {
   const timers = new ManualTimers();
-  const http2 = { pingAfterMs: 30_000, pingAnswerMsMax: 5_000 };
-  const door = await openDoor(t, { timers, http2 });
+  const http2 = { pingAfterMs: 30_000, pingResponseMsMax: 5_000 };
+  const door = await openListener(t, { timers, http2 });
   const peer = await RawPeer.start(door.port);
   const isPing = ({ type }: { type: number }): boolean => type === FrameType.ping;
   // An answer proves that what was sent before the call has been read.
@@ -99,19 +99,19 @@ test("a peer that was silent for long is asked, and closed when nobody answers",
 test("a client is told how many calls it may make at a time, if that is wanted", async (t) => {
   const isSettings = ({ type }: { type: number }): boolean => type === FrameType.settings;
   const settingsOf = async (http2: object): Promise<readonly number[]> => {
-    const door = await openDoor(t, { http2 });
+    const door = await openListener(t, { http2 });
     const peer = await RawPeer.start(door.port);
     const { payload } = await peer.next(isSettings, "SETTINGS");
     peer.destroy();
     return Array.from({ length: payload.length / 6 }, (_, i) => payload.readUInt16BE(6 * i));
   };
   assert.deepEqual(await settingsOf({}), [6]);
-  assert.deepEqual(await settingsOf({ streamsToldMax: 100 }), [6, 3]);
+  assert.deepEqual(await settingsOf({ advertisedStreamsMax: 100 }), [6, 3]);
 });
 
 test("a faulty peer that does not close is closed after a while", async (t) => {
   const timers = new ManualTimers();
-  const door = await openDoor(t, { timers });
+  const door = await openListener(t, { timers });
   const peer = await RawPeer.start(door.port);
   await peer.next(isAck, "our acknowledgement");
   peer.socket.removeAllListeners("end");
@@ -122,7 +122,7 @@ test("a faulty peer that does not close is closed after a while", async (t) => {
 });
 
 test("shutdown: two GOAWAYs, open calls finish, new ones are refused, then the end", async (t) => {
-  const door = await openDoor(t);
+  const door = await openListener(t);
   const peer = await RawPeer.start(door.port);
   peer.headers(1, grpcHeaders("/test.T/Echo"));
   await peer.next(isAck, "our acknowledgement");
@@ -146,7 +146,7 @@ test("shutdown: two GOAWAYs, open calls finish, new ones are refused, then the e
 
 test("shutdown does not wait for ever, and tells those who hang", async (t) => {
   const timers = new ManualTimers();
-  const door = await openDoor(t, { timers });
+  const door = await openListener(t, { timers });
   const peer = await RawPeer.start(door.port);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
   peer.data(1, grpcMessage("hello"));
@@ -160,7 +160,7 @@ test("shutdown does not wait for ever, and tells those who hang", async (t) => {
 });
 
 test("a port in use is an error, before anything else happens", async (t) => {
-  const door = await openDoor(t);
+  const door = await openListener(t);
   const second = new Listener();
   await assert.rejects(second.listen({ host: "127.0.0.1", port: door.port }), {
     code: "EADDRINUSE",
@@ -196,7 +196,7 @@ test("close before serve leaves nothing open", async () => {
 
 test("one write per connection and turn", async (t) => {
   let flushes = 0;
-  const door = await openDoor(t, { requestFlush: () => void flushes++ });
+  const door = await openListener(t, { requestFlush: () => void flushes++ });
   const peer = await RawPeer.start(door.port);
   const requests = 40;
   for (let i = 0; i < requests; i++) peer.headers(2 * i + 1, grpcHeaders("/test.T/Hang"));
@@ -258,7 +258,7 @@ async function nodeCall(
 }
 
 test("node:http2 as client: many calls at once, in any settings", async (t) => {
-  const door = await openDoor(t);
+  const door = await openListener(t);
   const rows = [
     {},
     { settings: { headerTableSize: 0 } },
@@ -286,7 +286,7 @@ test("node:http2 as client: many calls at once, in any settings", async (t) => {
 });
 
 test("a reset by the client cancels the call", async (t) => {
-  const door = await openDoor(t);
+  const door = await openListener(t);
   const peer = await RawPeer.start(door.port);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
   peer.frame(FrameType.rstStream, 0, 1, u32(ErrorCode.cancel));

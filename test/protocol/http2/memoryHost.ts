@@ -12,12 +12,12 @@ export function connectionHost(): ConnectionHost {
   const timers = new ManualTimers();
   return {
     limits: defaultHttp2Limits,
-    handler: { route: () => ({ open: () => undefined }), refuse() {} },
+    handler: { route: () => ({ open: () => undefined }), reject() {} },
     usual: new UsualFields({ header: ["a", "b"], trailer: ["c", "d"] }),
     pool: new ChunkPool(),
     timers,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
-    answers: new ResponseCapacity(1 << 20),
+    responses: new ResponseCapacity(1 << 20),
     held: new ByteBudget(1 << 20),
     onDirty() {},
     onClosed() {},

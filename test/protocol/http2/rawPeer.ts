@@ -24,7 +24,7 @@ export interface ReadFrame {
 }
 
 /** What a call came to. */
-export interface Answer {
+export interface Response {
   readonly head: ReadonlyMap<string, string>;
   readonly body: Buffer;
   readonly trailers: ReadonlyMap<string, string>;
@@ -207,13 +207,13 @@ export class RawPeer {
   }
 
   /** Everything up to the end of one stream; frames of others are dropped. */
-  async answer(id: number): Promise<Answer> {
+  async answer(id: number): Promise<Response> {
     const blocks: ReadonlyMap<string, string>[] = [];
     const body: Buffer[] = [];
     for (;;) {
-      const isAnswer = ({ type }: ReadFrame): boolean =>
+      const isResponse = ({ type }: ReadFrame): boolean =>
         type === FrameType.headers || type === FrameType.data || type === FrameType.rstStream;
-      const frame = await this.next(isAnswer, `the answer on ${id}`);
+      const frame = await this.next(isResponse, `the answer on ${id}`);
       if (frame.streamId !== id) continue;
       assert.notEqual(frame.type, FrameType.rstStream, `stream ${id} was reset`);
       if (frame.fields === undefined) body.push(frame.payload);

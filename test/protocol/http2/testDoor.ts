@@ -9,7 +9,7 @@ import type {
 } from "../../../src/server/api/call.ts";
 import { Listener, type ListenerOptions } from "../../../src/server/listener/listener.ts";
 
-const errRefused = new EtcdError(StatusCode.notFound, "test: 100 % refusé");
+const errRejected = new EtcdError(StatusCode.notFound, "test: 100 % refusé");
 
 /** What the methods saw; tests read it. */
 export interface Seen {
@@ -21,7 +21,7 @@ export interface Seen {
   readonly mistakes: unknown[];
 }
 
-export interface TestDoor {
+export interface TestHttpListener {
   readonly port: number;
   readonly listener: Listener;
   readonly seen: Seen;
@@ -29,17 +29,20 @@ export interface TestDoor {
 }
 
 /** Closed after the test `t` in any case. */
-export async function openDoor(t: TestContext, options: ListenerOptions = {}): Promise<TestDoor> {
-  const door = await openLastingDoor(options);
+export async function openListener(
+  t: TestContext,
+  options: ListenerOptions = {},
+): Promise<TestHttpListener> {
+  const door = await openSharedListener(options);
   t.after(() => door.close());
   return door;
 }
 
 /** To be closed by the caller. */
-export async function openLastingDoor(options: ListenerOptions = {}): Promise<TestDoor> {
+export async function openSharedListener(options: ListenerOptions = {}): Promise<TestHttpListener> {
   const seen: Seen = { hung: [], streams: [], events: [], mistakes: [] };
-  const onMistake = (error: unknown): void => void seen.mistakes.push(error);
-  const listener = new Listener({ onMistake, ...options });
+  const onInternalError = (error: unknown): void => void seen.mistakes.push(error);
+  const listener = new Listener({ onInternalError, ...options });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   listener.serve(testMethods(seen));
   return { port, listener, seen, close: () => listener.close({ graceMs: 0 }) };
@@ -75,17 +78,17 @@ function testMethods(seen: Seen): MethodTable {
         (call, message) => {
           const length = Number(textOf(message));
           const read = {
-            onRoom() {
+            onCapacity() {
               if (call.mustWait(true, read)) return;
               seen.events.push("read");
               call.respond(pattern(length));
             },
           };
-          read.onRoom();
+          read.onCapacity();
         },
       ],
       ["/test.T/Hang", (call) => void seen.hung.push(call)],
-      ["/test.T/Refuse", (call) => call.fail(errRefused)],
+      ["/test.T/Refuse", (call) => call.fail(errRejected)],
       [
         "/test.T/Meta",
         (call, name) => call.respond(Buffer.from(call.metadata(textOf(name)) ?? "none", "latin1")),

@@ -108,7 +108,7 @@ export const { txn: txnRequests } = fc.letrec<{ txn: TxnRequest; op: RequestOp }
 
 const rows = fc.array(pairs.map(encodeKeyValue), { maxLength: 4 });
 
-export const rangeAnswers: fc.Arbitrary<RangeReply> = fc.record({
+export const rangeResponses: fc.Arbitrary<RangeReply> = fc.record({
   kind: fc.constant("range"),
   revision: counter,
   rows,
@@ -116,27 +116,27 @@ export const rangeAnswers: fc.Arbitrary<RangeReply> = fc.record({
   count: counter,
 });
 
-export const putAnswers: fc.Arbitrary<PutReply> = fc.record({
+export const putResponses: fc.Arbitrary<PutReply> = fc.record({
   kind: fc.constant("put"),
   revision: counter,
   prevRow: fc.option(pairs.map(encodeKeyValue), { nil: undefined }),
 });
 
-export const deleteRangeAnswers: fc.Arbitrary<DeleteRangeReply> = fc.record({
+export const deleteRangeResponses: fc.Arbitrary<DeleteRangeReply> = fc.record({
   kind: fc.constant("deleteRange"),
   revision: counter,
   deleted: counter,
   prevRows: rows,
 });
 
-export const { txn: txnAnswers } = fc.letrec<{ txn: TxnReply; op: OpReply }>((tie) => ({
+export const { txn: txnResponses } = fc.letrec<{ txn: TxnReply; op: OpReply }>((tie) => ({
   txn: fc.record({
     kind: fc.constant("txn"),
     revision: counter,
     succeeded: fc.boolean(),
     results: fc.array(tie("op"), { maxLength: 3 }),
   }),
-  op: fc.oneof({ maxDepth: 3 }, rangeAnswers, putAnswers, deleteRangeAnswers, tie("txn")),
+  op: fc.oneof({ maxDepth: 3 }, rangeResponses, putResponses, deleteRangeResponses, tie("txn")),
 }));
 
 export const headerIds = fc.record({

@@ -14,105 +14,117 @@ const tenBytes = "ffffffffffffffffff";
 
 test("malformed puts are refused as etcd refuses them", () => {
   const rows = [
-    { input: "18 ffffffffffffffffffff 01", why: "a varint of eleven bytes" },
-    { input: "0a 05 61", why: "a string longer than what is left" },
-    { input: "0a ffffffffffffffffff 01", why: "a length above 2^63" },
-    { input: "0a ffffffff0f", why: "a length of 4 GiB" },
-    { input: "18 ff", why: "a varint without its end" },
-    { input: "18", why: "a tag without its value" },
-    { input: "00 01", why: "field number 0" },
-    { input: "08 01", why: "key as a varint" },
-    { input: "22 01 01", why: "a flag as bytes" },
-    { input: "19 0000000000000000", why: "lease as fixed64" },
-    { input: "7b", why: "a group that does not end" },
-    { input: "7c", why: "the end of no group" },
-    { input: "7e", why: "wire type 6" },
-    { input: "7f", why: "wire type 7" },
-    { input: "f8ffffffff0f 01", why: "a tag of more than 32 bits" },
-    { input: "79 00000000000000", why: "seven bytes for fixed64" },
-    { input: "7d 000000", why: "three bytes for fixed32" },
-    { input: "0a 01 61 ff", why: "a tag without its end, after a good field" },
+    { input: "18 ffffffffffffffffffff 01", reason: "a varint of eleven bytes" },
+    { input: "0a 05 61", reason: "a string longer than what is left" },
+    { input: "0a ffffffffffffffffff 01", reason: "a length above 2^63" },
+    { input: "0a ffffffff0f", reason: "a length of 4 GiB" },
+    { input: "18 ff", reason: "a varint without its end" },
+    { input: "18", reason: "a tag without its value" },
+    { input: "00 01", reason: "field number 0" },
+    { input: "08 01", reason: "key as a varint" },
+    { input: "22 01 01", reason: "a flag as bytes" },
+    { input: "19 0000000000000000", reason: "lease as fixed64" },
+    { input: "7b", reason: "a group that does not end" },
+    { input: "7c", reason: "the end of no group" },
+    { input: "7e", reason: "wire type 6" },
+    { input: "7f", reason: "wire type 7" },
+    { input: "f8ffffffff0f 01", reason: "a tag of more than 32 bits" },
+    { input: "79 00000000000000", reason: "seven bytes for fixed64" },
+    { input: "7d 000000", reason: "three bytes for fixed32" },
+    { input: "0a 01 61 ff", reason: "a tag without its end, after a good field" },
   ];
-  for (const { input, why } of rows) {
+  for (const { input, reason } of rows) {
     const decoded = decodePutRequest(hex(input));
-    assert.ok(decoded instanceof Malformed, why);
-    assert.match(decoded.why, /^(proto: |unexpected EOF)/, why);
+    assert.ok(decoded instanceof Malformed, reason);
+    assert.match(decoded.reason, /^(proto: |unexpected EOF)/, reason);
   }
 });
 
 test("odd puts are taken as etcd takes them", () => {
   const rows = [
-    { input: "", want: { key: "", lease: 0n, prevKv: false }, why: "an empty message" },
+    { input: "", want: { key: "", lease: 0n, prevKv: false }, reason: "an empty message" },
     {
       input: "8a00 01 61",
       want: { key: "61", lease: 0n, prevKv: false },
-      why: "a tag in two bytes",
+      reason: "a tag in two bytes",
     },
-    { input: "0a 8100 61", want: { key: "61", lease: 0n, prevKv: false }, why: "a length in two" },
+    {
+      input: "0a 8100 61",
+      want: { key: "61", lease: 0n, prevKv: false },
+      reason: "a length in two",
+    },
     {
       input: "7b 08 01 83 01 84 01 7c 0a0161",
       want: { key: "61", lease: 0n, prevKv: false },
-      why: "unknown groups, one in the other, are skipped",
+      reason: "unknown groups, one in the other, are skipped",
     },
-    { input: "20 02", want: { key: "", lease: 0n, prevKv: true }, why: "any number but 0 is true" },
+    {
+      input: "20 02",
+      want: { key: "", lease: 0n, prevKv: true },
+      reason: "any number but 0 is true",
+    },
     {
       input: "20 80808080808080808001",
       want: { key: "", lease: 0n, prevKv: true },
-      why: "true by its highest bit",
+      reason: "true by its highest bit",
     },
     {
       input: "0a0161 0a0162",
       want: { key: "62", lease: 0n, prevKv: false },
-      why: "the last one wins",
+      reason: "the last one wins",
     },
-    { input: `18 ${tenBytes} 01`, want: { key: "", lease: -1n, prevKv: false }, why: "minus one" },
+    {
+      input: `18 ${tenBytes} 01`,
+      want: { key: "", lease: -1n, prevKv: false },
+      reason: "minus one",
+    },
     {
       input: `18 ${tenBytes} 7f`,
       want: { key: "", lease: -1n, prevKv: false },
-      why: "bits above the 64th are dropped",
+      reason: "bits above the 64th are dropped",
     },
     {
       input: "18 ffffffffffffffff7f",
       want: { key: "", lease: 2n ** 63n - 1n, prevKv: false },
-      why: "the largest lease",
+      reason: "the largest lease",
     },
     {
       input: "18 80808080808080808001",
       want: { key: "", lease: -(2n ** 63n), prevKv: false },
-      why: "the smallest lease",
+      reason: "the smallest lease",
     },
     {
       input: "18 8080808080808010",
       want: { key: "", lease: 2n ** 53n, prevKv: false },
-      why: "the first lease that a number could confuse with its neighbour",
+      reason: "the first lease that a number could confuse with its neighbour",
     },
     {
       input: "f8ffffff0f 01",
       want: { key: "", lease: 0n, prevKv: false },
-      why: "the largest field number",
+      reason: "the largest field number",
     },
   ];
-  for (const { input, want, why } of rows) {
+  for (const { input, want, reason } of rows) {
     const decoded = decodePutRequest(hex(input));
-    assert.ok(!(decoded instanceof Malformed), why);
+    assert.ok(!(decoded instanceof Malformed), reason);
     const { key, lease, prevKv } = decoded;
-    assert.deepEqual({ key: Buffer.from(key).toString("hex"), lease, prevKv }, want, why);
+    assert.deepEqual({ key: Buffer.from(key).toString("hex"), lease, prevKv }, want, reason);
   }
 });
 
 test("64-bit counters are clamped to the safe integers", () => {
   const rows = [
-    { input: "08 ffffffffffffff0f", want: Number.MAX_SAFE_INTEGER, why: "2^53 - 1" },
-    { input: "08 8080808080808010", want: Number.MAX_SAFE_INTEGER, why: "2^53" },
-    { input: "08 ffffffffffffffff7f", want: Number.MAX_SAFE_INTEGER, why: "2^63 - 1" },
-    { input: "08 80808080808080808001", want: Number.MIN_SAFE_INTEGER, why: "-2^63" },
-    { input: `08 ${tenBytes} 01`, want: -1, why: "minus one" },
-    { input: "08 8080808010", want: 2 ** 32, why: "2^32, the first bit of the high half" },
-    { input: "08 ffffffff0f", want: 2 ** 32 - 1, why: "the low half alone is unsigned" },
+    { input: "08 ffffffffffffff0f", want: Number.MAX_SAFE_INTEGER, reason: "2^53 - 1" },
+    { input: "08 8080808080808010", want: Number.MAX_SAFE_INTEGER, reason: "2^53" },
+    { input: "08 ffffffffffffffff7f", want: Number.MAX_SAFE_INTEGER, reason: "2^63 - 1" },
+    { input: "08 80808080808080808001", want: Number.MIN_SAFE_INTEGER, reason: "-2^63" },
+    { input: `08 ${tenBytes} 01`, want: -1, reason: "minus one" },
+    { input: "08 8080808010", want: 2 ** 32, reason: "2^32, the first bit of the high half" },
+    { input: "08 ffffffff0f", want: 2 ** 32 - 1, reason: "the low half alone is unsigned" },
   ];
-  for (const { input, want, why } of rows) {
+  for (const { input, want, reason } of rows) {
     const decoded = decodeCompactionRequest(hex(input));
-    assert.deepEqual(decoded, { revision: want, physical: false }, why);
+    assert.deepEqual(decoded, { revision: want, physical: false }, reason);
   }
 });
 

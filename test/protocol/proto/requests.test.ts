@@ -115,7 +115,7 @@ function agrees<T>({ name, requests, fields, encode, decode }: Codec<T>): void {
   test(`${name}: any bytes decode to a request or to Malformed`, () => {
     const property = fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       const decoded = decode(bytes);
-      if (decoded instanceof Malformed) assert.notEqual(decoded.why, "");
+      if (decoded instanceof Malformed) assert.notEqual(decoded.reason, "");
     });
     fc.assert(property, { numRuns: 3000 });
   });

@@ -31,18 +31,18 @@ import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { encodeMessage, messageType } from "../../support/messages.ts";
 import { encodeKeyValue } from "../../support/rows.ts";
 import {
-  deleteRangeAnswers,
+  deleteRangeResponses,
   headerIds,
   pairFields,
-  putAnswers,
-  rangeAnswers,
-  txnAnswers,
+  putResponses,
+  rangeResponses,
+  txnResponses,
 } from "./arbitraries.ts";
 import { comparable, withUnknownFields } from "./comparable.ts";
 
 interface Codec<A> {
   readonly name: string;
-  readonly answers: fc.Arbitrary<A>;
+  readonly responses: fc.Arbitrary<A>;
   readonly encode: (writer: Writer, header: ReplyHeader, answer: A) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => unknown;
   readonly op: (answer: A) => OpReply;
@@ -50,40 +50,40 @@ interface Codec<A> {
 
 agrees({
   name: "RangeResponse",
-  answers: rangeAnswers,
+  responses: rangeResponses,
   encode: encodeRangeResponse,
   decode: decodeRangeResponse,
   op: (answer) => answer,
 });
 agrees({
   name: "PutResponse",
-  answers: putAnswers,
+  responses: putResponses,
   encode: encodePutResponse,
   decode: decodePutResponse,
   op: (answer) => answer,
 });
 agrees({
   name: "DeleteRangeResponse",
-  answers: deleteRangeAnswers,
+  responses: deleteRangeResponses,
   encode: encodeDeleteRangeResponse,
   decode: decodeDeleteRangeResponse,
   op: (answer) => answer,
 });
 agrees({
   name: "TxnResponse",
-  answers: txnAnswers,
+  responses: txnResponses,
   encode: encodeTxnResponse,
   decode: decodeTxnResponse,
   op: (answer) => answer,
 });
 
 function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void {
-  const { name, answers, encode, decode, op } = codec;
+  const { name, responses, encode, decode, op } = codec;
   const writer = new Writer();
 
   test(`${name}: encodes to the bytes of protobufjs`, () => {
-    const property = fc.property(answers, headerIds, (answer, ids) => {
-      const ours = Buffer.from(encode(writer, answerHeader(ids, answer.revision), answer));
+    const property = fc.property(responses, headerIds, (answer, ids) => {
+      const ours = Buffer.from(encode(writer, responseHeader(ids, answer.revision), answer));
       const header = headerFields(ids, answer.revision);
       const theirs = Buffer.from(encodeMessage(name, { header, ...bodyFields(op(answer)) }));
       assert.equal(ours.toString("hex"), theirs.toString("hex"));
@@ -93,8 +93,8 @@ function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void 
 
   test(`${name}: decodes what it encodes, between unknown fields too`, () => {
     const stream = fc.infiniteStream(fc.nat(1000));
-    const property = fc.property(answers, headerIds, stream, (answer, ids, numbers) => {
-      const plain = Buffer.from(encode(writer, answerHeader(ids, answer.revision), answer));
+    const property = fc.property(responses, headerIds, stream, (answer, ids, numbers) => {
+      const plain = Buffer.from(encode(writer, responseHeader(ids, answer.revision), answer));
       const header: ResponseHeader = { ...ids, revision: answer.revision };
       const wanted = comparable(decoded(op(answer), header));
       const pick = (below: number): number => (numbers.next().value ?? 0) % below;
@@ -189,7 +189,7 @@ interface HeaderIds {
   readonly raftTerm: number;
 }
 
-const answerHeader = (ids: HeaderIds, revision: number): ReplyHeader => ({
+const responseHeader = (ids: HeaderIds, revision: number): ReplyHeader => ({
   ids: encodeHeaderIds(ids.clusterId, ids.memberId),
   revision,
   raftTerm: ids.raftTerm,

@@ -71,36 +71,36 @@ test("requests: what protobufjs writes is read, and what clients write protobufj
 
 test("requests by their bytes", () => {
   const empty = { kind: "create", create: { ...noCreate } };
-  const rows: readonly { hex: string; want: unknown; why: string }[] = [
-    { hex: "", want: { kind: "none" }, why: "nothing is set" },
-    { hex: "1a00", want: { kind: "progress" }, why: "progress" },
-    { hex: "0a00", want: empty, why: "create with nothing in it" },
-    { hex: "12020800", want: { kind: "cancel", watchId: 0 }, why: "cancel of id 0" },
+  const rows: readonly { hex: string; want: unknown; reason: string }[] = [
+    { hex: "", want: { kind: "none" }, reason: "nothing is set" },
+    { hex: "1a00", want: { kind: "progress" }, reason: "progress" },
+    { hex: "0a00", want: empty, reason: "create with nothing in it" },
+    { hex: "12020800", want: { kind: "cancel", watchId: 0 }, reason: "cancel of id 0" },
     {
       hex: "120b08ffffffffffffffffff01",
       want: { kind: "cancel", watchId: -1 },
-      why: "a negative id",
+      reason: "a negative id",
     },
-    { hex: "120c0801", want: undefined, why: "a length beyond the end" },
+    { hex: "120c0801", want: undefined, reason: "a length beyond the end" },
     {
       hex: "0a042a020001",
       want: { kind: "create", create: { ...noCreate, filters: [0, 1] } },
-      why: "packed filters",
+      reason: "packed filters",
     },
     {
       hex: "0a0428002801",
       want: { kind: "create", create: { ...noCreate, filters: [0, 1] } },
-      why: "filters one by one",
+      reason: "filters one by one",
     },
-    { hex: "0a00120208071a00", want: { kind: "progress" }, why: "the last of a oneof counts" },
-    { hex: "22020801", want: { kind: "none" }, why: "an unknown field" },
-    { hex: "0a0308", want: undefined, why: "cut off" },
-    { hex: "0800", want: undefined, why: "a known field with another wire type" },
+    { hex: "0a00120208071a00", want: { kind: "progress" }, reason: "the last of a oneof counts" },
+    { hex: "22020801", want: { kind: "none" }, reason: "an unknown field" },
+    { hex: "0a0308", want: undefined, reason: "cut off" },
+    { hex: "0800", want: undefined, reason: "a known field with another wire type" },
   ];
-  for (const { hex, want, why } of rows) {
+  for (const { hex, want, reason } of rows) {
     const got = decodeWatchRequest(Buffer.from(hex, "hex"));
-    if (want === undefined) assert.ok(got instanceof Malformed, why);
-    else assert.deepEqual(plain(got), plain(want), why);
+    if (want === undefined) assert.ok(got instanceof Malformed, reason);
+    else assert.deepEqual(plain(got), plain(want), reason);
   }
 });
 

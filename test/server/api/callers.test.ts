@@ -47,18 +47,18 @@ for (const [name, early] of [
     let shown: TokenLookup = early;
     const { member, ask, enable } = scene(() => shown);
     const call = ask("ann's");
-    assert.deepEqual([call.answers.length, member.reads.length], [0, 1]);
+    assert.deepEqual([call.responses.length, member.reads.length], [0, 1]);
     enable();
     shown = { user: "ann", authRevision: undefined };
     member.reads[0]?.onReady();
-    assert.deepEqual(call.answers.map(String), ["of a user"]);
+    assert.deepEqual(call.responses.map(String), ["of a user"]);
   });
 }
 
 test("without users calls wait for nothing, also with a token of before", () => {
   const { member, ask } = scene(() => undefined);
   assert.deepEqual(
-    [ask(), ask("old")].flatMap(({ answers }) => answers.map(String)),
+    [ask(), ask("old")].flatMap(({ responses }) => responses.map(String)),
     ["of all", "of all"],
   );
   assert.equal(member.reads.length, 0);

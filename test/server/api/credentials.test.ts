@@ -6,13 +6,13 @@ import { methodDescriptors } from "../../../src/protocol/proto/descriptors.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { serveMember } from "../../support/servedMember.ts";
 import { makeUsers, textOf, User } from "../../support/user.ts";
-import { type WireAnswer, WireClient, type WireStream } from "../../support/wireClient.ts";
+import { WireClient, type WireResponse, type WireStream } from "../../support/wireClient.ts";
 
 const key = Buffer.from("a");
 /** Enough to make a valid request of any type. */
 const fields = { key, name: "root", leader: { key }, create_request: { key }, TTL: 60 };
 
-const watchReason = (response: WireAnswer): string =>
+const watchReason = (response: WireResponse): string =>
   response.kind === "ok"
     ? `${decodeMessage("WatchResponse", response.message).cancel_reason}`
     : textOf(response);
@@ -25,7 +25,7 @@ async function waitForLock(
   name: string,
   user: string,
   lease: number,
-): Promise<{ events: WireStream; result: Promise<WireAnswer> }> {
+): Promise<{ events: WireStream; result: Promise<WireResponse> }> {
   const root = await new User(client).logIn("root");
   assert.equal(await root.put(`${name}/holder`), "ok");
   const events = root.watch(`${name}/`, `${name}0`);

@@ -245,14 +245,14 @@ export const emptyTxn: TxnOutcome = {
 
 export class FakeCall implements UnaryCall {
   /** Reads that have to wait, while there is no room. */
-  readonly inLine: { onRoom(): void }[] = [];
-  hasRoom = true;
-  answerBytesMax = Number.POSITIVE_INFINITY;
+  readonly inLine: { onCapacity(): void }[] = [];
+  hasSpace = true;
+  responseBytesMax = Number.POSITIVE_INFINITY;
   cancelled = false;
   #onCancel: (() => void) | undefined;
   readonly headers: Readonly<Record<string, string>>;
   /** Answers and refusals, in order; a method must give exactly one. */
-  readonly answers: (Buffer | EtcdError)[] = [];
+  readonly responses: (Buffer | EtcdError)[] = [];
   /** Of an answer in parts: the longest. */
   partBytesMax = 0;
 
@@ -273,13 +273,13 @@ export class FakeCall implements UnaryCall {
     this.#onCancel?.();
   }
 
-  mustWait(_isLong: boolean, read: { onRoom(): void }): boolean {
-    if (!this.hasRoom) this.inLine.push(read);
-    return !this.hasRoom;
+  mustWait(_isLong: boolean, read: { onCapacity(): void }): boolean {
+    if (!this.hasSpace) this.inLine.push(read);
+    return !this.hasSpace;
   }
 
   respond(message: Uint8Array): void {
-    this.answers.push(Buffer.from(message));
+    this.responses.push(Buffer.from(message));
   }
 
   respondInParts(parts: readonly Uint8Array[]): void {
@@ -288,6 +288,6 @@ export class FakeCall implements UnaryCall {
   }
 
   fail(error: EtcdError): void {
-    this.answers.push(error);
+    this.responses.push(error);
   }
 }

@@ -65,7 +65,7 @@ test("a write enters the log as the caller's own bytes, unknown fields and all",
     const [proposed] = member.proposed;
     assert.equal(proposed?.kind, kind, method);
     assert.deepEqual(proposed.body, bytes, method);
-    assert.deepEqual(call.answers, [], `${method} waits for the outcome`);
+    assert.deepEqual(call.responses, [], `${method} waits for the outcome`);
   }
 });
 
@@ -110,7 +110,7 @@ test("outcomes become answers with the header of now", () => {
     // The term may move while the command is on its way: the answer tells the latest.
     member.term = Term(8);
     member.proposed[0]?.completion.onOutcome(outcome);
-    assert.deepEqual(answerOf(call, `${method}Response`), want, method);
+    assert.deepEqual(responseOf(call, `${method}Response`), want, method);
   }
 });
 
@@ -119,41 +119,46 @@ test("refusals reach the caller as they are", () => {
     const applied = run(method, requestOf(method));
     const error = errFutureRevision;
     applied.member.proposed[0]?.completion.onOutcome({ kind: "refused", error });
-    assert.deepEqual(applied.call.answers, [errFutureRevision], method);
+    assert.deepEqual(applied.call.responses, [errFutureRevision], method);
     const lost = run(method, requestOf(method));
-    lost.member.proposed[0]?.completion.onRefused(errTimeout);
-    assert.deepEqual(lost.call.answers, [errTimeout], method);
+    lost.member.proposed[0]?.completion.onRejected(errTimeout);
+    assert.deepEqual(lost.call.responses, [errTimeout], method);
   }
 });
 
 test("what a check refuses is neither proposed nor read", () => {
   const large = Buffer.alloc(1_572_864);
   const rows = [
-    { method: "Put", fields: {}, want: errEmptyKey, why: "no key" },
-    { method: "Put", fields: { key, value: large }, want: errRequestTooLarge, why: "too large" },
-    { method: "Put", fields: { value: large }, want: errEmptyKey, why: "size comes last" },
-    { method: "DeleteRange", fields: {}, want: errEmptyKey, why: "no key" },
-    { method: "DeleteRange", fields: { key: large }, want: errRequestTooLarge, why: "too large" },
-    { method: "Range", fields: {}, want: errEmptyKey, why: "no key" },
-    { method: "Range", fields: { serializable: true }, want: errEmptyKey, why: "no key" },
-    { method: "Txn", fields: { success: [{}] }, want: errKeyNotFound, why: "an empty op" },
-    { method: "Txn", fields: putTxn(large), want: errRequestTooLarge, why: "too large" },
+    { method: "Put", fields: {}, want: errEmptyKey, reason: "no key" },
+    { method: "Put", fields: { key, value: large }, want: errRequestTooLarge, reason: "too large" },
+    { method: "Put", fields: { value: large }, want: errEmptyKey, reason: "size comes last" },
+    { method: "DeleteRange", fields: {}, want: errEmptyKey, reason: "no key" },
+    {
+      method: "DeleteRange",
+      fields: { key: large },
+      want: errRequestTooLarge,
+      reason: "too large",
+    },
+    { method: "Range", fields: {}, want: errEmptyKey, reason: "no key" },
+    { method: "Range", fields: { serializable: true }, want: errEmptyKey, reason: "no key" },
+    { method: "Txn", fields: { success: [{}] }, want: errKeyNotFound, reason: "an empty op" },
+    { method: "Txn", fields: putTxn(large), want: errRequestTooLarge, reason: "too large" },
     {
       method: "Txn",
       fields: { success: [{ request_put: { key } }, { request_put: { key } }] },
       want: errDuplicateKey,
-      why: "put twice",
+      reason: "put twice",
     },
     {
       method: "Txn",
       fields: { success: [{ request_range: {} }] },
       want: errEmptyKey,
-      why: "reads are checked too",
+      reason: "reads are checked too",
     },
   ];
-  for (const { method, fields, want, why } of rows) {
+  for (const { method, fields, want, reason } of rows) {
     const { member, call } = run(method, encodeMessage(`${method}Request`, fields));
-    assert.deepEqual(call.answers, [want], `${method}: ${why}`);
+    assert.deepEqual(call.responses, [want], `${method}: ${reason}`);
     assert.equal(member.proposed.length + member.reads.length + member.ranges.length, 0, method);
   }
 });
@@ -165,7 +170,7 @@ test("a compaction padded with unknown fields is too large like any other reques
       Buffer.alloc(1_567_232),
     ]);
     const { member, call } = run("Compact", Buffer.concat([padding, padding.subarray(2)]));
-    assert.deepEqual(call.answers, [errRequestTooLarge]);
+    assert.deepEqual(call.responses, [errRequestTooLarge]);
     assert.equal(member.proposed.length, 0);
   }
 });
@@ -173,7 +178,7 @@ test("a compaction padded with unknown fields is too large like any other reques
 test("malformed requests are refused with INTERNAL, whatever the method", () => {
   for (const method of ["Range", "Put", "DeleteRange", "Txn", "Compact"]) {
     const { call } = run(method, Buffer.from("0a05", "hex"));
-    const [error] = call.answers;
+    const [error] = call.responses;
     assert.ok(error instanceof EtcdError, method);
     assert.equal(error.code, StatusCode.internal);
     assert.match(error.message, /^grpc: error unmarshalling request: /);
@@ -183,12 +188,12 @@ test("malformed requests are refused with INTERNAL, whatever the method", () => 
 test("a txn nested beyond measure has too many operations", () => {
   let message: Buffer = Buffer.alloc(0);
   for (let depth = 0; depth < 2000; depth++) message = within(0x12, within(0x22, message));
-  assert.deepEqual(run("Txn", message).call.answers, [errTooManyOps]);
+  assert.deepEqual(run("Txn", message).call.responses, [errTooManyOps]);
 });
 
 test("a txn may have as many operations as the member was told", () => {
   const requests = { txnOpsMax: 2, requestBytesMax: 1000 };
-  for (const [count, refusals] of [
+  for (const [count, rejections] of [
     [2, []],
     [3, [errTooManyOps]],
   ] as const) {
@@ -198,7 +203,7 @@ test("a txn may have as many operations as the member was told", () => {
     }));
     const service = new KvService(member, new Headers(member), new Writer(), requests);
     service.txn(call, encodeMessage("TxnRequest", { success }));
-    assert.deepEqual(call.answers, refusals, `${count} operations`);
+    assert.deepEqual(call.responses, rejections, `${count} operations`);
   }
 });
 
@@ -206,15 +211,15 @@ test("a serializable range is answered at once, another after the read index", (
   const message = encodeMessage("RangeRequest", { key, range_end: utf8("z"), limit: 3 });
   const local = run("Range", encodeMessage("RangeRequest", { key, serializable: true }));
   assert.equal(local.member.reads.length, 0);
-  assert.equal(local.call.answers.length, 1);
+  assert.equal(local.call.responses.length, 1);
 
   const { member, call } = run("Range", message);
-  assert.deepEqual(call.answers, []);
+  assert.deepEqual(call.responses, []);
   // The bytes of the request were the caller's only within the call.
   message.fill(0xff);
   member.rangeResult = () => ({ ...emptyRange, rows: [row], more: true, count: 5 });
   member.reads[0]?.onReady();
-  assert.deepEqual(answerOf(call, "RangeResponse"), {
+  assert.deepEqual(responseOf(call, "RangeResponse"), {
     header: { ...header, revision: "9", raft_term: "7" },
     kvs: [pair],
     more: true,
@@ -228,18 +233,18 @@ test("a serializable range is answered at once, another after the read index", (
 
 test("a read that is refused, early or late", () => {
   const early = run("Range", encodeMessage("RangeRequest", { key }));
-  early.member.reads[0]?.onRefused(errStopped);
-  assert.deepEqual(early.call.answers, [errStopped]);
+  early.member.reads[0]?.onRejected(errStopped);
+  assert.deepEqual(early.call.responses, [errStopped]);
   for (const method of ["Range", "Txn"]) {
     const read = { key, revision: 5 };
     const late = run(
       method,
       method === "Range" ? encodeMessage("RangeRequest", read) : readTxn(read),
     );
-    late.member.rangeResult = refuse;
-    late.member.txnResult = refuse;
+    late.member.rangeResult = reject;
+    late.member.txnResult = reject;
     late.member.reads[0]?.onReady();
-    assert.deepEqual(late.call.answers, [errCompacted], method);
+    assert.deepEqual(late.call.responses, [errCompacted], method);
   }
 });
 
@@ -247,7 +252,7 @@ test("nothing is read for a caller who went away", () => {
   const { member, call } = run("Range", encodeMessage("RangeRequest", { key }));
   call.cancelled = true;
   member.reads[0]?.onReady();
-  assert.deepEqual(call.answers, [errCanceled]);
+  assert.deepEqual(call.responses, [errCanceled]);
   assert.equal(member.ranges.length, 0);
 });
 
@@ -264,23 +269,27 @@ test("which txns are reads, and which of them are linearizable", () => {
   const nested = { request_txn: { success: [range(true)] } };
   const compare = [{ key, version: 0 }];
   const rows = [
-    { txn: {}, want: "local", why: "nothing to do" },
-    { txn: { compare }, want: "local", why: "etcd takes compares alone for serializable" },
-    { txn: { success: [range(true)], failure: [range(true)] }, want: "local", why: "all are" },
-    { txn: { success: [range(true)], failure: [range(false)] }, want: "read", why: "one is not" },
-    { txn: { success: [range(false)] }, want: "read", why: "linearizable" },
-    { txn: { success: [nested] }, want: "write", why: "a nested txn never counts as a read" },
-    { txn: { failure: [{ request_put: { key } }] }, want: "write", why: "also if not taken" },
-    { txn: { success: [{ request_delete_range: { key } }] }, want: "write", why: "a delete" },
+    { txn: {}, want: "local", reason: "nothing to do" },
+    { txn: { compare }, want: "local", reason: "etcd takes compares alone for serializable" },
+    { txn: { success: [range(true)], failure: [range(true)] }, want: "local", reason: "all are" },
+    {
+      txn: { success: [range(true)], failure: [range(false)] },
+      want: "read",
+      reason: "one is not",
+    },
+    { txn: { success: [range(false)] }, want: "read", reason: "linearizable" },
+    { txn: { success: [nested] }, want: "write", reason: "a nested txn never counts as a read" },
+    { txn: { failure: [{ request_put: { key } }] }, want: "write", reason: "also if not taken" },
+    { txn: { success: [{ request_delete_range: { key } }] }, want: "write", reason: "a delete" },
   ];
-  for (const { txn, want, why } of rows) {
+  for (const { txn, want, reason } of rows) {
     const { member } = run("Txn", encodeMessage("TxnRequest", txn));
     const got = {
       local: member.txns.length,
       read: member.reads.length,
       write: member.proposed.length,
     };
-    assert.deepEqual(got, { local: 0, read: 0, write: 0, [want]: 1 }, why);
+    assert.deepEqual(got, { local: 0, read: 0, write: 0, [want]: 1 }, reason);
   }
 });
 
@@ -295,7 +304,7 @@ test("a linearizable txn of reads is answered from the state after the read inde
     results: [{ ...emptyRange, rows: [row], count: 1 }],
   });
   member.reads[0]?.onReady();
-  assert.deepEqual(answerOf(call, "TxnResponse"), {
+  assert.deepEqual(responseOf(call, "TxnResponse"), {
     header: { ...header, revision: "9", raft_term: "7" },
     succeeded: true,
     responses: [{ response_range: { header: { revision: "9" }, kvs: [pair], count: "1" } }],
@@ -307,15 +316,15 @@ test("the answer of a txn that wrote is not begun when its caller cannot take it
   const told = { ...emptyRange, rows: [row], count: 1 };
   const nested = { ...emptyTxn, results: [told] };
   const outcome: Outcome = { ...emptyTxn, results: [told, nested] };
-  const serve = (answerBytesMax: number) => {
+  const serve = (responseBytesMax: number) => {
     const { member, call } = run("Txn", requestOf("Txn"));
-    call.answerBytesMax = answerBytesMax;
+    call.responseBytesMax = responseBytesMax;
     member.proposed[0]?.completion.onOutcome(outcome);
-    return call.answers[0];
+    return call.responses[0];
   };
   assert.ok(Buffer.isBuffer(serve(2 * row.length)));
-  const refused = serve(2 * row.length - 1);
-  assert.ok(refused instanceof EtcdError && refused.code === StatusCode.resourceExhausted);
+  const rejected = serve(2 * row.length - 1);
+  assert.ok(rejected instanceof EtcdError && rejected.code === StatusCode.resourceExhausted);
 });
 
 test("a read that waited long for its quorum is told of, served or refused", () => {
@@ -330,7 +339,7 @@ test("a read that waited long for its quorum is told of, served or refused", () 
     },
     {
       waitMs: 7_000,
-      end: (read: ReadCompletion) => read.onRefused(errTimeout),
+      end: (read: ReadCompletion) => read.onRejected(errTimeout),
       want: [{ tookMs: 7_000, ...facts, response: "", error: errTimeout.message }],
     },
   ];
@@ -345,33 +354,33 @@ test("a read that waited long for its quorum is told of, served or refused", () 
 
 test("compaction answers at once, or when the store has dropped the old revisions", () => {
   const compacted: Outcome = { kind: "compact", revision: Revision(9) };
-  const refused = (error: EtcdError): Outcome => ({ kind: "refused", error });
+  const rejected = (error: EtcdError): Outcome => ({ kind: "refused", error });
   const rows = [
-    { physical: false, outcome: compacted, waits: false, why: "logical" },
-    { physical: true, outcome: compacted, waits: true, why: "physical" },
-    { physical: true, outcome: refused(errCompacted), waits: true, why: "one may still run" },
+    { physical: false, outcome: compacted, waits: false, reason: "logical" },
+    { physical: true, outcome: compacted, waits: true, reason: "physical" },
+    { physical: true, outcome: rejected(errCompacted), waits: true, reason: "one may still run" },
     {
       physical: true,
-      outcome: refused(errFutureRevision),
+      outcome: rejected(errFutureRevision),
       waits: false,
-      why: "nothing to wait for",
+      reason: "nothing to wait for",
     },
-    { physical: false, outcome: refused(errCompacted), waits: false, why: "refused" },
+    { physical: false, outcome: rejected(errCompacted), waits: false, reason: "refused" },
   ];
-  for (const { physical, outcome, waits, why } of rows) {
+  for (const { physical, outcome, waits, reason } of rows) {
     const message = encodeMessage("CompactionRequest", { revision: 5, physical });
     const { member, call } = run("Compact", message);
     member.proposed[0]?.completion.onOutcome(outcome);
-    assert.equal(call.answers.length, waits ? 0 : 1, why);
+    assert.equal(call.responses.length, waits ? 0 : 1, reason);
     // Writes go on meanwhile; the header tells the revision at the answer.
     if (waits) member.state.revision = Revision(20);
     for (const done of member.compactions) done();
-    assert.equal(call.answers.length, 1, why);
-    if (outcome.kind === "refused") assert.equal(call.answers[0], outcome.error, why);
+    assert.equal(call.responses.length, 1, reason);
+    if (outcome.kind === "refused") assert.equal(call.responses[0], outcome.error, reason);
     else {
       const revision = waits ? "20" : "9";
       const want = { header: { ...header, revision, raft_term: "7" } };
-      assert.deepEqual(answerOf(call, "CompactionResponse"), want, why);
+      assert.deepEqual(responseOf(call, "CompactionResponse"), want, reason);
     }
   }
 });
@@ -384,8 +393,8 @@ test("an answer above the send limit is refused, not sent, and the next one goes
     const call = new FakeCall();
     member.rangeResult = () => ({ ...emptyRange, rows: Array(rows).fill(row) });
     kv.range(call, message);
-    const [answer] = call.answers;
-    if (rows === 1) assert.deepEqual(answerOf(call, "RangeResponse").kvs, [pair]);
+    const [answer] = call.responses;
+    if (rows === 1) assert.deepEqual(responseOf(call, "RangeResponse").kvs, [pair]);
     else assert.ok(answer instanceof EtcdError && answer.code === StatusCode.resourceExhausted);
   }
 });
@@ -393,17 +402,17 @@ test("an answer above the send limit is refused, not sent, and the next one goes
 test("hasleader: true fails at once without a leader", () => {
   const message = encodeMessage("RangeRequest", { key, serializable: true });
   const rows = [
-    { headers: { hasleader: "true" }, leader: 0n, want: true, why: "asked for, none there" },
-    { headers: { hasleader: "true" }, leader: 3n, want: false, why: "asked for, there" },
-    { headers: { hasleader: "false" }, leader: 0n, want: false, why: "not asked for" },
-    { headers: {}, leader: 0n, want: false, why: "not asked for" },
+    { headers: { hasleader: "true" }, leader: 0n, want: true, reason: "asked for, none there" },
+    { headers: { hasleader: "true" }, leader: 3n, want: false, reason: "asked for, there" },
+    { headers: { hasleader: "false" }, leader: 0n, want: false, reason: "not asked for" },
+    { headers: {}, leader: 0n, want: false, reason: "not asked for" },
   ] as const;
-  for (const { headers, leader, want, why } of rows) {
+  for (const { headers, leader, want, reason } of rows) {
     const member = new FakeMember();
     Object.assign(member, { leader });
     const call = new FakeCall(headers);
     bindMethods(member).unary.get("/etcdserverpb.KV/Range")?.(call, message);
-    assert.equal(call.answers[0] === errNoLeader, want, why);
+    assert.equal(call.responses[0] === errNoLeader, want, reason);
   }
 });
 
@@ -430,14 +439,14 @@ function readTxn(range: object): Uint8Array {
   return encodeMessage("TxnRequest", { success: [{ request_range: range }] });
 }
 
-function answerOf(call: FakeCall, type: string): Record<string, unknown> {
-  const [answer, ...more] = call.answers;
+function responseOf(call: FakeCall, type: string): Record<string, unknown> {
+  const [answer, ...more] = call.responses;
   assert.deepEqual(more, [], "one answer only");
   assert.ok(Buffer.isBuffer(answer), String(answer));
   return decodeMessage(type, answer);
 }
 
-const refuse = (): never => {
+const reject = (): never => {
   throw errCompacted;
 };
 

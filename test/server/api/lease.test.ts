@@ -4,7 +4,7 @@ import { beforeEach, test } from "node:test";
 import { LeaseId, Revision } from "../../../src/base/brand.ts";
 import {
   EtcdError,
-  errLearnerRefuses,
+  errLearnerRejects,
   errLeaseNotFound,
   errTooManyRequests,
 } from "../../../src/base/errors.ts";
@@ -67,8 +67,8 @@ class FakeStream implements StreamCall {
   }
 }
 
-const answerOf = (call: FakeCall, type: string): Record<string, unknown> => {
-  const [answer] = call.answers;
+const responseOf = (call: FakeCall, type: string): Record<string, unknown> => {
+  const [answer] = call.responses;
   assert.ok(answer instanceof Buffer, String(answer));
   const { header: _, ...fields } = decodeMessage(type, answer);
   return fields;
@@ -104,16 +104,16 @@ test("a grant and a revoke are answered with what the log made of them", () => {
     id: LeaseId(77n),
     ttlSec: 10,
   });
-  assert.deepEqual(answerOf(call, "LeaseGrantResponse"), { ID: "77", TTL: "10" });
+  assert.deepEqual(responseOf(call, "LeaseGrantResponse"), { ID: "77", TTL: "10" });
   const revoked = new FakeCall();
-  const refused = new FakeCall();
-  for (const each of [revoked, refused]) {
+  const rejected = new FakeCall();
+  for (const each of [revoked, rejected]) {
     service.revoke(each, encodeMessage("LeaseRevokeRequest", { ID: "-1" }));
   }
   member.proposed[1]?.completion.onOutcome({ kind: "leaseRevoke", revision });
   member.proposed[2]?.completion.onOutcome({ kind: "refused", error: errLeaseNotFound });
-  assert.deepEqual(answerOf(revoked, "LeaseRevokeResponse"), {});
-  assert.deepEqual(refused.answers, [errLeaseNotFound]);
+  assert.deepEqual(responseOf(revoked, "LeaseRevokeResponse"), {});
+  assert.deepEqual(rejected.responses, [errLeaseNotFound]);
 });
 
 test("time to live: with keys, unknown, refused", () => {
@@ -129,25 +129,27 @@ test("time to live: with keys, unknown, refused", () => {
     keys: [Buffer.from("a"), Buffer.from("")],
   });
   second?.done.onResponse({ ttlSec: -1, grantedTtlSec: 0, keys: [] });
-  third?.done.onRefused(errTooManyRequests);
-  const [known, unknown, refused] = calls;
-  assert.ok(known && unknown && refused);
+  third?.done.onRejected(errTooManyRequests);
+  const [known, unknown, rejected] = calls;
+  assert.ok(known && unknown && rejected);
   const keys = [Buffer.from("a"), Buffer.from("")];
-  assert.deepEqual(answerOf(known, "LeaseTimeToLiveResponse"), {
+  assert.deepEqual(responseOf(known, "LeaseTimeToLiveResponse"), {
     ID: "5",
     TTL: "7",
     grantedTTL: "10",
     keys,
   });
-  assert.deepEqual(answerOf(unknown, "LeaseTimeToLiveResponse"), { ID: "5", TTL: "-1" });
-  assert.deepEqual(refused.answers, [errTooManyRequests]);
+  assert.deepEqual(responseOf(unknown, "LeaseTimeToLiveResponse"), { ID: "5", TTL: "-1" });
+  assert.deepEqual(rejected.responses, [errTooManyRequests]);
 });
 
 test("a list is what the member says, in its order", () => {
   listed = [LeaseId(9n), LeaseId(-1n)];
   const call = new FakeCall();
   service.leases(call, new Uint8Array());
-  assert.deepEqual(answerOf(call, "LeaseLeasesResponse"), { leases: [{ ID: "9" }, { ID: "-1" }] });
+  assert.deepEqual(responseOf(call, "LeaseLeasesResponse"), {
+    leases: [{ ID: "9" }, { ID: "-1" }],
+  });
 });
 
 test("very many leases, and keys of one, are sorted and told in steps", () => {
@@ -158,7 +160,7 @@ test("very many leases, and keys of one, are sorted and told in steps", () => {
     assert.ok(read);
     let steps = 0;
     do {
-      assert.deepEqual(call.answers, []);
+      assert.deepEqual(call.responses, []);
       read.onReady();
       steps++;
     } while (read.hasMore === true);
@@ -176,7 +178,7 @@ test("very many leases, and keys of one, are sorted and told in steps", () => {
   service.leases(listing, new Uint8Array());
   finish(listing);
   const byEnd = ends.toSorted((a, b) => a.endMs - b.endMs).map(({ id }) => ({ ID: `${id}` }));
-  assert.deepEqual(answerOf(listing, "LeaseLeasesResponse"), { leases: byEnd });
+  assert.deepEqual(responseOf(listing, "LeaseLeasesResponse"), { leases: byEnd });
 
   const keys = Array.from({ length: count }, (_, i) => `k${(i * 7_919) % count}`);
   const order = (a: string, b: string): number => (a < b ? -1 : 1);
@@ -195,7 +197,7 @@ test("very many leases, and keys of one, are sorted and told in steps", () => {
   finish(asking);
   assert.equal(isHeld, false);
   const told = keys.toSorted().map((key) => Buffer.from(key));
-  assert.deepEqual(answerOf(asking, "LeaseTimeToLiveResponse"), {
+  assert.deepEqual(responseOf(asking, "LeaseTimeToLiveResponse"), {
     ...{ ID: "5", TTL: "7", grantedTTL: "10" },
     keys: told,
   });
@@ -206,7 +208,7 @@ test("bytes that are no message are refused", () => {
   for (const method of [grant, revoke, timeToLive, leases]) {
     const call = new FakeCall();
     method(call, Buffer.from("0aff", "hex"));
-    assert.ok(call.answers[0] instanceof EtcdError && call.answers[0].code === 13);
+    assert.ok(call.responses[0] instanceof EtcdError && call.responses[0].code === 13);
   }
   assert.equal(member.proposed.length, 0);
 });
@@ -242,8 +244,8 @@ test("keep-alive: a half-closed stream ends after its last answer", () => {
 test("keep-alive: a refusal ends the stream, once; what comes after is not said", () => {
   const { stream, handler } = opened();
   for (const id of [5, 6, 7]) handler.onMessage(keepAlive(id));
-  renewals[0]?.sink.onRefused(errTooManyRequests);
-  renewals[1]?.sink.onRefused(errTooManyRequests);
+  renewals[0]?.sink.onRejected(errTooManyRequests);
+  renewals[1]?.sink.onRejected(errTooManyRequests);
   renewals[2]?.sink.onRenewed(LeaseId(7n), { ttlSec: 10, revision: Revision(4) });
   handler.onMessage(keepAlive(8));
   assert.deepEqual(stream.said, [errTooManyRequests.message]);
@@ -263,5 +265,5 @@ test("keep-alive: a client that left hears nothing; bad bytes end the stream", (
 
 test("a learner keeps nothing alive", () => {
   member.isLearner = true;
-  assert.deepEqual(opened().stream.said, [errLearnerRefuses.message]);
+  assert.deepEqual(opened().stream.said, [errLearnerRejects.message]);
 });

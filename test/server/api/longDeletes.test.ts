@@ -53,7 +53,7 @@ test("a long deletion tells what it deleted, in steps and parts", () => {
   const { member, call, read } = served(long.do(command.delete("k", "l", true)));
   let steps = 0;
   do {
-    assert.equal(call.answers.length, 0, "nothing before all is read");
+    assert.equal(call.responses.length, 0, "nothing before all is read");
     // Others go on meanwhile.
     long.apply(command.put(`k${steps}`, "later"));
     long.applier.settle();
@@ -64,7 +64,7 @@ test("a long deletion tells what it deleted, in steps and parts", () => {
   assert.ok(want.kind === "deleteRange" && want.unread === undefined);
   const header = new Headers(member).at(want.revision);
   const bytes = encodeDeleteRangeResponse(new Writer(), header, want);
-  const [answer] = call.answers;
+  const [answer] = call.responses;
   assert.ok(answer instanceof Buffer && answer.equals(bytes));
   assert.ok(steps > 3 && call.partBytesMax < answer.length / 2, `${steps} steps`);
 });
@@ -95,7 +95,7 @@ test("so does a transaction, whose long ranges see the changes before them and n
   const want = short.do(txn);
   assert.ok(want.kind === "txn");
   const bytes = encodeTxnResponse(new Writer(), new Headers(member).at(want.revision), want);
-  const [answer] = call.answers;
+  const [answer] = call.responses;
   assert.ok(answer instanceof Buffer && answer.equals(bytes));
   assert.ok(call.partBytesMax < answer.length / 4);
 });
@@ -103,7 +103,7 @@ test("so does a transaction, whose long ranges see the changes before them and n
 test("nobody reads on for a caller who is gone, or cannot take it; then history may go", () => {
   for (const [change, code] of [
     [{ cancelled: true }, errCanceled.code],
-    [{ answerBytesMax: (keyCount * valueBytes) / 2 }, StatusCode.resourceExhausted],
+    [{ responseBytesMax: (keyCount * valueBytes) / 2 }, StatusCode.resourceExhausted],
   ] as const) {
     const [machine] = machines();
     const { call, read } = served(machine.do(command.delete("k", "l", true)));
@@ -111,7 +111,7 @@ test("nobody reads on for a caller who is gone, or cannot take it; then history 
     Object.assign(call, change);
     do read.onReady();
     while (read.hasMore === true);
-    const [answer] = call.answers;
+    const [answer] = call.responses;
     assert.ok(answer instanceof EtcdError && answer.code === code);
     while (machine.applier.settle());
     while (machine.applier.unflushedRows > 0) machine.flush();
@@ -154,7 +154,7 @@ test("a write reads little at once, whether its values are large or its operatio
     const want = filled(new Machine(atOnce), count, bytes).do(command.txn([], ops));
     assert.ok(want.kind === "txn");
     const whole = encodeTxnResponse(new Writer(), new Headers(member).at(want.revision), want);
-    const [answer] = call.answers;
+    const [answer] = call.responses;
     assert.ok(answer instanceof Buffer && answer.equals(whole));
   }
 });

@@ -52,11 +52,11 @@ test("a long range is answered in parts, each of a step, with the bytes of one a
   const { call, read, expected } = served();
   let steps = 0;
   do {
-    assert.equal(call.answers.length, 0, "nothing before all is read");
+    assert.equal(call.responses.length, 0, "nothing before all is read");
     read.onReady();
     steps++;
   } while (read.hasMore === true);
-  const [answer] = call.answers;
+  const [answer] = call.responses;
   assert.ok(answer instanceof Buffer && answer.equals(expected()));
   assert.ok(steps > 2, `${steps} steps`);
   assert.ok(
@@ -67,43 +67,43 @@ test("a long range is answered in parts, each of a step, with the bytes of one a
 
 test("a read waits while its client has too much to take, before it begins and not after", () => {
   const { member, kv, call, read, expected } = served();
-  call.hasRoom = false;
+  call.hasSpace = false;
   read.onReady();
   assert.deepEqual([read.hasMore, call.inLine.length], [false, 1]);
-  call.hasRoom = true;
+  call.hasSpace = true;
   // It turns out to be a long one, and stands in line with those.
-  call.inLine.pop()?.onRoom();
+  call.inLine.pop()?.onCapacity();
   assert.deepEqual(member.longReads, [read]);
-  call.hasRoom = false;
+  call.hasSpace = false;
   read.onReady();
   assert.deepEqual([read.hasMore, call.inLine.length], [false, 1], "its turn, and no room again");
-  call.hasRoom = true;
-  call.inLine.pop()?.onRoom();
+  call.hasSpace = true;
+  call.inLine.pop()?.onCapacity();
   assert.deepEqual(member.longReads, [read, read]);
   read.onReady();
-  call.hasRoom = false;
+  call.hasSpace = false;
   while (read.hasMore === true) read.onReady();
-  assert.ok(call.answers[0] instanceof Buffer && call.answers[0].equals(expected()));
+  assert.ok(call.responses[0] instanceof Buffer && call.responses[0].equals(expected()));
   // A txn that need not ask others waits with a copy of its request.
   const txn = new FakeCall();
-  txn.hasRoom = false;
+  txn.hasSpace = false;
   const asked = Buffer.from(encodeMessage("TxnRequest", { success: [serializableRange] }));
   kv.txn(txn, asked);
   asked.fill(0);
-  txn.hasRoom = true;
-  txn.inLine.pop()?.onRoom();
-  assert.ok(txn.answers[0] instanceof Buffer && txn.answers[0].includes("k7"));
+  txn.hasSpace = true;
+  txn.inLine.pop()?.onCapacity();
+  assert.ok(txn.responses[0] instanceof Buffer && txn.responses[0].includes("k7"));
 });
 
 test("a long range that its caller cannot take is refused before all is read", () => {
   const { call, read } = served();
-  call.answerBytesMax = (keyCount * valueBytes) / 2;
+  call.responseBytesMax = (keyCount * valueBytes) / 2;
   let steps = 0;
   do {
     read.onReady();
     steps++;
   } while (read.hasMore === true);
-  const [answer] = call.answers;
+  const [answer] = call.responses;
   assert.ok(answer instanceof EtcdError && answer.code === StatusCode.resourceExhausted);
   assert.ok(steps <= 1 + keyCount / 2 / step.rows, `${steps} steps`);
 });
@@ -116,7 +116,7 @@ test("a long range whose caller goes away is read no further", () => {
   call.cancelled = true;
   read.onReady();
   assert.equal(read.hasMore, false);
-  assert.deepEqual(call.answers, [errCanceled]);
+  assert.deepEqual(call.responses, [errCanceled]);
 });
 
 test("a range over few keys and a txn of reads are bounded by what their caller can take", () => {
@@ -127,14 +127,14 @@ test("a range over few keys and a txn of reads are bounded by what their caller 
   const txn = encodeMessage("TxnRequest", {
     success: [{ request_range: key }, { request_range: key }],
   });
-  const serve = (answerBytesMax: number) => {
+  const serve = (responseBytesMax: number) => {
     const [asked, guarded] = [new FakeCall(), new FakeCall()];
-    for (const call of [asked, guarded]) call.answerBytesMax = answerBytesMax;
+    for (const call of [asked, guarded]) call.responseBytesMax = responseBytesMax;
     member.reads.length = 0;
     kv.range(asked, range);
     kv.txn(guarded, txn);
     for (const read of member.reads) read.onReady();
-    return [asked, guarded].map(({ answers: [answer] }) =>
+    return [asked, guarded].map(({ responses: [answer] }) =>
       answer instanceof EtcdError ? answer.code : answer !== undefined,
     );
   };
@@ -158,7 +158,7 @@ test("a long range of the past or sorted is answered in parts, with the bytes of
     const told = range(store, asked);
     const header = new Headers(member).at(told.revision);
     const want = Buffer.from(encodeRangeResponse(new Writer(), header, told));
-    const [answer] = call.answers;
+    const [answer] = call.responses;
     assert.ok(answer instanceof Buffer && answer.equals(want));
     assert.ok(call.partBytesMax > 0 && call.partBytesMax < answer.length * 0.75);
   }
@@ -180,14 +180,14 @@ test("a txn over many keys is answered in parts, with the bytes of one answer", 
   for (let i = 0; i < 3; i++) other.onReady();
   broken.cancelled = true;
   other.onReady();
-  assert.deepEqual(broken.answers, [errCanceled]);
+  assert.deepEqual(broken.responses, [errCanceled]);
   do read.onReady();
   while (read.hasMore === true);
   const decoded = decodeTxnRequest(asked);
   assert.ok(!(decoded instanceof Malformed));
   const told = readTxn(store, decoded, new ResponseBytes(Number.POSITIVE_INFINITY));
   const header = new Headers(member).at(told.revision);
-  const [answer] = whole.answers;
+  const [answer] = whole.responses;
   assert.ok(answer instanceof Buffer);
   assert.ok(answer.equals(encodeTxnResponse(new Writer(), header, told)));
   assert.ok(whole.partBytesMax < answer.length / 2);

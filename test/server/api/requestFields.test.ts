@@ -149,7 +149,7 @@ function effectsOf(path: string, message: Uint8Array): string {
   for (const read of member.reads) read.onReady();
   for (const read of member.longReads) read.onReady();
   const { reads, ranges, txns, hashes, changes, transfers } = member;
-  record(call.answers, reads.length, ranges, txns, hashes, changes, transfers);
+  record(call.responses, reads.length, ranges, txns, hashes, changes, transfers);
   return effects.join("\n");
 }
 

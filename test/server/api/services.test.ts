@@ -8,7 +8,7 @@ import {
   errDowngradeAction,
   errDowngradeTarget,
   errDowngradeVersionFormat,
-  errLearnerRefuses,
+  errLearnerRejects,
   errStopped,
   errTooManyAlarms,
   errUnknownAlarm,
@@ -43,7 +43,7 @@ test("MemberList: by id, without a revision in its header", () => {
     },
   ];
   const call = run(member, "/etcdserverpb.Cluster/MemberList", new Uint8Array(0));
-  assert.deepEqual(answerOf(call, "MemberListResponse"), {
+  assert.deepEqual(responseOf(call, "MemberListResponse"), {
     header: { ...ids, raft_term: "7" },
     members: [
       {
@@ -61,12 +61,12 @@ test("MemberList: linearizable waits for the read index", () => {
   const message = encodeMessage("MemberListRequest", { linearizable: true });
   const member = new FakeMember();
   const call = run(member, "/etcdserverpb.Cluster/MemberList", message);
-  assert.deepEqual(call.answers, []);
+  assert.deepEqual(call.responses, []);
   member.reads[0]?.onReady();
-  assert.deepEqual(answerOf(call, "MemberListResponse"), { header: { ...ids, raft_term: "7" } });
-  const refused = run(member, "/etcdserverpb.Cluster/MemberList", message);
-  member.reads[1]?.onRefused(errStopped);
-  assert.deepEqual(refused.answers, [errStopped]);
+  assert.deepEqual(responseOf(call, "MemberListResponse"), { header: { ...ids, raft_term: "7" } });
+  const rejected = run(member, "/etcdserverpb.Cluster/MemberList", message);
+  member.reads[1]?.onRejected(errStopped);
+  assert.deepEqual(rejected.responses, [errStopped]);
 });
 
 test("Status: local, and tells when there is no leader", () => {
@@ -84,11 +84,11 @@ test("Status: local, and tells when there is no leader", () => {
     downgradeInfo: {},
   };
   const path = "/etcdserverpb.Maintenance/Status";
-  assert.deepEqual(answerOf(run(member, path, new Uint8Array(0)), "StatusResponse"), want);
+  assert.deepEqual(responseOf(run(member, path, new Uint8Array(0)), "StatusResponse"), want);
   member.leader = noMember;
   const { leader, ...others } = want;
   assert.equal(leader, "3");
-  assert.deepEqual(answerOf(run(member, path, new Uint8Array(0)), "StatusResponse"), {
+  assert.deepEqual(responseOf(run(member, path, new Uint8Array(0)), "StatusResponse"), {
     ...others,
     errors: ["etcdserver: no leader"],
   });
@@ -109,7 +109,7 @@ test("Alarm: a question enters the log too, and the answer names the alarms", ()
       { memberId: 2n ** 64n - 1n, kind: 2 },
     ];
     proposed.completion.onOutcome({ kind: "alarm", revision: Revision(11), alarms });
-    assert.deepEqual(answerOf(call, "AlarmResponse"), {
+    assert.deepEqual(responseOf(call, "AlarmResponse"), {
       header: { ...headerNow, revision: "11" },
       alarms: [{ alarm: 1 }, { memberID: "18446744073709551615", alarm: 2 }],
     });
@@ -121,7 +121,7 @@ test("Alarm: an unknown action or kind crashes etcd 3.5; here it is refused", ()
     const member = new FakeMember();
     const message = encodeMessage("AlarmRequest", fields);
     const call = run(member, "/etcdserverpb.Maintenance/Alarm", message);
-    assert.deepEqual(call.answers, [errUnknownAlarm]);
+    assert.deepEqual(call.responses, [errUnknownAlarm]);
     assert.deepEqual(member.proposed, []);
   }
 });
@@ -131,9 +131,9 @@ test("Alarm: what the log refuses, and what it does not take", () => {
   const message = encodeMessage("AlarmRequest", { action: 1, alarm: 1 });
   const calls = [0, 1].map(() => run(member, "/etcdserverpb.Maintenance/Alarm", message));
   member.proposed[0]?.completion.onOutcome({ kind: "refused", error: errTooManyAlarms });
-  member.proposed[1]?.completion.onRefused(errStopped);
+  member.proposed[1]?.completion.onRejected(errStopped);
   assert.deepEqual(
-    calls.map(({ answers }) => answers),
+    calls.map(({ responses }) => responses),
     [[errTooManyAlarms], [errStopped]],
   );
 });
@@ -145,7 +145,7 @@ test("Status: each alarm in protobuf's text form, with the blank behind it", () 
     { memberId: 2n ** 63n, kind: 2 },
   ];
   const call = run(member, "/etcdserverpb.Maintenance/Status", new Uint8Array(0));
-  const { errors } = answerOf(call, "StatusResponse") as { errors?: unknown };
+  const { errors } = responseOf(call, "StatusResponse") as { errors?: unknown };
   assert.deepEqual(errors, ["alarm:NOSPACE ", "memberID:9223372036854775808 alarm:CORRUPT "]);
 });
 
@@ -165,28 +165,28 @@ test("HashKV: asks the member and hands its word on", () => {
     hashRevision: Revision(3),
     compactRevision: -1,
   });
-  member.hashes[1]?.completion.onRefused(errCompacted);
-  const [hashed, refused] = calls;
-  assert.ok(hashed !== undefined && refused !== undefined);
-  assert.deepEqual(answerOf(hashed, "HashKVResponse"), {
+  member.hashes[1]?.completion.onRejected(errCompacted);
+  const [hashed, rejected] = calls;
+  assert.ok(hashed !== undefined && rejected !== undefined);
+  assert.deepEqual(responseOf(hashed, "HashKVResponse"), {
     header: { ...headerNow, revision: "11" },
     hash: 0xffff_fff1,
     compact_revision: "-1",
     hash_revision: "3",
   });
-  assert.deepEqual(refused.answers, [errCompacted]);
+  assert.deepEqual(rejected.responses, [errCompacted]);
 });
 
 test("Defragment: answers without a header when the store is built anew; a learner refuses", () => {
   const path = "/etcdserverpb.Maintenance/Defragment";
   const member = new FakeMember();
-  const [done, refused] = [1, 2].map(() => run(member, path, new Uint8Array(0)));
+  const [done, rejected] = [1, 2].map(() => run(member, path, new Uint8Array(0)));
   member.defragments[0]?.onResult();
-  member.defragments[1]?.onRefused(errStopped);
-  assert.deepEqual(done?.answers, [Buffer.alloc(0)]);
-  assert.deepEqual(refused?.answers, [errStopped]);
+  member.defragments[1]?.onRejected(errStopped);
+  assert.deepEqual(done?.responses, [Buffer.alloc(0)]);
+  assert.deepEqual(rejected?.responses, [errStopped]);
   member.isLearner = true;
-  assert.deepEqual(run(member, path, new Uint8Array(0)).answers, [errLearnerRefuses]);
+  assert.deepEqual(run(member, path, new Uint8Array(0)).responses, [errLearnerRejects]);
 });
 
 test("Hash: of what HashKV hashes, without its revisions", () => {
@@ -197,7 +197,7 @@ test("Hash: of what HashKV hashes, without its revisions", () => {
   const [revision, hashRevision] = [Revision(11), Revision(11)];
   asked?.completion.onResult({ hash: 17, revision, hashRevision, compactRevision: -1 });
   const header = { ...headerNow, revision: "11" };
-  assert.deepEqual(answerOf(call, "HashResponse"), { header, hash: 17 });
+  assert.deepEqual(responseOf(call, "HashResponse"), { header, hash: 17 });
 });
 
 test("Downgrade: refused as etcd does, or a command of the log", () => {
@@ -213,7 +213,7 @@ test("Downgrade: refused as etcd does, or a command of the log", () => {
     { fields: { action: 7, version: "3.4" }, want: errDowngradeAction },
   ];
   for (const { fields, want } of rows) {
-    assert.deepEqual(ask(fields).call.answers, [want], JSON.stringify(fields));
+    assert.deepEqual(ask(fields).call.responses, [want], JSON.stringify(fields));
   }
   for (const fields of [
     { version: "3.4" },
@@ -224,41 +224,47 @@ test("Downgrade: refused as etcd does, or a command of the log", () => {
     const [proposed] = member.proposed;
     assert.equal(proposed?.kind, CommandKind.downgrade);
     proposed.completion.onOutcome({ kind: "downgrade", revision: Revision(9) });
-    assert.deepEqual(answerOf(call, "DowngradeResponse"), { header: headerNow, version: "3.5.0" });
+    assert.deepEqual(responseOf(call, "DowngradeResponse"), {
+      header: headerNow,
+      version: "3.5.0",
+    });
   }
 });
 
 test("Auth: off, and no users: told when a quorum has said so", () => {
   const member = new FakeMember();
   const call = run(member, "/etcdserverpb.Auth/AuthStatus", new Uint8Array(0));
-  assert.deepEqual(call.answers, []);
+  assert.deepEqual(call.responses, []);
   member.reads[0]?.onReady();
-  assert.deepEqual(answerOf(call, "AuthStatusResponse"), { header: headerNow, authRevision: "1" });
-  const refused = run(member, "/etcdserverpb.Auth/UserList", new Uint8Array(0));
-  member.reads[1]?.onRefused(errStopped);
-  assert.deepEqual(refused.answers, [errStopped]);
+  assert.deepEqual(responseOf(call, "AuthStatusResponse"), {
+    header: headerNow,
+    authRevision: "1",
+  });
+  const rejected = run(member, "/etcdserverpb.Auth/UserList", new Uint8Array(0));
+  member.reads[1]?.onRejected(errStopped);
+  assert.deepEqual(rejected.responses, [errStopped]);
 });
 
 test("health: Check and List", () => {
   const member = new FakeMember();
   const check = (service: string): FakeCall =>
     run(member, "/grpc.health.v1.Health/Check", encodeMessage("HealthCheckRequest", { service }));
-  assert.deepEqual(answerOf(check(""), "HealthCheckResponse"), { status: 1 });
-  assert.deepEqual(check("etcdserverpb.KV").answers, [errUnknownService]);
+  assert.deepEqual(responseOf(check(""), "HealthCheckResponse"), { status: 1 });
+  assert.deepEqual(check("etcdserverpb.KV").responses, [errUnknownService]);
   const list = run(member, "/grpc.health.v1.Health/List", new Uint8Array(0));
   // The bytes of etcd 3.5.30.
   assert.equal(
-    list.answers.map((each) => Buffer.isBuffer(each) && each.toString("hex"))[0],
+    list.responses.map((each) => Buffer.isBuffer(each) && each.toString("hex"))[0],
     "0a060a0012020801",
   );
 });
 
 test("health: Watch tells the status once and stays open", () => {
   const rows = [
-    { service: "", want: "0801", why: "serving" },
-    { service: "other", want: "0803", why: "unknown, yet no error" },
+    { service: "", want: "0801", reason: "serving" },
+    { service: "other", want: "0803", reason: "unknown, yet no error" },
   ];
-  for (const { service, want, why } of rows) {
+  for (const { service, want, reason } of rows) {
     const call = new FakeStream();
     const handler = bindMethods(new FakeMember()).stream.get("/grpc.health.v1.Health/Watch")?.(
       call,
@@ -267,8 +273,8 @@ test("health: Watch tells the status once and stays open", () => {
     handler?.onMessage(message);
     handler?.onMessage(message);
     handler?.onHalfClose();
-    assert.deepEqual(call.written, [want], why);
-    assert.equal(call.ended, false, why);
+    assert.deepEqual(call.written, [want], reason);
+    assert.equal(call.ended, false, reason);
     handler?.onCancel();
   }
 });
@@ -279,7 +285,7 @@ test("malformed requests are refused with INTERNAL, whatever the method", () => 
     if (path.endsWith("/List")) continue;
     const call = new FakeCall();
     method(call, Buffer.from("0b", "hex"));
-    const [error] = call.answers;
+    const [error] = call.responses;
     assert.ok(error instanceof EtcdError, path);
     assert.equal(error.code, StatusCode.internal, path);
   }
@@ -328,8 +334,8 @@ function run(member: FakeMember, path: string, message: Uint8Array): FakeCall {
   return call;
 }
 
-function answerOf(call: FakeCall, type: string): object {
-  const [answer, ...more] = call.answers;
+function responseOf(call: FakeCall, type: string): object {
+  const [answer, ...more] = call.responses;
   assert.deepEqual(more, [], "one answer only");
   assert.ok(Buffer.isBuffer(answer), String(answer));
   return decodeMessage(type, answer);

@@ -89,9 +89,9 @@ test("the member hears of room, and of a caller that is gone", () => {
 });
 
 test("what the member refuses, and what is no request, fails the call", () => {
-  const refused = opened();
-  refused.sink.onRefused(errStopped);
-  assert.equal(refused.call.ending, errStopped);
+  const rejected = opened();
+  rejected.sink.onRejected(errStopped);
+  assert.equal(rejected.call.ending, errStopped);
   const call = new FakeCall();
   const snapshots = new FakeSnapshots();
   new SnapshotCall(snapshots, call, new Writer()).onMessage(Buffer.of(0x0a));

@@ -28,7 +28,7 @@ const jwtTokens = (method: JwtMethod, nowMs = () => 0): JwtTokens =>
 
 function issue(tokens: Tokens): string {
   const issued: string[] = [];
-  tokens.issue("root", 3, { onToken: (token) => issued.push(token), onRefused: assert.fail });
+  tokens.issue("root", 3, { onToken: (token) => issued.push(token), onRejected: assert.fail });
   return issued.join();
 }
 

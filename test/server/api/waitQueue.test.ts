@@ -68,7 +68,7 @@ function enter(queue: WaitQueue, lease: number): Call {
         call.said = "ours";
         call.place = place;
       },
-      onRefused: (error) => {
+      onRejected: (error) => {
         call.said = error.message;
       },
     },
@@ -80,7 +80,7 @@ function propose(member: Member, kind: CommandKind, body: Uint8Array): { error?:
   const result: { error?: EtcdError } = {};
   member.service.propose(kind, Buffer.from(body), {
     onOutcome: () => {},
-    onRefused: (error) => {
+    onRejected: (error) => {
       result.error = error;
     },
   });
@@ -221,7 +221,7 @@ test("a holder keeps its lock through the death of the leader; who waits gets it
   // Both were promised the same time; the waiter's is renewed.
   cluster
     .member(queue.member.id)
-    .service.leases.renew(LeaseId(2n), { onRenewed() {}, onRefused() {} });
+    .service.leases.renew(LeaseId(2n), { onRenewed() {}, onRejected() {} });
   await settle(cluster, 150 * 10);
   assert.equal(waiter.said, "ours");
 });

@@ -29,13 +29,13 @@ async function open(id: bigint) {
   network.open({
     self: { clusterId: 1n, id: MemberId(id) },
     electionTicks: 10,
-    standingOf: () => "member",
+    peerStatus: () => "member",
     onExcluded() {},
     members: () => "",
   });
   const follow = (peer: bigint, peerUrls: readonly string[]): void =>
     network.follow([
-      { id: MemberId(peer), name: "", birth: 0, peerUrls, clientUrls: [], isLearner: false },
+      { id: MemberId(peer), name: "", logId: 0, peerUrls, clientUrls: [], isLearner: false },
     ]);
   return { network, url, warnings, follow, [Symbol.dispose]: () => network.close() };
 }

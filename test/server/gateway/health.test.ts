@@ -29,12 +29,12 @@ interface Ailment {
 function ask(
   ailment: Ailment,
   url: string,
-): { status: number; body: string; tally: HealthCounters } {
-  const tally = new HealthCounters();
+): { status: number; body: string; counters: HealthCounters } {
+  const counters = new HealthCounters();
   const { pathname, searchParams } = new URL(url, "http://a");
-  const page = healthPages(sourceOf(ailment, tally)).get(pathname);
+  const page = healthPages(sourceOf(ailment, counters)).get(pathname);
   assert.ok(page, url);
-  const answer = { status: 0, body: "", tally };
+  const answer = { status: 0, body: "", counters };
   const request = {
     method: "GET",
     path: pathname,
@@ -61,7 +61,7 @@ function ask(
   return answer;
 }
 
-function sourceOf(ailment: Ailment, tally: HealthCounters): HealthSource {
+function sourceOf(ailment: Ailment, counters: HealthCounters): HealthSource {
   const status: MemberStatus = {
     id: MemberId(1n),
     role: "follower",
@@ -88,7 +88,7 @@ function sourceOf(ailment: Ailment, tally: HealthCounters): HealthSource {
     hasLongCompares: () => assert.fail(),
   };
   return {
-    tally,
+    counters,
     writeObstacle: () => ailment.obstacle,
     member: {
       alarms: () => (ailment.alarms ?? []).map((name) => ({ memberId: 1n, kind: kinds[name] })),
@@ -97,7 +97,7 @@ function sourceOf(ailment: Ailment, tally: HealthCounters): HealthSource {
       readIndex(completion) {
         if (ailment.hold) ailment.hold(() => completion.onReady());
         else if (ailment.quorum === undefined) completion.onReady();
-        else completion.onRefused(ailment.quorum);
+        else completion.onRejected(ailment.quorum);
       },
       // Nothing else of it is asked.
       as: () => ({ state }) as MemberService,
@@ -136,7 +136,7 @@ test("health says why", () => {
   for (const [ailment, url, status, body] of rows) {
     const answer = ask(ailment, url);
     assert.deepEqual([answer.status, answer.body], [status, body], url);
-    const { successes, failures } = answer.tally;
+    const { successes, failures } = answer.counters;
     assert.deepEqual([successes, failures], status === 200 ? [1, 0] : [0, 1]);
   }
 });
@@ -175,7 +175,7 @@ test("livez and readyz say which check", () => {
     const answer = ask(ailment, url);
     assert.deepEqual([answer.status, answer.body], [status, body], url);
   }
-  const { checks } = ask(noLeader, "/readyz").tally;
+  const { checks } = ask(noLeader, "/readyz").counters;
   const { last, errors } = checks.get("readyz linearizable_read") ?? {};
   assert.deepEqual([last, errors], [false, 1]);
 });

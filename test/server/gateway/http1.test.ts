@@ -17,7 +17,7 @@ import { Listener } from "../../../src/server/listener/listener.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Raw } from "../../support/rawConnection.ts";
 
-interface Door {
+interface TestListener {
   readonly port: number;
   /** Calls of Range, answered by the test. */
   readonly hung: UnaryCall[];
@@ -26,14 +26,14 @@ interface Door {
   readonly events: string[];
 }
 
-async function openDoor(
+async function openListener(
   t: TestContext,
   options: {
     readonly limits?: Partial<GatewayLimits>;
     readonly access?: AccessRules;
     readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;
   } = {},
-): Promise<Door> {
+): Promise<TestListener> {
   const hung: UnaryCall[] = [];
   const streams: StreamCall[] = [];
   const events: string[] = [];
@@ -53,7 +53,7 @@ async function openDoor(
         "/etcdserverpb.KV/Put",
         (call) => {
           events.push("put");
-          call.respond(putAnswer);
+          call.respond(putResponse);
         },
       ],
       ["/etcdserverpb.KV/Range", (call) => void hung.push(call)],
@@ -63,15 +63,15 @@ async function openDoor(
       ["/etcdserverpb.Lease/LeaseKeepAlive", listen],
     ]),
   };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
-  const listener = new Listener({ onMistake });
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onInternalError });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpFrontend({ methods, onMistake, ...options }));
+  listener.serve(methods, openHttpFrontend({ methods, onInternalError, ...options }));
   t.after(() => listener.close({ graceMs: 0 }));
   return { port, hung, streams, events };
 }
 
-const putAnswer = encodeMessage("PutResponse", { header: { revision: 5 } });
+const putResponse = encodeMessage("PutResponse", { header: { revision: 5 } });
 const put = request("POST /v3/kv/put", '{"key":"YQ=="}');
 
 function request(line: string, body: string, headers = ""): string {
@@ -80,7 +80,7 @@ function request(line: string, body: string, headers = ""): string {
 }
 
 test("a request is understood however its bytes are cut, and pipelined ones in their order", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   for (const cut of [1, 2, 3, 4, 5, 20, put.length - 1]) {
     const raw = new Raw(port);
     raw.socket.setNoDelay(true);
@@ -97,7 +97,7 @@ test("a request is understood however its bytes are cut, and pipelined ones in t
 
 test("deadlines begin with the first byte, and idle connections end", async (t) => {
   const limits = { headersMsMax: 150, requestMsMax: 300, idleMsMax: 100, checkEveryMs: 20 };
-  const { port, hung } = await openDoor(t, { limits });
+  const { port, hung } = await openListener(t, { limits });
   const rows: readonly (readonly [name: string, first: string, trickle: string])[] = [
     ["no more than a verb", "POST ", ""],
     ["headers that trickle", "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\nx: ", "y"],
@@ -120,7 +120,7 @@ test("deadlines begin with the first byte, and idle connections end", async (t) 
 
 test("bodies have bounds: one alone, and all that have begun together", async (t) => {
   const limits = { bodyBytesMax: 1000, heldBytesMax: 1500 };
-  const { port } = await openDoor(t, { limits });
+  const { port } = await openListener(t, { limits });
   const long = new Raw(port);
   long.send(request("POST /v3/kv/put", "x".repeat(1001)));
   await long.until(/^HTTP\/1\.1 429 .*received message larger than max \(1001 vs\. 2097152\)/s);
@@ -146,7 +146,7 @@ test("hosts and origins that are not listed are told apart", async (t) => {
     cors: ["https://a.example"],
     hostWhitelist: ["good.example", "127.0.0.1", "::1"],
   };
-  const { port } = await openDoor(t, { access });
+  const { port } = await openListener(t, { access });
   const rows = [
     { headers: "host: good.example", status: 200, origin: undefined },
     { headers: "host: good.example:2379", status: 200, origin: undefined },
@@ -177,7 +177,7 @@ test("hosts and origins that are not listed are told apart", async (t) => {
 });
 
 test("preflights are answered, and by default everybody may ask", async (t) => {
-  const { port } = await openDoor(t);
+  const { port } = await openListener(t);
   const raw = new Raw(port);
   raw.send(request("OPTIONS /anything", "", "origin: https://x.example\r\n"));
   await raw.until(/\r\n\r\n$/);
@@ -195,7 +195,7 @@ test("an offer of another protocol is passed over, whatever came before it and c
   const page = `GET /version HTTP/1.1\r\nhost: a\r\n${offer}\r\n`;
   const range = request("POST /v3/kv/range?later", "{}");
   const upgrades = new Map<string, UpgradeHandler>([["/v1/ws", () => assert.fail("an upgrade")]]);
-  const { port, hung } = await openDoor(t, { upgrades });
+  const { port, hung } = await openListener(t, { upgrades });
   const rows: readonly (readonly [name: string, sent: readonly string[], want: RegExp])[] = [
     ["a page", [page], /^HTTP\/1\.1 200 .*etcdserver/s],
     ["a call", [call], /^HTTP\/1\.1 200 .*"5"}}$/s],
@@ -229,13 +229,13 @@ test("an upgrade to WebSocket goes to whoever has its path", async (t) => {
   const upgrades = new Map<string, UpgradeHandler>([
     ["/v1/ws", (_request, socket, head) => void socket.end(`took ${head.toString()}`)],
   ]);
-  const { port } = await openDoor(t, { upgrades });
+  const { port } = await openListener(t, { upgrades });
   const rows = [
     { path: "/v1/ws", want: /^took first$/ },
     { path: "/v1/ws?a=b", want: /^took first$/ },
     { path: "/other", want: /^HTTP\/1\.1 404 Not Found\r\n/ },
   ];
-  const strict = await openDoor(t, {
+  const strict = await openListener(t, {
     upgrades,
     access: { cors: ["*"], hostWhitelist: ["good.example"] },
   });
@@ -254,7 +254,7 @@ test("an upgrade to WebSocket goes to whoever has its path", async (t) => {
 });
 
 test("a malformed or ambiguous request gets status 400 and its connection is closed", async (t) => {
-  const { port } = await openDoor(t, { limits: { headerBytesMax: 2000 } });
+  const { port } = await openListener(t, { limits: { headerBytesMax: 2000 } });
   for (const text of [
     "POST / HTTP/1.1\r\nhost: a\r\nbad header\r\n\r\n",
     `GET / HTTP/1.1\r\nhost: a\r\nx: ${"y".repeat(3000)}\r\n\r\n`,
@@ -270,7 +270,7 @@ test("a malformed or ambiguous request gets status 400 and its connection is clo
 });
 
 test("a caller that goes away is known to be gone", async (t) => {
-  const { port, hung, streams, events } = await openDoor(t);
+  const { port, hung, streams, events } = await openListener(t);
   const waiting = new Raw(port);
   waiting.send(request("POST /v3/kv/range", "{}"));
   const watching = new Raw(port);
@@ -289,7 +289,7 @@ test("a caller that goes away is known to be gone", async (t) => {
 });
 
 test("a client that half-closes its connection still receives its responses", async (t) => {
-  const { port, hung, streams, events } = await openDoor(t);
+  const { port, hung, streams, events } = await openListener(t);
   const range = request("POST /v3/kv/range", "{}");
   const page = "GET /version HTTP/1.1\r\nhost: a\r\n\r\n";
   const rows: readonly (readonly [name: string, sent: string, want: RegExp])[] = [
@@ -341,7 +341,9 @@ test("a client that half-closes its connection still receives its responses", as
 });
 
 test("the requests of a stream may come for as long as it lives", async (t) => {
-  const { port, events } = await openDoor(t, { limits: { requestMsMax: 50, checkEveryMs: 10 } });
+  const { port, events } = await openListener(t, {
+    limits: { requestMsMax: 50, checkEveryMs: 10 },
+  });
   const message = '{"create_request":{}}';
   const piece = `${message.length.toString(16)}\r\n${message}\r\n`;
   const watching = new Raw(port);
@@ -361,7 +363,7 @@ test("the requests of a stream may come for as long as it lives", async (t) => {
 
 test("a stream's backlog is bounded, and drains", async (t) => {
   const limits = { streamBacklogBytesMax: 100_000 };
-  const { port, streams, events } = await openDoor(t, { limits });
+  const { port, streams, events } = await openListener(t, { limits });
   const raw = new Raw(port);
   raw.socket.pause();
   raw.send(request("POST /v3/watch", "{}"));
@@ -383,7 +385,7 @@ test("a stream's backlog is bounded, and drains", async (t) => {
 });
 
 test("pipelined requests run once and in order, however many wait", async (t) => {
-  const { port, hung, events } = await openDoor(t);
+  const { port, hung, events } = await openListener(t);
   const count = 3_000;
   const raw = new Raw(port);
   const last = "GET /version HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n";
@@ -398,7 +400,7 @@ test("pipelined requests run once and in order, however many wait", async (t) =>
 
 test("who takes its answer slowly is not idle", async (t) => {
   const limits = { idleMsMax: 40, requestMsMax: 40, checkEveryMs: 10 };
-  const { port, hung } = await openDoor(t, { limits });
+  const { port, hung } = await openListener(t, { limits });
   const slow = connect(port, "127.0.0.1");
   slow.pause();
   slow.write(request("POST /v3/kv/range", "{}"));
@@ -416,25 +418,27 @@ test("who takes its answer slowly is not idle", async (t) => {
 });
 
 test("an answer whose text would be too long for a string is refused", async (t) => {
-  const { port, hung, streams, events } = await openDoor(t);
-  const { wholeAnswerBytesMax } = defaultGatewayLimits;
-  const tooLong = Buffer.alloc(wholeAnswerBytesMax + 1);
-  const refusal = `larger than max \\(${tooLong.length} vs. ${wholeAnswerBytesMax}\\)`;
+  const { port, hung, streams, events } = await openListener(t);
+  const { wholeResponseBytesMax } = defaultGatewayLimits;
+  const tooLong = Buffer.alloc(wholeResponseBytesMax + 1);
+  const rejection = `larger than max \\(${tooLong.length} vs. ${wholeResponseBytesMax}\\)`;
   const raw = new Raw(port);
   raw.send(request("POST /v3/kv/range", "{}"));
   await settled(() => hung.length === 1);
   hung[0]?.respond(tooLong);
-  await raw.until(new RegExp(`^HTTP/1.1 429 .*trying to send message ${refusal}.*"code":8}$`, "s"));
+  await raw.until(
+    new RegExp(`^HTTP/1.1 429 .*trying to send message ${rejection}.*"code":8}$`, "s"),
+  );
   const watching = new Raw(port);
   watching.send(request("POST /v3/watch", '{"create_request":{}}'));
   await settled(() => streams.length === 1);
   assert.equal(streams[0]?.write(tooLong), false);
-  await watching.until(new RegExp(refusal));
+  await watching.until(new RegExp(rejection));
   assert.ok(events.includes("cancel"));
 });
 
 test("a deadline of the client ends a call", async (t) => {
-  const { port, hung } = await openDoor(t);
+  const { port, hung } = await openListener(t);
   const raw = new Raw(port);
   raw.send(request("POST /v3/kv/range", "{}", "grpc-timeout: 20m\r\n"));
   await raw.until(/^HTTP\/1\.1 504 .*context deadline exceeded.*"code":4}$/s);
@@ -451,7 +455,7 @@ async function settled(done: () => boolean): Promise<void> {
 }
 
 test("the error that ends a stream is told as by every generation of etcd", async (t) => {
-  const { port, streams } = await openDoor(t);
+  const { port, streams } = await openListener(t);
   const error = {
     grpc_code: 4,
     http_code: 504,
@@ -481,16 +485,16 @@ test("the error that ends a stream is told as by every generation of etcd", asyn
 
 test("an address for metrics tells numbers and health, and nothing else", async (t) => {
   const methods: MethodTable = {
-    unary: new Map([["/etcdserverpb.KV/Put", (call) => call.respond(putAnswer)]]),
+    unary: new Map([["/etcdserverpb.KV/Put", (call) => call.respond(putResponse)]]),
     stream: new Map(),
   };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const pages = new Map(
     ["/metrics", "/health"].map((path) => [path, textPage("text/plain", () => path)]),
   );
   const upgrades = new Map<string, UpgradeHandler>([["/v1/ws", () => assert.fail("an upgrade")]]);
-  const listener = new Listener({ onMistake });
-  listener.serve(methods, openHttpFrontend({ methods, onMistake, pages, upgrades }));
+  const listener = new Listener({ onInternalError });
+  listener.serve(methods, openHttpFrontend({ methods, onInternalError, pages, upgrades }));
   t.after(() => listener.close({ graceMs: 0 }));
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 }, { serves: "metrics" });
   const head = "host: a\r\nconnection: close\r\n";

@@ -39,12 +39,12 @@ async function openSession(
       ],
     ]),
   };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
-  const listener = new Listener({ onMistake, http2 });
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onInternalError, http2 });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   listener.serve(
     methods,
-    openHttpFrontend({ methods, onMistake, limits: { bodyBytesMax: 1_000_000 } }),
+    openHttpFrontend({ methods, onInternalError, limits: { bodyBytesMax: 1_000_000 } }),
   );
   const session = connect(`http://127.0.0.1:${port}`);
   t.after(async () => {
@@ -54,7 +54,7 @@ async function openSession(
   return session;
 }
 
-interface Answer {
+interface Response {
   readonly status: unknown;
   readonly type: unknown;
   readonly body: string;
@@ -64,7 +64,7 @@ async function ask(
   session: ClientHttp2Session,
   headers: OutgoingHttpHeaders,
   body: string | Buffer = "",
-): Promise<Answer> {
+): Promise<Response> {
   const endStream = body.length === 0;
   const stream = session.request({ ":method": "POST", ...headers }, { endStream });
   let status: unknown;
@@ -82,7 +82,7 @@ async function ask(
 test("the content type decides between JSON and gRPC", async (t) => {
   const session = await openSession(t);
   const put = { ":path": "/v3/kv/put" };
-  const rows: readonly (readonly [OutgoingHttpHeaders, string | Buffer, Answer])[] = [
+  const rows: readonly (readonly [OutgoingHttpHeaders, string | Buffer, Response])[] = [
     [
       { ...put, "content-type": "application/json" },
       '{"key":"YQ=="}',
@@ -146,9 +146,9 @@ test("long bodies come whole up to their bound, and are refused above it", async
     JSON.stringify({ value: Buffer.alloc(length).toString("base64") });
   const fine = await ask(session, { ":path": "/v3/kv/put" }, body(700_000));
   assert.match(fine.body, /"revision":"700004"/);
-  const refused = await ask(session, { ":path": "/v3/kv/put" }, body(900_000));
-  assert.equal(refused.status, 429);
-  assert.match(refused.body, /received message larger than max/);
+  const rejected = await ask(session, { ":path": "/v3/kv/put" }, body(900_000));
+  assert.equal(rejected.status, 429);
+  assert.match(rejected.body, /received message larger than max/);
 });
 
 test("a stream's lines come as they are written, and its end is told", async (t) => {

@@ -10,7 +10,7 @@ import { Listener } from "../../../src/server/listener/listener.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-interface Door {
+interface TestListener {
   readonly url: string;
   readonly listener: Listener;
   /** Calls of Watch. */
@@ -18,10 +18,10 @@ interface Door {
   readonly events: string[];
 }
 
-async function openDoor(
+async function openListener(
   t: TestContext,
   options: { readonly limits?: Partial<GatewayLimits>; readonly access?: AccessRules } = {},
-): Promise<Door> {
+): Promise<TestListener> {
   const streams: StreamCall[] = [];
   const events: string[] = [];
   const range = (call: UnaryCall, message: Uint8Array): void => {
@@ -47,10 +47,10 @@ async function openDoor(
     unary: new Map([["/etcdserverpb.KV/Range", range]]),
     stream: new Map([["/etcdserverpb.Watch/Watch", watch]]),
   };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
-  const listener = new Listener({ onMistake });
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onInternalError });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpFrontend({ methods, onMistake, ...options }));
+  listener.serve(methods, openHttpFrontend({ methods, onInternalError, ...options }));
   t.after(() => listener.close({ graceMs: 0 }));
   return { url: `ws://127.0.0.1:${port}`, listener, streams, events };
 }
@@ -93,7 +93,7 @@ class Talk {
 }
 
 test("each message is a frame, in both directions, for as long as the socket is open", async (t) => {
-  const { url, streams, events } = await openDoor(t);
+  const { url, streams, events } = await openListener(t);
   const talk = new Talk(`${url}/v3/watch`);
   talk.say('{"create_request":{}}', '{"create_request":{"watch_id":"7"}}');
   await turnsUntil(() => talk.heard.length === 2, "two answers");
@@ -115,7 +115,7 @@ test("each message is a frame, in both directions, for as long as the socket is 
 });
 
 test("a token comes as a protocol behind Bearer; headers count as over HTTP", async (t) => {
-  const { url, streams } = await openDoor(t);
+  const { url, streams } = await openListener(t);
   const rows = [
     { protocols: ["Bearer", "abc.12"], headers: {}, spoken: "Bearer", want: "Bearer abc.12" },
     { protocols: [], headers: { authorization: "xyz" }, spoken: "", want: "xyz" },
@@ -132,7 +132,7 @@ test("a token comes as a protocol behind Bearer; headers count as over HTTP", as
 });
 
 test("an error is the last message, and a call with one answer ends behind it", async (t) => {
-  const { url } = await openDoor(t);
+  const { url } = await openListener(t);
   const late = new Talk(`${url}/v3/watch`, [], { headers: { "grpc-timeout": "50m" } });
   assert.equal(await late.ended(), 1000);
   assert.match(late.heard.join(), /^{"error":{"grpc_code":4,"http_code":504,[^}]*}}$/);
@@ -152,7 +152,7 @@ test("an error is the last message, and a call with one answer ends behind it", 
 
 test("upgrades with an unknown origin, host or path are rejected", async (t) => {
   const access = { cors: ["https://a.example"], hostWhitelist: ["127.0.0.1"] };
-  const { url, streams } = await openDoor(t, { access });
+  const { url, streams } = await openListener(t, { access });
   const rows = [
     { path: "/v3/watch", options: { origin: "https://evil.example" }, want: 403 },
     { path: "/v3/watch", options: { headers: { host: "evil.example" } }, want: 421 },
@@ -168,14 +168,14 @@ test("upgrades with an unknown origin, host or path are rejected", async (t) => 
     await turnsUntil(() => talk.heard.length === 1, "an answer");
     talk.socket.terminate();
   }
-  const everybody = await openDoor(t);
+  const everybody = await openListener(t);
   const talk = new Talk(`${everybody.url}/v3/watch`, [], { origin: "https://evil.example" });
   talk.say('{"create_request":{}}');
   await turnsUntil(() => talk.heard.length === 1, "without rules all may ask, as over HTTP");
 });
 
 test("a slow reader holds up its watch, and gets all of it; a member that leaves says so", async (t) => {
-  const { url, listener, streams, events } = await openDoor(t, {
+  const { url, listener, streams, events } = await openListener(t, {
     limits: { streamBacklogBytesMax: 100_000 },
   });
   const talk = new Talk(`${url}/v3/watch`);

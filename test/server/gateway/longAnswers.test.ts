@@ -22,7 +22,7 @@ const type = findMessage("etcdserverpb.RangeResponse");
 const text = (part: object): Uint8Array => encodeMessage("RangeResponse", part);
 
 /** Head, rows and tail as a long range encodes them. */
-function answerOf(counts: readonly number[], valueBytes = 3): readonly Uint8Array[] {
+function responseOf(counts: readonly number[], valueBytes = 3): readonly Uint8Array[] {
   let key = 0;
   const kvs = (count: number): object[] =>
     Array.from({ length: count }, () => ({
@@ -37,17 +37,17 @@ function answerOf(counts: readonly number[], valueBytes = 3): readonly Uint8Arra
 test("JSON in parts is the JSON of the whole", () => {
   const random = new Prng(3);
   const nothing = new Uint8Array(0);
-  const answers = [
+  const responses = [
     [nothing],
     [text({ header: { revision: "7" } }), nothing],
-    answerOf([]),
-    answerOf([0, 1, 0]),
+    responseOf([]),
+    responseOf([0, 1, 0]),
     ...Array.from({ length: 30 }, () =>
-      answerOf(Array.from({ length: random.integer(6) }, () => random.integer(4))),
+      responseOf(Array.from({ length: random.integer(6) }, () => random.integer(4))),
     ),
     [text({ kvs: [{ key: Buffer.from("a") }] }), text({ kvs: [{}] })],
   ];
-  for (const parts of answers) {
+  for (const parts of responses) {
     for (const utf8 of [false, true]) {
       const json = new JsonParts(type, { utf8 });
       const got = parts.map((part) => json.next(part)).join("") + json.end();
@@ -65,7 +65,12 @@ test("JSON of a txn in parts is the JSON of the whole", () => {
   for (let round = 0; round < 40; round++) {
     const results = Array.from({ length: random.integer(4) }, (_, i) => {
       const counts = Array.from({ length: random.integer(4) }, () => random.integer(3));
-      return { revision: 7, parts: answerOf(counts).slice(1, -1), more: random.oneIn(2), count: i };
+      return {
+        revision: 7,
+        parts: responseOf(counts).slice(1, -1),
+        more: random.oneIn(2),
+        count: i,
+      };
     });
     const answer = { succeeded: random.oneIn(2), results };
     const parts = encodeTxnParts(new Writer(), header, answer);
@@ -85,10 +90,10 @@ async function serve(t: TestContext, parts: readonly Uint8Array[]): Promise<numb
     unary: new Map([["/etcdserverpb.KV/Range", range]]),
     stream: new Map(),
   };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
-  const listener = new Listener({ onMistake });
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onInternalError });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpFrontend({ methods, onMistake }));
+  listener.serve(methods, openHttpFrontend({ methods, onInternalError }));
   t.after(() => listener.close({ graceMs: 0 }));
   return port;
 }
@@ -114,7 +119,7 @@ function overHttp2(port: number): Promise<string> {
 }
 
 test("a long answer is the same over every HTTP, and other turns come between its parts", async (t) => {
-  const parts = answerOf(
+  const parts = responseOf(
     Array.from({ length: 40 }, () => 200),
     300,
   );
@@ -141,7 +146,7 @@ test("a long answer is the same over every HTTP, and other turns come between it
 });
 
 test("an answer of few bytes is written at once, with its length", async (t) => {
-  const port = await serve(t, answerOf([2, 3]));
+  const port = await serve(t, responseOf([2, 3]));
   const client = new GatewayClient(`127.0.0.1:${port}`);
   const { headers, text: body } = await client.ask({ method: "POST", path, body: "{}" });
   assert.equal(Number(headers["content-length"]), Buffer.byteLength(body));
@@ -182,12 +187,12 @@ class SlowReply implements HttpReply {
 }
 
 test("a client gets no more than it takes, and is given up when it takes nothing for long", async () => {
-  const stallMsMax = defaultGatewayLimits.answerStallMsMax;
+  const stallMsMax = defaultGatewayLimits.responseStallMsMax;
   const turn = (): Promise<void> => new Promise(setImmediate);
   for (const isDeaf of [false, true]) {
     const timers = new ManualTimers();
     const reply = new SlowReply();
-    const message = answerOf([1, 1, 1]);
+    const message = responseOf([1, 1, 1]);
     const json = new JsonParts(type, { utf8: false });
     const deadlines = new DeadlineWheel(timers);
     new ChunkedResponse({ reply, json, message, deadlines, stallMsMax }).start();

@@ -11,10 +11,10 @@ const text = "etcd_server_has_leader 1\n".repeat(10_000);
 
 test("numbers are compressed for those who ask for it, over HTTP/1.1 and HTTP/2", async (t) => {
   const methods = { unary: new Map(), stream: new Map() };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const pages = new Map([["/metrics", textPage("text/plain", () => text)]]);
-  const listener = new Listener({ onMistake });
-  listener.serve(methods, openHttpFrontend({ methods, onMistake, pages }));
+  const listener = new Listener({ onInternalError });
+  listener.serve(methods, openHttpFrontend({ methods, onInternalError, pages }));
   t.after(() => listener.close({ graceMs: 0 }));
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   const rows: readonly (readonly [accepted: string, isCompressed: boolean])[] = [

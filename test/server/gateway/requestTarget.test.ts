@@ -12,7 +12,7 @@ import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Raw } from "../../support/rawConnection.ts";
 
-async function openDoor(
+async function openListener(
   t: TestContext,
   { rules = {}, access }: { readonly rules?: ListenerRules; readonly access?: AccessRules } = {},
 ): Promise<number> {
@@ -21,12 +21,12 @@ async function openDoor(
     unary: new Map([["/etcdserverpb.KV/Put", (call) => call.respond(answer)]]),
     stream: new Map(),
   };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const pages = new Map([["/health", textPage("text/plain", () => "well")]]);
-  const listener = new Listener({ onMistake });
+  const listener = new Listener({ onInternalError });
   listener.serve(
     methods,
-    openHttpFrontend({ methods, onMistake, pages, ...(access && { access }) }),
+    openHttpFrontend({ methods, onInternalError, pages, ...(access && { access }) }),
   );
   t.after(() => listener.close({ graceMs: 0 }));
   return (await listener.listen({ host: "127.0.0.1", port: 0 }, rules)).port;
@@ -74,7 +74,7 @@ test("a clean path has no empty steps and no dots", () => {
 });
 
 test("requests find their answer as etcd's do", async (t) => {
-  const port = await openDoor(t);
+  const port = await openListener(t);
   const rows: readonly (readonly [line: string, want: RegExp])[] = [
     ["GET http://a/health HTTP/1.1", /^HTTP\/1.1 200 .*well$/s],
     ["POST http://a/v3/kv/put HTTP/1.1", /^HTTP\/1.1 200 .*"5"}}$/s],
@@ -96,7 +96,7 @@ test("requests find their answer as etcd's do", async (t) => {
 });
 
 test("the host of a whole address counts, not that of the header", async (t) => {
-  const port = await openDoor(t, { access: { cors: ["*"], hostWhitelist: ["good.example"] } });
+  const port = await openListener(t, { access: { cors: ["*"], hostWhitelist: ["good.example"] } });
   const header = "host: good.example\r\n";
   assert.match(await say(port, "GET /health HTTP/1.1", header), /^HTTP\/1.1 200 /);
   assert.match(
@@ -118,7 +118,7 @@ async function head(session: ClientHttp2Session, path: string, method = "HEAD"):
 }
 
 test("HEAD over HTTP/2 gets a head, and the connection goes on", async (t) => {
-  const session = connect(`http://127.0.0.1:${await openDoor(t)}`);
+  const session = connect(`http://127.0.0.1:${await openListener(t)}`);
   t.after(() => session.destroy());
   assert.deepEqual(await head(session, "/health"), [405, 0]);
   assert.deepEqual(await head(session, "/version"), [405, 0]);
@@ -129,10 +129,10 @@ test("HEAD over HTTP/2 gets a head, and the connection goes on", async (t) => {
 test("with TLS a name that is not on the list may ask over HTTP/2, too", async (t) => {
   const tls = { auto: true, own: makeCertificate(["127.0.0.1"], Date.now()) } as const;
   const access = { cors: ["*"], hostWhitelist: ["good.example"] };
-  const secure = connect(`https://127.0.0.1:${await openDoor(t, { rules: { tls }, access })}`, {
+  const secure = connect(`https://127.0.0.1:${await openListener(t, { rules: { tls }, access })}`, {
     rejectUnauthorized: false,
   });
-  const plain = connect(`http://127.0.0.1:${await openDoor(t, { access })}`);
+  const plain = connect(`http://127.0.0.1:${await openListener(t, { access })}`);
   t.after(() => {
     secure.destroy();
     plain.destroy();

@@ -11,14 +11,14 @@ import { GatewayClient } from "../../support/gatewayClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { Raw } from "../../support/rawConnection.ts";
 
-interface Door {
+interface TestListener {
   readonly port: number;
   /** Range requests as they reached the member. */
   readonly seen: Record<string, unknown>[];
   post(body: string): Promise<{ readonly status: number; readonly text: string }>;
 }
 
-async function openDoor(t: TestContext, access?: AccessRules): Promise<Door> {
+async function openListener(t: TestContext, access?: AccessRules): Promise<TestListener> {
   const seen: Record<string, unknown>[] = [];
   const answer = encodeMessage("RangeResponse", { count: "1" });
   const range = (call: UnaryCall, message: Uint8Array): void => {
@@ -26,10 +26,13 @@ async function openDoor(t: TestContext, access?: AccessRules): Promise<Door> {
     call.respond(answer);
   };
   const methods = { unary: new Map([["/etcdserverpb.KV/Range", range]]), stream: new Map() };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
-  const listener = new Listener({ onMistake });
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onInternalError });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpFrontend({ methods, onMistake, ...(access && { access }) }));
+  listener.serve(
+    methods,
+    openHttpFrontend({ methods, onInternalError, ...(access && { access }) }),
+  );
   const client = new GatewayClient(`127.0.0.1:${port}`);
   t.after(async () => {
     client.close();
@@ -39,10 +42,10 @@ async function openDoor(t: TestContext, access?: AccessRules): Promise<Door> {
   return { port, seen, post };
 }
 
-const refusal = /^\{"error":"(.*)","message":"\1","code":3\}$/;
+const rejection = /^\{"error":"(.*)","message":"\1","code":3\}$/;
 
 test("__proto__, constructor and toString are names like any other", async (t) => {
-  const { post, seen } = await openDoor(t);
+  const { post, seen } = await openListener(t);
   const names = ["__proto__", "constructor", "toString", "hasOwnProperty", "\\u005f_proto__"];
   for (const name of names) {
     for (const value of ["1", "null", '{"key":"AA==","isAdmin":true}', "[[]]"]) {
@@ -55,19 +58,19 @@ test("__proto__, constructor and toString are names like any other", async (t) =
 });
 
 test("bad base64 is refused, whichever reader sees it", async (t) => {
-  const { post, seen } = await openDoor(t);
+  const { post, seen } = await openListener(t);
   for (const text of ["Zm9v=", "Z===", "====", "Zm9v!", "Zm 9v", "Zm9v\\u0000", "_+8=", "é"]) {
     for (const body of [`{"key":"${text}"}`, `{"key":"${text}","unknown":{}}`]) {
       const answer = await post(body);
       assert.equal(answer.status, 400, text);
-      assert.match(answer.text, refusal, text);
+      assert.match(answer.text, rejection, text);
     }
   }
   assert.equal(seen.length, 0);
 });
 
 test("base64 may be broken into lines, as many encoders do", async (t) => {
-  const { post, seen } = await openDoor(t);
+  const { post, seen } = await openListener(t);
   for (const text of ["Zm9v\\n", "Zm\\r\\n9v", "\\nZm9v\\n"]) {
     assert.equal((await post(`{"key":"${text}"}`)).status, 200, text);
     assert.deepEqual(seen.at(-1)?.key, Uint8Array.from(Buffer.from("foo")), text);
@@ -109,7 +112,7 @@ test("a name that no enum has is refused, wherever it stands; numbers are taken"
 });
 
 test("a number of 64 bits is exact or refused, also where it comes as a float", async (t) => {
-  const { post, seen } = await openDoor(t);
+  const { post, seen } = await openListener(t);
   const rows: readonly (readonly [text: string, want: string | undefined])[] = [
     ["9007199254740993", "9007199254740993"],
     ['"9223372036854775807"', "9223372036854775807"],
@@ -131,7 +134,7 @@ test("a number of 64 bits is exact or refused, also where it comes as a float", 
 });
 
 test("a million keys are read in one pass or refused by their size", async (t) => {
-  const { post, seen } = await openDoor(t);
+  const { post, seen } = await openListener(t);
   const many = (count: number, member: (i: number) => string): string =>
     `{${Array.from({ length: count }, (_, i) => member(i)).join()},"key":"Zm9v"}`;
   const before = process.cpuUsage();
@@ -150,7 +153,7 @@ test("a million keys are read in one pass or refused by their size", async (t) =
 });
 
 test("deep nesting and unterminated strings have linear cost", async (t) => {
-  const { post } = await openDoor(t);
+  const { post } = await openListener(t);
   for (const body of [
     `{"deep":${"[".repeat(1_000_000)}`,
     `{"deep":${'{"a":'.repeat(500_000)}`,
@@ -162,7 +165,7 @@ test("deep nesting and unterminated strings have linear cost", async (t) => {
 });
 
 test("CVE-2018-1099: a Host that is not on the list is refused by either reader", async (t) => {
-  const { port, seen } = await openDoor(t, { cors: ["*"], hostWhitelist: ["good.example"] });
+  const { port, seen } = await openListener(t, { cors: ["*"], hostWhitelist: ["good.example"] });
   const ask = async (path: string, host: string): Promise<string> => {
     const raw = new Raw(port);
     raw.send(
@@ -183,7 +186,7 @@ test("CVE-2018-1099: a Host that is not on the list is refused by either reader"
 });
 
 test("CVE-2018-1098: a page from another origin may not read responses", async (t) => {
-  const { port } = await openDoor(t, { cors: ["http://good.example"], hostWhitelist: ["*"] });
+  const { port } = await openListener(t, { cors: ["http://good.example"], hostWhitelist: ["*"] });
   const ask = async (method: string, origin: string): Promise<string> => {
     const raw = new Raw(port);
     raw.send(

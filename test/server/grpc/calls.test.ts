@@ -20,26 +20,26 @@ import {
 import type { Pair } from "../../protocol/http2/hpackEncoder.ts";
 import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
 import {
-  type Answer,
   grpcHeaders,
   grpcMessage,
   headerBlock,
   RawPeer,
+  type Response,
   u32,
 } from "../../protocol/http2/rawPeer.ts";
 import {
-  openDoor,
-  openLastingDoor,
+  openListener,
+  openSharedListener,
   pattern,
-  type TestDoor,
+  type TestHttpListener,
 } from "../../protocol/http2/testDoor.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-let door: TestDoor;
+let door: TestHttpListener;
 let client: Client;
 
 before(async () => {
-  door = await openLastingDoor();
+  door = await openSharedListener();
   client = new Client(`127.0.0.1:${door.port}`, credentials.createInsecure(), {
     "grpc.max_receive_message_length": -1,
   });
@@ -67,7 +67,7 @@ function call(
   });
 }
 
-const refusedWith = (code: number, details: string) => (error: ServiceError) => {
+const rejectedWith = (code: number, details: string) => (error: ServiceError) => {
   assert.deepEqual([error.code, error.details], [code, details]);
   return true;
 };
@@ -77,8 +77,10 @@ test("grpc-js: messages of many lengths come back, one after another and togethe
   for (const length of lengths) {
     assert.deepEqual(await call("/test.T/Echo", pattern(length)), pattern(length), `${length}`);
   }
-  const answers = await Promise.all(lengths.map((length) => call("/test.T/Echo", pattern(length))));
-  for (const [i, answer] of answers.entries()) assert.deepEqual(answer, pattern(lengths[i] ?? 0));
+  const responses = await Promise.all(
+    lengths.map((length) => call("/test.T/Echo", pattern(length))),
+  );
+  for (const [i, answer] of responses.entries()) assert.deepEqual(answer, pattern(lengths[i] ?? 0));
 });
 
 test("grpc-js: an answer of 20 MiB", async () => {
@@ -121,7 +123,7 @@ test("grpc-js: refusals keep code and text", async () => {
     },
   ];
   for (const { path, message, code, details } of rows) {
-    await assert.rejects(call(path, pattern(message)), refusedWith(code, details), path);
+    await assert.rejects(call(path, pattern(message)), rejectedWith(code, details), path);
   }
   assert.deepEqual(await call("/test.T/Echo", pattern(3)), pattern(3));
 });
@@ -151,95 +153,95 @@ const compressed = (body: Buffer): Buffer => {
 const cardinality = "cardinality violation: received";
 
 const requestRows: readonly {
-  readonly why: string;
+  readonly reason: string;
   readonly body: readonly Buffer[];
   readonly more?: readonly Pair[];
   readonly code: number;
   readonly message: string;
 }[] = [
   {
-    why: "4 GiB announced",
+    reason: "4 GiB announced",
     body: [wrapped(0, 0xffff_ffff, Buffer.alloc(0))],
     code: 8,
     message: "grpc: received message larger than max (4294967295 vs. 2097152)",
   },
   {
-    why: "one byte too many announced",
+    reason: "one byte too many announced",
     body: [wrapped(0, 2_097_153, Buffer.alloc(9))],
     code: 8,
     message: "grpc: received message larger than max (2097153 vs. 2097152)",
   },
   {
-    why: "compressed flag alone",
+    reason: "compressed flag alone",
     body: [wrapped(1, 3)],
     code: 13,
     message: "grpc: compressed flag set with identity or empty encoding",
   },
   {
-    why: "an unknown flag",
+    reason: "an unknown flag",
     body: [wrapped(7, 3)],
     code: 13,
     message: "grpc: received unexpected payload format 7",
   },
   {
-    why: "an unknown encoding",
+    reason: "an unknown encoding",
     body: [wrapped(1, 3)],
     more: [["grpc-encoding", "snappy"]],
     code: 12,
     message: 'grpc: Decompressor is not installed for grpc-encoding "snappy"',
   },
   {
-    why: "gzip that is none",
+    reason: "gzip that is none",
     body: [wrapped(1, 3)],
     more: [["grpc-encoding", "gzip"]],
     code: 13,
     message: "grpc: failed to decompress the received message: Error: incorrect header check",
   },
   {
-    why: "a gzip bomb",
+    reason: "a gzip bomb",
     body: [compressed(Buffer.alloc(2_097_153))],
     more: [["grpc-encoding", "gzip"]],
     code: 8,
     message: "grpc: received message after decompression larger than max 2097152",
   },
   {
-    why: "no message",
+    reason: "no message",
     body: [],
     code: 13,
     message: `${cardinality} no request message from non-client-streaming RPC`,
   },
   {
-    why: "two messages in one frame",
+    reason: "two messages in one frame",
     body: [Buffer.concat([wrapped(0, 3), wrapped(0, 3)])],
     code: 13,
     message: `${cardinality} multiple request messages for non-client-streaming RPC`,
   },
   {
-    why: "two messages in two frames",
+    reason: "two messages in two frames",
     body: [wrapped(0, 3), wrapped(0, 0)],
     code: 13,
     message: `${cardinality} multiple request messages for non-client-streaming RPC`,
   },
   {
-    why: "a message cut off",
+    reason: "a message cut off",
     body: [wrapped(0, 100, Buffer.alloc(50))],
     code: 13,
     message: "unexpected EOF",
   },
-  { why: "a prefix cut off", body: [Buffer.from([0, 0])], code: 13, message: "unexpected EOF" },
+  { reason: "a prefix cut off", body: [Buffer.from([0, 0])], code: 13, message: "unexpected EOF" },
   {
-    why: "a message and a bit",
+    reason: "a message and a bit",
     body: [Buffer.concat([wrapped(0, 3), Buffer.from([0])])],
     code: 13,
     message: "unexpected EOF",
   },
 ];
 
-const decodeMessage = (answer: Answer): string =>
+const decodeMessage = (answer: Response): string =>
   decodeURIComponent(answer.trailers.get("grpc-message") ?? "");
 
-for (const { why, body, more, code, message } of requestRows) {
-  test(`refused: ${why}`, async () => {
+for (const { reason, body, more, code, message } of requestRows) {
+  test(`refused: ${reason}`, async () => {
     const peer = await RawPeer.start(door.port);
     peer.headers(1, grpcHeaders("/test.T/Echo", more));
     for (const part of body) peer.data(1, part);
@@ -257,13 +259,13 @@ for (const { why, body, more, code, message } of requestRows) {
 }
 
 const headRows: readonly {
-  readonly why: string;
+  readonly reason: string;
   readonly pairs: readonly Pair[];
   readonly http: string;
   readonly code: string;
 }[] = [
   {
-    why: "GET",
+    reason: "GET",
     pairs: [
       [":method", "GET"],
       ["content-type", "application/grpc"],
@@ -272,7 +274,7 @@ const headRows: readonly {
     code: "13",
   },
   {
-    why: "JSON",
+    reason: "JSON",
     pairs: [
       [":method", "POST"],
       ["content-type", "application/json"],
@@ -280,9 +282,9 @@ const headRows: readonly {
     http: "415",
     code: "3",
   },
-  { why: "no content type", pairs: [[":method", "POST"]], http: "415", code: "3" },
+  { reason: "no content type", pairs: [[":method", "POST"]], http: "415", code: "3" },
   {
-    why: "a longer word",
+    reason: "a longer word",
     pairs: [
       [":method", "POST"],
       ["content-type", "application/grpcx"],
@@ -291,7 +293,7 @@ const headRows: readonly {
     code: "3",
   },
   {
-    why: "a bad timeout",
+    reason: "a bad timeout",
     pairs: [
       [":method", "POST"],
       ["content-type", "application/grpc"],
@@ -302,8 +304,8 @@ const headRows: readonly {
   },
 ];
 
-for (const { why, pairs, http, code } of headRows) {
-  test(`refused by its head: ${why}`, async () => {
+for (const { reason, pairs, http, code } of headRows) {
+  test(`refused by its head: ${reason}`, async () => {
     const peer = await RawPeer.start(door.port);
     const [method, ...rest] = pairs;
     const block: Pair[] = [
@@ -320,7 +322,7 @@ for (const { why, pairs, http, code } of headRows) {
 }
 
 test("grpc-js: a megabyte of metadata arrives; more, or too many of them, harm their own call alone", async (t) => {
-  const own = await openDoor(t, { http2: { heldBytesPerConnectionMax: 2_500_000 } });
+  const own = await openListener(t, { http2: { heldBytesPerConnectionMax: 2_500_000 } });
   const other = new Client(`127.0.0.1:${own.port}`, credentials.createInsecure());
   t.after(() => other.close());
   const send = (path: string, bytes: number) => {
@@ -405,7 +407,7 @@ test("a refusal before the end of the request stops the request without blame", 
 
 test("a deadline answers, cancels, and silences a late answer", async (t) => {
   const timers = new ManualTimers();
-  const timed = await openDoor(t, { timers });
+  const timed = await openListener(t, { timers });
   const peer = await RawPeer.start(timed.port);
   peer.call(1, "/test.T/Hang", "", [["grpc-timeout", "50m"]]);
   peer.call(3, "/test.T/Echo", "in time", [["grpc-timeout", "50m"]]);

@@ -53,14 +53,14 @@ function ask(version: string, ...questions: readonly object[]): readonly Asked[]
   const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
   const method = withReflection(served).stream.get(path);
   assert.ok(method, path);
-  const answers: Asked[] = [];
+  const responses: Asked[] = [];
   let ended = false;
   const call: StreamCall = {
     cancelled: false,
     backlogBytes: 0,
     metadata: () => undefined,
     write(message) {
-      answers.push(Response.toObject(Response.decode(message)) as Asked);
+      responses.push(Response.toObject(Response.decode(message)) as Asked);
       return true;
     },
     end: () => {
@@ -74,7 +74,7 @@ function ask(version: string, ...questions: readonly object[]): readonly Asked[]
   }
   handler.onHalfClose();
   assert.ok(ended);
-  return answers;
+  return responses;
 }
 
 for (const version of ["v1", "v1alpha"]) {
@@ -103,7 +103,7 @@ for (const version of ["v1", "v1alpha"]) {
 }
 
 test("what is not there is said so, and the stream goes on", () => {
-  const answers = ask(
+  const responses = ask(
     "v1",
     { file_containing_symbol: "no.Such" },
     { file_by_filename: "none.proto" },
@@ -112,8 +112,8 @@ test("what is not there is said so, and the stream goes on", () => {
     { file_by_filename: "header.proto" },
   );
   assert.deepEqual(
-    answers.map(({ error_response: error }) => error?.error_code),
+    responses.map(({ error_response: error }) => error?.error_code),
     [5, 5, 5, 3, undefined],
   );
-  assert.equal(answers[4]?.file_descriptor_response?.file_descriptor_proto.length, 1);
+  assert.equal(responses[4]?.file_descriptor_response?.file_descriptor_proto.length, 1);
 });

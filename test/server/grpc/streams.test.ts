@@ -5,14 +5,14 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { ErrorCode, Flag, FrameType, Setting } from "../../../src/protocol/http2/frames.ts";
 import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
 import { grpcHeaders, grpcMessage, RawPeer, setting, u32 } from "../../protocol/http2/rawPeer.ts";
-import { openDoor, pattern } from "../../protocol/http2/testDoor.ts";
+import { openListener, pattern } from "../../protocol/http2/testDoor.ts";
 
 const { data } = FrameType;
 const ended = (answer: { trailers: ReadonlyMap<string, string> }): string | undefined =>
   answer.trailers.get("grpc-status");
 
 test("grpc-js: a conversation, then half-close", async (t) => {
-  const door = await openDoor(t);
+  const door = await openListener(t);
   const client = new Client(`127.0.0.1:${door.port}`, credentials.createInsecure());
   t.after(() => client.close());
   const same = (bytes: Buffer): Buffer => bytes;
@@ -30,7 +30,7 @@ test("grpc-js: a conversation, then half-close", async (t) => {
 });
 
 test("messages cut anywhere come out one by one", async (t) => {
-  const door = await openDoor(t);
+  const door = await openListener(t);
   const peer = await RawPeer.start(door.port);
   const messages = [0, 1, 5, 300, 2].map((length) => grpcMessage(pattern(length)));
   const bytes = Buffer.concat(messages);
@@ -46,7 +46,7 @@ test("messages cut anywhere come out one by one", async (t) => {
 });
 
 test("a long conversation never runs out of window, nor of what may be held", async (t) => {
-  const door = await openDoor(t, {
+  const door = await openListener(t, {
     http2: { heldBytesPerConnectionMax: 50_000, lentBytesPerConnectionMax: 50_000 },
   });
   const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 0x7fff_ffff)]);
@@ -74,7 +74,7 @@ test("a long conversation never runs out of window, nor of what may be held", as
 });
 
 test("write tells when to stop, onDrain when to go on; memory stays bounded", async (t) => {
-  const door = await openDoor(t, { grpc: { streamBacklogBytesMax: 50_000 } });
+  const door = await openListener(t, { grpc: { streamBacklogBytesMax: 50_000 } });
   const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 20_000)]);
   peer.window(0, 0x7000_0000);
   peer.headers(1, grpcHeaders("/test.T/Pour"));
@@ -99,7 +99,7 @@ test("write tells when to stop, onDrain when to go on; memory stays bounded", as
 });
 
 test("a stream that nobody reads slows neither its neighbours nor grows", async (t) => {
-  const door = await openDoor(t, { grpc: { streamBacklogBytesMax: 50_000 } });
+  const door = await openListener(t, { grpc: { streamBacklogBytesMax: 50_000 } });
   const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 5000)]);
   peer.window(0, 0x7000_0000);
   for (let id = 1; id < 21; id += 2) {
@@ -115,7 +115,7 @@ test("a stream that nobody reads slows neither its neighbours nor grows", async 
 });
 
 test("a client that only asks and never takes is given no more window", async (t) => {
-  const door = await openDoor(t, { grpc: { streamBacklogBytesMax: 10_000 } });
+  const door = await openListener(t, { grpc: { streamBacklogBytesMax: 10_000 } });
   const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 0)]);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
   let window = 65_535;
@@ -140,39 +140,39 @@ test("a client that only asks and never takes is given no more window", async (t
 
 test("ways to end", async (t) => {
   const timers = new ManualTimers();
-  const door = await openDoor(t, { timers });
+  const door = await openListener(t, { timers });
   const peer = await RawPeer.start(door.port);
   const rows = [
     {
-      why: "truncated",
+      reason: "truncated",
       body: Buffer.from([0, 0, 0]),
       flags: Flag.endStream,
       status: "13",
       events: ["cancel"],
     },
     {
-      why: "too large",
+      reason: "too large",
       body: Buffer.concat([Buffer.from([0]), u32(3_000_000)]),
       flags: 0,
       status: "8",
       events: ["cancel"],
     },
     {
-      why: "compressed",
+      reason: "compressed",
       body: Buffer.from([1, 0, 0, 0, 0]),
       flags: 0,
       status: "13",
       events: ["cancel"],
     },
-    { why: "half-close", body: Buffer.alloc(0), flags: Flag.endStream, status: "0", events: [] },
+    { reason: "half-close", body: Buffer.alloc(0), flags: Flag.endStream, status: "0", events: [] },
   ];
   let id = 1;
-  for (const { why, body, flags, status, events } of rows) {
+  for (const { reason, body, flags, status, events } of rows) {
     door.seen.events.length = 0;
     peer.headers(id, grpcHeaders("/test.T/Talk"));
     peer.data(id, body, flags);
-    assert.equal(ended(await peer.answer(id)), status, why);
-    assert.deepEqual(door.seen.events, events, why);
+    assert.equal(ended(await peer.answer(id)), status, reason);
+    assert.deepEqual(door.seen.events, events, reason);
     id += 2;
   }
   peer.headers(id, grpcHeaders("/test.T/Talk"), Flag.endStream);
@@ -181,7 +181,7 @@ test("ways to end", async (t) => {
 
 test("a deadline ends a stream at once, backlog or not", async (t) => {
   const timers = new ManualTimers();
-  const door = await openDoor(t, { timers });
+  const door = await openListener(t, { timers });
   const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 0)]);
   peer.headers(1, grpcHeaders("/test.T/Pour", [["grpc-timeout", "1S"]]));
   peer.data(1, grpcMessage("10000"));
@@ -195,7 +195,7 @@ test("a deadline ends a stream at once, backlog or not", async (t) => {
 });
 
 test("a bug in a handler is reported, and ends only its stream", async (t) => {
-  const door = await openDoor(t);
+  const door = await openListener(t);
   const peer = await RawPeer.start(door.port);
   peer.headers(1, grpcHeaders("/test.T/Trip"));
   peer.data(1, Buffer.concat([grpcMessage("x"), grpcMessage("y")]));
@@ -207,7 +207,7 @@ test("a bug in a handler is reported, and ends only its stream", async (t) => {
 });
 
 test("more than may be queued ends the stream with RESOURCE_EXHAUSTED", async (t) => {
-  const door = await openDoor(t, { http2: { queuedBytesPerConnectionMax: 100_000 } });
+  const door = await openListener(t, { http2: { queuedBytesPerConnectionMax: 100_000 } });
   const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 0)]);
   peer.headers(1, grpcHeaders("/test.T/Pour"));
   peer.data(1, grpcMessage("1000"));

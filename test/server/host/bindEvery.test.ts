@@ -76,9 +76,9 @@ test("no address at all is an error with the name that the user wrote", async ()
 });
 
 test("a port for which rights are missing says which", async () => {
-  const refusal = Object.assign(new Error("listen EACCES"), { code: "EACCES" });
+  const rejection = Object.assign(new Error("listen EACCES"), { code: "EACCES" });
   await assert.rejects(
-    bindEvery({ host: "127.0.0.1", port: 80 }, () => Promise.reject(refusal)),
+    bindEvery({ host: "127.0.0.1", port: 80 }, () => Promise.reject(rejection)),
     new BindError(
       "127.0.0.1:80 cannot be used: ports below 1024 need root or CAP_NET_BIND_SERVICE",
     ),

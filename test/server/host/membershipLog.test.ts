@@ -17,7 +17,7 @@ test("added, promoted, moved and removed members are news, the first list is not
     name: `m${id}`,
     peerUrls: [url],
     isLearner,
-    birth: 0,
+    logId: 0,
     clientUrls: [],
   });
   const lists = [

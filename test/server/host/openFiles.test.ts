@@ -29,7 +29,7 @@ async function openListener(t: TestContext, options: ListenerOptions) {
   const http = openHttpFrontend({
     methods,
     pages: new Map([["/health", (_request, reply) => reply.whole(200, [], "healthy")]]),
-    onMistake: assert.ifError,
+    onInternalError: assert.ifError,
   });
   listener.serve(methods, http);
   return { clients: clients.port, metrics: metrics.port };

@@ -38,27 +38,27 @@ test("what was checked a moment ago is known at once; a full queue refuses", asy
   const known = `${await hash("right")}`;
   await check("right", known);
   let answer: boolean | EtcdError | undefined;
-  const refused: (boolean | EtcdError)[] = [];
+  const rejected: (boolean | EtcdError)[] = [];
   const others = Array.from({ length: queueMax + 10 }, (_, i) => check(`wrong ${i}`, known));
-  for (const other of others) void other.then((said) => said !== false && refused.push(said));
+  for (const other of others) void other.then((said) => said !== false && rejected.push(said));
   pool.check({ password: "right", hash: known }, patient, (said) => {
     answer = said;
   });
   assert.equal(answer, true);
   await Promise.all(others);
-  assert.ok(refused.length > 0 && refused.every((error) => error === errTooManyRequests));
+  assert.ok(rejected.length > 0 && rejected.every((error) => error === errTooManyRequests));
 });
 
 test("nothing is worked out for clients that gave up", async () => {
   const known = `${await hash("right")}`;
   const gone = { cancelled: false };
-  const answers: (boolean | EtcdError)[] = [];
+  const responses: (boolean | EtcdError)[] = [];
   const first = check("wrong", known);
   for (let i = 0; i < 50; i++) {
-    pool.check({ password: `late ${i}`, hash: known }, gone, (said) => answers.push(said));
+    pool.check({ password: `late ${i}`, hash: known }, gone, (said) => responses.push(said));
   }
   const last = check("also wrong", known);
   gone.cancelled = true;
   assert.deepEqual(await Promise.all([first, last]), [false, false]);
-  assert.deepEqual(answers, Array(50).fill(errCanceled));
+  assert.deepEqual(responses, Array(50).fill(errCanceled));
 });

@@ -5,7 +5,7 @@ import { Histogram } from "../../../src/base/histogram.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
 import { Activity } from "../../../src/server/inspect/activity.ts";
-import { pulseMs } from "../../../src/server/inspect/protocol.ts";
+import { sampleMs } from "../../../src/server/inspect/protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { drawOdds } from "../../../src/simulator/odds.ts";
 
@@ -38,13 +38,13 @@ test("a reader that lags gets no pulse, and the last one to leave ends all obser
   const [quick, slow] = [new Reader(), new Reader()];
   slow.backlogBytes = 1;
   const streams = [quick, slow].map((reader) => activity.open(reader, member.service.access));
-  t.mock.timers.tick(2 * pulseMs);
+  t.mock.timers.tick(2 * sampleMs);
   assert.ok(quick.pulses > 0);
   assert.equal(slow.pulses, 0);
 
   for (const stream of streams) stream.onCancel();
   const status = t.mock.method(member.service, "status");
-  t.mock.timers.tick(10 * pulseMs);
+  t.mock.timers.tick(10 * sampleMs);
   assert.equal(status.mock.callCount(), 0);
   assert.deepEqual(observe.mock.calls.at(-1)?.arguments, [undefined]);
 });

@@ -7,11 +7,11 @@ import { Cluster } from "../../../src/cluster/cluster.ts";
 import { switchUsersOn } from "../../../src/cluster/testing/users.ts";
 import { encodePairRequest } from "../../../src/protocol/proto/authCodec.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
-import { changesPerPulseMax } from "../../../src/server/inspect/activity.ts";
+import { changesPerSampleMax } from "../../../src/server/inspect/activity.ts";
 import { itemsMax } from "../../../src/server/inspect/budget.ts";
 import { inspectPath, type Slice } from "../../../src/server/inspect/protocol.ts";
 import { gather, inspect } from "../../../src/ui/live/inspect.ts";
-import { pageChannel, pulseOf } from "./pageCalls.ts";
+import { pageChannel, sampleOf } from "./pageCalls.ts";
 
 const cluster = await Cluster.start({ members: 1, ui: "write" });
 const users = { root: { password: "r" }, ann: { password: "a", read: ["app/a/", "app/c/"] } };
@@ -80,7 +80,7 @@ test("a pulse holds a bounded sample of the changes", async () => {
     .txn()
     .then(...Array.from({ length: 100 }, (_, i) => op.put(`many/${i}`, "")))
     .commit();
-  assert.equal((await pulseOf(root)).changes.length, changesPerPulseMax);
+  assert.equal((await sampleOf(root)).changes.length, changesPerSampleMax);
 });
 
 test("requests that would hold the member are refused", async () => {
@@ -102,7 +102,7 @@ test("a lease shows fewer keys if they are long", async () => {
 
 test("without a login nothing is told", async () => {
   using nobody = pageChannel(cluster);
-  await assert.rejects(pulseOf(nobody), /user name is empty/);
+  await assert.rejects(sampleOf(nobody), /user name is empty/);
   for (const name of [
     "List",
     "Search",
@@ -119,9 +119,9 @@ test("without a login nothing is told", async () => {
 });
 
 test("a user learns nothing of other keys", async () => {
-  await pulseOf(ann);
+  await sampleOf(ann);
   const seen: string[] = [];
-  const heard = pulseOf(ann, ({ changes }) => {
+  const heard = sampleOf(ann, ({ changes }) => {
     seen.push(...changes.map(({ key }) => key));
     return seen.includes("app/c/1");
   });
@@ -168,10 +168,10 @@ test("a user learns nothing of other keys", async () => {
 
 test("the stream of a user ends with the user", async () => {
   const ended = assert.rejects(
-    pulseOf(ann, () => false),
+    sampleOf(ann, () => false),
     /the auth token is no longer valid/,
   );
-  await pulseOf(ann);
+  await sampleOf(ann);
   const request = encodePairRequest(new Writer(), ["ann", ""]);
   await cluster.asOwner((channel) => channel.unary("/etcdserverpb.Auth/UserDelete", request));
   await ended;

@@ -18,7 +18,7 @@ export function pageChannel(
 }
 
 /** Opens a stream of activity, which stays open. Resolves with the first pulse that matches. */
-export function pulseOf(
+export function sampleOf(
   channel: Channel,
   matches: (pulse: ActivitySample) => boolean = () => true,
 ): Promise<ActivitySample> {

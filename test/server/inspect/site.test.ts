@@ -17,7 +17,7 @@ import { inspectPath } from "../../../src/server/inspect/protocol.ts";
 import { SiteRules } from "../../../src/server/inspect/siteRules.ts";
 import { inspect } from "../../../src/ui/live/inspect.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
-import { pageChannel, pulseOf } from "./pageCalls.ts";
+import { pageChannel, sampleOf } from "./pageCalls.ts";
 
 const cluster = await Cluster.start({ members: 2, ui: "read", cors: ["*"] });
 after(() => cluster.close());
@@ -170,8 +170,8 @@ test("a request of another shape is refused", async () => {
 
 test("a member serves a bounded number of pages", async () => {
   using channel = pageChannel(cluster);
-  await Promise.all(Array.from({ length: readersMax }, () => pulseOf(channel)));
-  await assert.rejects(pulseOf(channel), /too many requests/);
+  await Promise.all(Array.from({ length: readersMax }, () => sampleOf(channel)));
+  await assert.rejects(sampleOf(channel), /too many requests/);
 });
 
 test("a member's start runs no module of the page", () => {

@@ -15,12 +15,12 @@ import { turnsUntil } from "../../support/turns.ts";
 const limits = { beatMs: 5, silentBeatsMax: 3 };
 const longBytes = 32 << 20;
 
-async function openDoor(t: TestContext, more: Partial<ClientSocketLimits> = {}) {
+async function openListener(t: TestContext, more: Partial<ClientSocketLimits> = {}) {
   const ports: SessionPort[] = [];
   const attach = (port: SessionPort) => {
     port.listen(() => {});
     ports.push(port);
-    return { tellLeader() {} };
+    return { notifyLeader() {} };
   };
   const door = new ClientSocketServer({ attach, limits: { ...limits, ...more } });
   const server = createServer().on("upgrade", (request, socket, head) =>
@@ -42,7 +42,7 @@ async function openDoor(t: TestContext, more: Partial<ClientSocketLimits> = {}) 
 }
 
 test("a client that is slow to take an answer is not taken for silent", async (t) => {
-  const { ports, dial } = await openDoor(t);
+  const { ports, dial } = await openListener(t);
   const slow = await dial();
   slow.pause();
   ports[0]?.post(Buffer.alloc(longBytes));
@@ -58,7 +58,7 @@ test("a client that is slow to take an answer is not taken for silent", async (t
 });
 
 test("a client that says nothing, or takes nothing, is given up", async (t) => {
-  const { ports, dial } = await openDoor(t, { stallMsMax: 50 });
+  const { ports, dial } = await openListener(t, { stallMsMax: 50 });
   await once(await dial({ autoPong: false }), "close");
   const deaf = await dial();
   deaf.pause();

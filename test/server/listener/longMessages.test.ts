@@ -21,7 +21,7 @@ const head = encodeMessage("WatchResponse", { watch_id: "3", fragment: true });
 const event = (i: number) =>
   encodeMessage("WatchResponse", { events: [{ kv: { value: Buffer.alloc(100_000, i) } }] });
 const parts = [head, ...Array.from({ length: 30 }, (_, i) => event(i))];
-const onMistake = (error: unknown): void => assert.fail(`${error}`);
+const onInternalError = (error: unknown): void => assert.fail(`${error}`);
 
 function methodsOf(start: (call: StreamCall) => void, onDrain = (_call: StreamCall): void => {}) {
   const method: StreamMethod = (call) => {
@@ -38,9 +38,9 @@ function sendAndEnd(call: StreamCall): void {
 }
 
 async function urlOf(t: TestContext, methods: ReturnType<typeof methodsOf>): Promise<string> {
-  const listener = new Listener({ onMistake });
+  const listener = new Listener({ onInternalError });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpFrontend({ methods, onMistake }));
+  listener.serve(methods, openHttpFrontend({ methods, onInternalError }));
   t.after(() => listener.close({ graceMs: 0 }));
   return `http://127.0.0.1:${port}/v3/watch`;
 }
@@ -76,7 +76,7 @@ test("JSON: a failure within a message cuts the answer off, and too long a messa
   });
   await assert.rejects(post(await urlOf(t, failing)));
   const part = event(0);
-  const tooMany = Array(Math.ceil(defaultGatewayLimits.answerBytesMax / part.length)).fill(part);
+  const tooMany = Array(Math.ceil(defaultGatewayLimits.responseBytesMax / part.length)).fill(part);
   assert.match(
     await post(
       await urlOf(
@@ -103,7 +103,7 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
   };
   const door = new BatchServer({
     requestFlush: () => setImmediate(() => door.flush()),
-    onMistake,
+    onInternalError,
     limits,
   });
   const writer = new BatchWriter();
@@ -114,7 +114,7 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
     listen: (onBatch) => setImmediate(() => onBatch(writer.finish())),
     post: (batch) => assert.ok(readResponses(batch, visitor)),
     onClose() {},
-    onRoom() {},
+    onCapacity() {},
     close() {},
   });
   door.serve(methodsOf(sendAndEnd));
@@ -126,5 +126,5 @@ test("batches carry parts only for a client that takes them, up to the limit of 
   const { takesParts } = StreamFlag;
   assert.match(await recordsOf(takesParts, { overdraftBytesMax: 1_000 }), /^p{30}mm\.$/);
   assert.equal(await recordsOf(0, {}), "mm.");
-  assert.equal(await recordsOf(takesParts, { answerBytesMax: 1 << 20 }), "!");
+  assert.equal(await recordsOf(takesParts, { responseBytesMax: 1 << 20 }), "!");
 });

@@ -15,7 +15,7 @@ const parts = Array.from({ length: 10 }, (_, i) => new Uint8Array(50_000).fill(i
 const bytesAll = 500_000;
 
 /** A client whose port takes what the test lets it; every call is answered with `parts`. */
-function opened(answerBytesMax = defaultSessionLimits.answerBytesMax) {
+function opened(responseBytesMax = defaultSessionLimits.responseBytesMax) {
   const heard: string[] = [];
   const pieces: Uint8Array[] = [];
   const hear = (line: string, bytes: Uint8Array): void => {
@@ -33,21 +33,21 @@ function opened(answerBytesMax = defaultSessionLimits.answerBytesMax) {
   let deliver = (_batch: Uint8Array): void => {};
   const port = {
     backlogBytes: 0,
-    hasRoom: (): void => {},
+    hasSpace: (): void => {},
     listen: (onBatch: (batch: Uint8Array) => void) => {
       deliver = onBatch;
     },
     onClose: () => {},
-    onRoom: (hasRoom: () => void) => {
-      port.hasRoom = hasRoom;
+    onCapacity: (hasSpace: () => void) => {
+      port.hasSpace = hasSpace;
     },
     post: (batch: Uint8Array) => void assert.ok(readResponses(batch, visitor)),
     close: () => {},
-  } satisfies SessionPort & { hasRoom: () => void };
+  } satisfies SessionPort & { hasSpace: () => void };
   const door = new BatchServer({
     requestFlush: () => setImmediate(() => door.flush()),
-    onMistake: (error) => assert.fail(`${error}`),
-    limits: { answerBytesMax },
+    onInternalError: (error) => assert.fail(`${error}`),
+    limits: { responseBytesMax },
   });
   door.attach(port);
   door.serve({
@@ -93,14 +93,14 @@ test("a client that takes nothing is sent nothing more, until it has room", asyn
   await turns(20);
   assert.deepEqual(heard, []);
   port.backlogBytes = 0;
-  port.hasRoom();
+  port.hasSpace();
   await turns(3);
   port.backlogBytes = postedBytesMax + 1;
   await turns(20);
   const { length } = heard;
   assert.ok(length > 0 && length < 6, `${length} parts`);
   port.backlogBytes = 0;
-  port.hasRoom();
+  port.hasSpace();
   await turns(40);
   assert.equal(heard.at(-1), "end of 1");
 });
@@ -126,7 +126,7 @@ test("who asks for more credit than a stream may have is sent away", () => {
     let isClosed = false;
     const door = new BatchServer({
       requestFlush: () => {},
-      onMistake: (error) => assert.fail(`${error}`),
+      onInternalError: (error) => assert.fail(`${error}`),
     });
     door.attach({
       backlogBytes: 0,
@@ -134,7 +134,7 @@ test("who asks for more credit than a stream may have is sent away", () => {
         deliver = onBatch;
       },
       onClose: () => {},
-      onRoom: () => {},
+      onCapacity: () => {},
       post: () => {},
       close: () => {
         isClosed = true;

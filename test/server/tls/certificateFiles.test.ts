@@ -16,7 +16,7 @@ test("pairs are read in the forms in which tools write them", { skip }, () => {
   folder.openssl("ec -in own.key -out sec1");
   folder.openssl("x509 -in own.crt -outform DER -out der");
   const [certText, keyText] = [readFileSync(cert, "utf8"), readFileSync(key, "utf8")];
-  const rows: readonly [why: string, certFile: string, keyFile: string][] = [
+  const rows: readonly [reason: string, certFile: string, keyFile: string][] = [
     ["SEC 1", cert, folder.file("sec1")],
     ["DER", folder.file("der"), key],
     ["in one file", folder.write("both", keyText + certText), folder.file("both")],
@@ -38,10 +38,10 @@ test("pairs are read in the forms in which tools write them", { skip }, () => {
       folder.write("cr.key", keyText.replaceAll("\n", "\r")),
     ],
   ];
-  for (const [why, certFile, keyFile] of rows) {
+  for (const [reason, certFile, keyFile] of rows) {
     const pair = readPair(certFile, keyFile);
-    assert.equal(pair.cert, certText, why);
-    assert.doesNotThrow(() => createSecureContext({ ...pair }), why);
+    assert.equal(pair.cert, certText, reason);
+    assert.doesNotThrow(() => createSecureContext({ ...pair }), reason);
   }
 });
 

@@ -37,9 +37,9 @@ async function openListeners(
 ): Promise<(callers: Callers, offer?: ConnectionOptions) => Promise<readonly string[]>> {
   const tls = { certFile: cert, keyFile: key, clientCertAuth: true, ...rules };
   const methods = { unary: new Map(), stream: new Map() };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
-  const listener = new Listener({ onMistake });
-  listener.serve(methods, openHttpFrontend({ methods, onMistake }));
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onInternalError });
+  listener.serve(methods, openHttpFrontend({ methods, onInternalError }));
   t.after(() => listener.close({ graceMs: 0 }));
   const address = { host: "127.0.0.1", port: 0 };
   const clients = await listener.listen(address, { tls });
@@ -106,7 +106,7 @@ test("any certificate among the trusted ones ends a chain, as in etcd", { skip }
   const read = ({ cert }: Issued): string => readFileSync(cert, "utf8");
   folder.openssl("x509 -in middle.crt -outform DER -out der");
   const all = ["alone", "chain", "odd order"];
-  const rows: readonly [why: string, trustedCaFile: string, wanted: readonly string[]][] = [
+  const rows: readonly [reason: string, trustedCaFile: string, wanted: readonly string[]][] = [
     ["an intermediate", middle.cert, all],
     ["its root", folder.ca.cert, ["chain", "odd order"]],
     ["the certificate itself", leaf.cert, all],
@@ -119,9 +119,9 @@ test("any certificate among the trusted ones ends a chain, as in etcd", { skip }
     ["UTF-16", folder.write("c", Buffer.from(`\uFEFF${read(middle)}`, "utf16le")), all],
     ["DER", folder.file("der"), all],
   ];
-  for (const [why, trustedCaFile, wanted] of rows) {
+  for (const [reason, trustedCaFile, wanted] of rows) {
     const acceptedOf = await openListeners(t, leaf, { trustedCaFile });
-    assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), why);
+    assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), reason);
   }
 });
 
@@ -137,16 +137,16 @@ test("serials on a revocation list are kept out, and nobody else", { skip }, asy
   const ofMiddle = folder.revocationList("middle", { revoked: [middle] });
   folder.openssl("crl -in fresh -outform DER -out der");
   const both = folder.write("both", `of the root\n${readFileSync(ofRoot)}\n${readFileSync(fresh)}`);
-  const rows: readonly [why: string, crlFile: string, wanted: readonly string[]][] = [
+  const rows: readonly [reason: string, crlFile: string, wanted: readonly string[]][] = [
     ["one of an intermediate", fresh, ["good", "other"]],
     ["one whose time has passed", old, ["good", "other"]],
     ["in DER", folder.file("der"), ["good", "other"]],
     ["several", both, ["good"]],
     ["one with the intermediate itself", ofMiddle, ["other"]],
   ];
-  for (const [why, crlFile, wanted] of rows) {
+  for (const [reason, crlFile, wanted] of rows) {
     const acceptedOf = await openListeners(t, good, { trustedCaFile: folder.ca.cert, crlFile });
-    assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), why);
+    assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), reason);
   }
 });
 

@@ -36,9 +36,9 @@ function openListener(t: TestContext, options: ListenerOptions = {}): Listener {
     unary: new Map([["/etcdserverpb.KV/Put", (call: UnaryCall) => call.respond(answer)]]),
     stream: new Map(),
   };
-  const onMistake = (error: unknown): void => assert.fail(`${error}`);
-  const listener = new Listener({ onMistake, ...options });
-  listener.serve(methods, openHttpFrontend({ methods, onMistake }));
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
+  const listener = new Listener({ onInternalError, ...options });
+  listener.serve(methods, openHttpFrontend({ methods, onInternalError }));
   t.after(() => listener.close({ graceMs: 0 }));
   return listener;
 }

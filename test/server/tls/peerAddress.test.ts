@@ -17,35 +17,36 @@ const names: NameService = {
 };
 
 test("a caller's address is one that its certificate names", async () => {
-  const rows: readonly [why: string, hosts: readonly string[], from: string, fault?: RegExp][] = [
-    ["its address", ["10.0.0.9"], "10.0.0.9"],
-    ["the same by IPv6", ["10.0.0.9"], "::ffff:10.0.0.9"],
+  const rows: readonly [reason: string, hosts: readonly string[], from: string, fault?: RegExp][] =
     [
-      "another address",
-      ["10.0.0.9", "fd00::9"],
-      "10.0.0.8",
-      /^certificate is valid for .*, not 10/,
-    ],
-    ["its host", ["m1.example"], "10.0.0.1"],
-    ["its host by IPv6", ["m1.example"], "fd00::1"],
-    ["a host beside another address", ["10.0.0.9", "m1.example"], "10.0.0.1"],
-    ["the name of its address", ["other.example"], "10.0.0.2"],
-    ["a wildcard", ["*.example"], "10.0.0.2"],
-    ["another wildcard", ["*.m2.example"], "10.0.0.2", /does not match any of DNSNames/],
-    ["another host", ["m1.example"], "10.0.0.3", /^10.0.0.3 does not .* DNSNames m1\.example$/],
-    ["a host that is none", ["m9.example"], "10.0.0.1", /does not match any of DNSNames/],
-    [
-      "a name that looks like two",
-      ["a, IP Address:10.0.0.3"],
-      "10.0.0.3",
-      /does not match|valid for/,
-    ],
-  ];
-  for (const [why, hosts, from, fault] of rows) {
+      ["its address", ["10.0.0.9"], "10.0.0.9"],
+      ["the same by IPv6", ["10.0.0.9"], "::ffff:10.0.0.9"],
+      [
+        "another address",
+        ["10.0.0.9", "fd00::9"],
+        "10.0.0.8",
+        /^certificate is valid for .*, not 10/,
+      ],
+      ["its host", ["m1.example"], "10.0.0.1"],
+      ["its host by IPv6", ["m1.example"], "fd00::1"],
+      ["a host beside another address", ["10.0.0.9", "m1.example"], "10.0.0.1"],
+      ["the name of its address", ["other.example"], "10.0.0.2"],
+      ["a wildcard", ["*.example"], "10.0.0.2"],
+      ["another wildcard", ["*.m2.example"], "10.0.0.2", /does not match any of DNSNames/],
+      ["another host", ["m1.example"], "10.0.0.3", /^10.0.0.3 does not .* DNSNames m1\.example$/],
+      ["a host that is none", ["m9.example"], "10.0.0.1", /does not match any of DNSNames/],
+      [
+        "a name that looks like two",
+        ["a, IP Address:10.0.0.3"],
+        "10.0.0.3",
+        /does not match|valid for/,
+      ],
+    ];
+  for (const [reason, hosts, from, fault] of rows) {
     const certificate = new X509Certificate(makeCertificate(hosts, Date.now()).cert);
     const found = await callerAddressFault(certificate, from, names);
-    if (fault === undefined) assert.equal(found, undefined, why);
-    else assert.match(`${found}`, fault, why);
+    if (fault === undefined) assert.equal(found, undefined, reason);
+    else assert.match(`${found}`, fault, reason);
   }
   const nameless = { subjectAltName: undefined, checkIP: () => undefined };
   assert.equal(await callerAddressFault(nameless, "10.0.0.9", names), undefined);

@@ -111,51 +111,51 @@ test("bad peer: a missing or untrusted client certificate is rejected", { skip }
   const gone = folder.issue("gone");
   const crlFile = folder.revoke(gone);
   const elsewhere = folder.issue("elsewhere", { extensions: "subjectAltName=IP:10.9.9.9" });
-  const rows: readonly (Ends & { readonly why: string; readonly calledSays: RegExp })[] = [
+  const rows: readonly (Ends & { readonly reason: string; readonly calledSays: RegExp })[] = [
     {
-      why: "none",
+      reason: "none",
       caller: { trustedCaFile },
       called,
       calledSays: /didn't provide a certificate/,
     },
     {
-      why: "another issuer's",
+      reason: "another issuer's",
       called,
       calledSays: /failed to verify client certificate: \w*SIGNATURE/,
       caller: { ...files(foreign.issue("one")), trustedCaFile },
     },
     {
-      why: "revoked",
+      reason: "revoked",
       calledSays: /certificate serial [0-9a-f]+ revoked/,
       caller: { ...files(gone), trustedCaFile },
       called: { ...called, crlFile },
     },
     {
-      why: "a client's, by its name",
+      reason: "a client's, by its name",
       calledSays: /client certificate authentication failed/,
       caller: { ...files(folder.issue("one")), trustedCaFile },
       called: { ...called, allowedCn: "member" },
     },
     {
-      why: "another host",
+      reason: "another host",
       calledSays: /client certificate authentication failed/,
       caller: { ...files(folder.issue("one")), trustedCaFile },
       called: { ...called, allowedHostname: "member" },
     },
     {
-      why: "another member's, from where that one is not",
+      reason: "another member's, from where that one is not",
       calledSays: /certificate is valid for 10\.9\.9\.9, not 127\.0\.0\.1/,
       caller: { ...files(elsewhere), trustedCaFile },
       called,
     },
   ];
-  for (const { why, calledSays, ...ends } of rows) {
+  for (const { reason, calledSays, ...ends } of rows) {
     const { caller, called: answering, said } = await open(t, ends);
-    await turnsUntil(() => said.called.length > 0, why);
-    assert.match(said.called[0] ?? "", calledSays, why);
-    await turnsUntil(() => said.caller.length > 0, why);
-    assert.equal(caller.connected(two), false, why);
-    assert.equal(answering.connected(one), false, why);
+    await turnsUntil(() => said.called.length > 0, reason);
+    assert.match(said.called[0] ?? "", calledSays, reason);
+    await turnsUntil(() => said.caller.length > 0, reason);
+    assert.equal(caller.connected(two), false, reason);
+    assert.equal(answering.connected(one), false, reason);
     caller.close();
   }
 });

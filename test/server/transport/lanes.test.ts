@@ -8,7 +8,7 @@ import { freePorts } from "../../../bench/harness/ports.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { seldomKindsMax, seldomMs } from "../../../src/base/rateLimitedLog.ts";
+import { repeatIntervalMs, trackedKindsMax } from "../../../src/base/rateLimitedLog.ts";
 import { handshakeHeaders } from "../../../src/server/transport/handshake.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
 import type { ProtocolVersions } from "../../../src/server/transport/protocolVersion.ts";
@@ -57,14 +57,14 @@ async function member(t: TestContext, id: MemberId, told: Told = {}): Promise<Pe
 
 interface Line {
   readonly level: "warn" | "debug";
-  readonly why: string;
+  readonly reason: string;
 }
 
 function noting(lines: Line[]): Log {
   const note =
     (level: Line["level"]): Log["warn"] =>
     (_message, fields) =>
-      void lines.push({ level, why: String(fields?.why) });
+      void lines.push({ level, reason: String(fields?.why) });
   return { ...silentLog, warn: note("warn"), debug: note("debug") };
 }
 
@@ -102,10 +102,10 @@ test("a heartbeat is not stuck behind bulk that nobody reads", async (t) => {
   // The kernel takes some megabytes of what is not read; then the bound is reached, and stays so.
   const chunk = 262_144;
   let sentBytes = 1;
-  let refusals = 0;
-  while (refusals < 100 && sentBytes < 64 << 20) {
+  let rejections = 0;
+  while (rejections < 100 && sentBytes < 64 << 20) {
     if (link.sendBulk(two, new Uint8Array(chunk))) sentBytes += chunk;
-    else refusals++;
+    else rejections++;
     await new Promise(setImmediate);
   }
   assert.ok(sentBytes < 64 << 20, `${sentBytes} bytes are taken for a peer that does not read`);
@@ -214,7 +214,7 @@ test("a peer is reported as gone only after a lost connection and a refused reco
     const lines: Line[] = [];
     const [own, peer] = [await member(t, ownId, { log: noting(lines) }), await member(t, peerId)];
     const gone: MemberId[] = [];
-    own.link.onGone = (id) => gone.push(id);
+    own.link.onExited = (id) => gone.push(id);
     // More attempts than fit into the grace period.
     const manyAttempts = (): Promise<void> => {
       lines.length = 0;
@@ -266,7 +266,7 @@ test("trap: a peer of an unknown version is refused, once in the log of both", a
     for (const said of [lines.low, lines.high]) {
       const loud = said.filter(({ level }) => level === "warn");
       assert.equal(loud.length, 1, "once, not for each try");
-      assert.match(loud[0]?.why ?? "", says);
+      assert.match(loud[0]?.reason ?? "", says);
     }
     assert.equal(a.link.connected(two), false);
     a.link.close();
@@ -279,16 +279,16 @@ test("bad peer: a member with the higher ID logs once that it is in another clus
   const { link } = await member(t, two, { clusterId: 5n, log: noting(lines) });
   link.setPeer(one, url);
   await turnsUntil(() => lines.length > 5, "it retries");
-  const warnings = lines.filter(({ level }) => level === "warn").map(({ why }) => why);
+  const warnings = lines.filter(({ level }) => level === "warn").map(({ reason }) => reason);
   assert.deepEqual(warnings, ["refused with 412: cluster ID mismatch"]);
 });
 
 test("bad peer: refusals are loud once for each sender and reason in an interval, whoever comes", () => {
   const lines: Line[] = [];
   let nowMs = 0;
-  const refusals = new RejectionLog(noting(lines), { nowMs: () => nowMs });
-  const levelOf = (who: string, why: string, expected = false): string | undefined => {
-    refusals.note({ who, why }, expected);
+  const rejections = new RejectionLog(noting(lines), { nowMs: () => nowMs });
+  const levelOf = (who: string, reason: string, expected = false): string | undefined => {
+    rejections.note({ who, reason }, expected);
     return lines.at(-1)?.level;
   };
   const loud = (): number => lines.filter(({ level }) => level === "warn").length;
@@ -297,14 +297,14 @@ test("bad peer: refusals are loud once for each sender and reason in an interval
   assert.equal(levelOf("a", "y"), "warn");
   assert.equal(levelOf("b", "x"), "warn");
   assert.equal(levelOf("c", "x", true), "debug");
-  refusals.forget("a");
+  rejections.forget("a");
   assert.equal(levelOf("a", "x"), "warn");
   assert.equal(levelOf("b", "x"), "debug");
-  nowMs = seldomMs;
+  nowMs = repeatIntervalMs;
   assert.equal(levelOf("b", "x"), "warn", "again, once the interval is over");
   const before = loud();
-  for (let i = 0; i < 10 * seldomKindsMax; i++) levelOf(`n${i}`, "x");
-  assert.equal(loud() - before, seldomKindsMax, "and one that says that there are more");
-  nowMs = 2 * seldomMs;
+  for (let i = 0; i < 10 * trackedKindsMax; i++) levelOf(`n${i}`, "x");
+  assert.equal(loud() - before, trackedKindsMax, "and one that says that there are more");
+  nowMs = 2 * repeatIntervalMs;
   assert.equal(levelOf("late", "x"), "warn");
 });

@@ -72,20 +72,20 @@ test("a replaced port is closed and its late frames are ignored", async (t) => {
 
 test("bytes are transferred from the measured size on, and only when they fill their buffer", async () => {
   const rows = [
-    { bytes: new Uint8Array(transferBytesMin - 1), gone: false, why: "small" },
-    { bytes: new Uint8Array(transferBytesMin), gone: true, why: "large" },
-    { bytes: new Uint8Array(9_000).subarray(0, 5_000), gone: false, why: "a view" },
-    { bytes: Buffer.alloc(9_000).subarray(1), gone: false, why: "a Buffer's view" },
+    { bytes: new Uint8Array(transferBytesMin - 1), gone: false, reason: "small" },
+    { bytes: new Uint8Array(transferBytesMin), gone: true, reason: "large" },
+    { bytes: new Uint8Array(9_000).subarray(0, 5_000), gone: false, reason: "a view" },
+    { bytes: Buffer.alloc(9_000).subarray(1), gone: false, reason: "a Buffer's view" },
   ];
-  for (const { bytes, gone, why } of rows) {
+  for (const { bytes, gone, reason } of rows) {
     const lengthBytes = bytes.length;
     const { port1, port2 } = new MessageChannel();
     const arrived = new Promise<Uint8Array>((resolve) => port2.once("message", resolve));
     postBytes(port1, bytes);
     const received = await arrived;
-    assert.equal(bytes.length === 0, gone, why);
-    assert.equal(received.byteLength, lengthBytes, why);
-    assert.equal(received.buffer.byteLength, lengthBytes, `${why}: nothing else travels`);
+    assert.equal(bytes.length === 0, gone, reason);
+    assert.equal(received.byteLength, lengthBytes, reason);
+    assert.equal(received.buffer.byteLength, lengthBytes, `${reason}: nothing else travels`);
     port1.close();
   }
 });
@@ -111,7 +111,7 @@ test("a peer whose thread exits is reported as gone, except across a partition",
   for (const isPartitioned of [false, true]) {
     const [link, port] = linkAndPort(t);
     const gone: MemberId[] = [];
-    link.onGone = (id) => gone.push(id);
+    link.onExited = (id) => gone.push(id);
     if (isPartitioned) link.mute(new Set([peer]));
     const worker = new Worker("", { eval: true, workerData: port, transferList: [port] });
     await new Promise((resolve) => worker.once("exit", resolve));

@@ -35,7 +35,7 @@ async function open(id: bigint, { tls, clusterId = 1n, logs }: End) {
   network.open({
     self: { clusterId, id: MemberId(id) },
     electionTicks: 10,
-    standingOf: () => "member",
+    peerStatus: () => "member",
     onExcluded() {},
     members: () => "",
   });
@@ -48,7 +48,7 @@ async function connect(from: End, to: End): Promise<void> {
   using listener = await open(2n, to);
   const peerUrls = [`${from.tls ? "https" : "http"}://127.0.0.1:${listener.port}`];
   dialler.network.follow([
-    { id: MemberId(2n), name: "", birth: 0, peerUrls, clientUrls: [], isLearner: false },
+    { id: MemberId(2n), name: "", logId: 0, peerUrls, clientUrls: [], isLearner: false },
   ]);
   await Promise.all([dialler.verify(), listener.verify()]);
   assert.equal(dialler.network.link.connected(MemberId(2n)), false);

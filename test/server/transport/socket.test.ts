@@ -60,7 +60,7 @@ const goodHeaders = handshakeHeaders({ clusterId, id: one }, two);
 function dialByHand(
   address: string,
   options: { path?: string; headers?: Record<string, string>; autoPong?: boolean } = {},
-): Promise<WebSocket | { status: number | undefined; why: string }> {
+): Promise<WebSocket | { status: number | undefined; reason: string }> {
   const { path = peerPath, headers = goodHeaders, autoPong = true } = options;
   const socket = new WebSocket(`ws://${address}${path}`, { headers, autoPong });
   return new Promise((resolve) => {
@@ -69,7 +69,7 @@ function dialByHand(
     socket.on("unexpected-response", (_request, response) => {
       resolve({
         status: response.statusCode,
-        why: String(response.headers["x-quorlet-refused"]),
+        reason: String(response.headers["x-quorlet-refused"]),
       });
       socket.terminate();
     });
@@ -81,34 +81,34 @@ test("strangers are refused with a reason", async (t) => {
   const from = (id: bigint, to = two, cluster = clusterId): Record<string, string> =>
     handshakeHeaders({ clusterId: cluster, id: MemberId(id) }, to);
   const rows = [
-    { path: "/", headers: goodHeaders, status: 404, why: /path/ },
-    { headers: { ...goodHeaders, origin: "http://evil" }, status: 403, why: /browsers/ },
-    { headers: {}, status: 400, why: /protocol version/ },
-    { headers: { ...goodHeaders, "x-quorlet-protocol": "99" }, status: 400, why: /protocol/ },
-    { headers: from(1n, two, 0xabdn), status: 412, why: /cluster ID/ },
-    { headers: from(1n, three), status: 412, why: /another member/ },
-    { headers: from(9n), status: 403, why: /not a member/ },
-    { headers: from(0n), status: 403, why: /not a member/ },
+    { path: "/", headers: goodHeaders, status: 404, reason: /path/ },
+    { headers: { ...goodHeaders, origin: "http://evil" }, status: 403, reason: /browsers/ },
+    { headers: {}, status: 400, reason: /protocol version/ },
+    { headers: { ...goodHeaders, "x-quorlet-protocol": "99" }, status: 400, reason: /protocol/ },
+    { headers: from(1n, two, 0xabdn), status: 412, reason: /cluster ID/ },
+    { headers: from(1n, three), status: 412, reason: /another member/ },
+    { headers: from(9n), status: 403, reason: /not a member/ },
+    { headers: from(0n), status: 403, reason: /not a member/ },
     {
       headers: { ...from(3n), "x-quorlet-protocol": "1" },
       status: 403,
-      why: /not the one who dials/,
+      reason: /not the one who dials/,
     },
-    { headers: from(2n), status: 403, why: /not a member/ },
-    { headers: { ...goodHeaders, "x-quorlet-from": "-1" }, status: 400, why: /malformed/ },
+    { headers: from(2n), status: 403, reason: /not a member/ },
+    { headers: { ...goodHeaders, "x-quorlet-from": "-1" }, status: 400, reason: /malformed/ },
     {
       headers: { ...goodHeaders, "x-quorlet-from": "1".repeat(17) },
       status: 400,
-      why: /malformed/,
+      reason: /malformed/,
     },
   ];
-  for (const { status, why, ...dial } of rows) {
+  for (const { status, reason, ...dial } of rows) {
     const answer = await dialByHand(address, dial);
     assert.ok(!(answer instanceof WebSocket), `let in: ${JSON.stringify(dial)}`);
-    assert.equal(answer.status, status, answer.why);
-    assert.match(answer.why, why);
+    assert.equal(answer.status, status, answer.reason);
+    assert.match(answer.reason, reason);
   }
-  assert.equal(link.counters.refusedHandshakes, rows.length);
+  assert.equal(link.counters.rejectedHandshakes, rows.length);
   assert.equal(link.connected(one), false);
 });
 
@@ -123,8 +123,8 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     random: new Prng(1),
     log: silentLog,
     limits: brisk,
-    standingOf: (id, { birth, peerUrls }) => {
-      seen.push(`${id} ${birth} ${peerUrls}`);
+    peerStatus: (id, { logId, peerUrls }) => {
+      seen.push(`${id} ${logId} ${peerUrls}`);
       return standings.get(id) ?? "stranger";
     },
   });
@@ -134,13 +134,13 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     return listener.close();
   });
   const told: string[] = [];
-  const self = { clusterId, id: one, birth: 7, peerUrls: ["http://me:1"] };
+  const self = { clusterId, id: one, logId: 7, peerUrls: ["http://me:1"] };
   const link = new SocketLink({
     self,
     random: new Prng(2),
     log: silentLog,
     limits: brisk,
-    onExcluded: (why, peer) => told.push(`1 ${why} by ${peer}`),
+    onExcluded: (reason, peer) => told.push(`1 ${reason} by ${peer}`),
   });
   t.after(() => link.close());
   link.setPeer(two, `http://127.0.0.1:${listener.port}`);
@@ -151,7 +151,7 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     self: { clusterId, id: three },
     random: new Prng(3),
     log: silentLog,
-    onExcluded: (why) => told.push(`3 ${why}`),
+    onExcluded: (reason) => told.push(`3 ${reason}`),
   });
   t.after(() => higher.close());
   higher.setPeer(two, `ws://127.0.0.1:${listener.port}`);
@@ -169,8 +169,8 @@ test("every address of a peer is dialled in turn, and each says once why it fail
   assert.deepEqual(warnings.slice(0, 2), dead);
   target.removePeer(one);
   await turnsUntil(() => !link.connected(two), "it is left");
-  const refused = target.counters.refusedHandshakes;
-  await turnsUntil(() => target.counters.refusedHandshakes > refused + 1, "it comes round again");
+  const rejected = target.counters.rejectedHandshakes;
+  await turnsUntil(() => target.counters.rejectedHandshakes > rejected + 1, "it comes round again");
   const each = new Set(warnings.slice(2).map((line) => line));
   assert.deepEqual(each, new Set([...dead, `http://${address}`]));
 });
@@ -185,7 +185,7 @@ test("a peer with other data than it began with is not talked to", async (t) => 
     random: new Prng(2),
     log,
     limits: brisk,
-    standingOf: () => "reborn",
+    peerStatus: () => "reborn",
   });
   t.after(() => link.close());
   link.setPeer(two, `ws://${address}`);
@@ -201,8 +201,8 @@ test("what a sender says about itself is taken whole or not at all", async (t) =
     random: new Prng(1),
     log: silentLog,
     limits: brisk,
-    standingOf: (_id, { birth, peerUrls }) => {
-      seen.push(`${birth} ${peerUrls}`);
+    peerStatus: (_id, { logId, peerUrls }) => {
+      seen.push(`${logId} ${peerUrls}`);
       return "stranger";
     },
   });
@@ -212,16 +212,16 @@ test("what a sender says about itself is taken whole or not at all", async (t) =
     return listener.close();
   });
   const rows = [
-    { birth: "ff", url: "https://[::1]:2", want: "255 https://[::1]:2" },
-    { birth: "1", url: "http://a:1,ws://b:2", want: "1 http://a:1,ws://b:2" },
-    { birth: "0", url: "http://a:1,,b", want: "0 " },
-    { birth: "1".repeat(13), url: "http://a:1/path?query", want: "0 " },
-    { birth: "-1", url: "javascript:alert(1)", want: "0 " },
-    { birth: "", url: `http://${"a".repeat(peerUrlLengthMax)}:1`, want: "0 " },
-    { birth: "0", url: "http://user@evil:1", want: "0 " },
+    { logId: "ff", url: "https://[::1]:2", want: "255 https://[::1]:2" },
+    { logId: "1", url: "http://a:1,ws://b:2", want: "1 http://a:1,ws://b:2" },
+    { logId: "0", url: "http://a:1,,b", want: "0 " },
+    { logId: "1".repeat(13), url: "http://a:1/path?query", want: "0 " },
+    { logId: "-1", url: "javascript:alert(1)", want: "0 " },
+    { logId: "", url: `http://${"a".repeat(peerUrlLengthMax)}:1`, want: "0 " },
+    { logId: "0", url: "http://user@evil:1", want: "0 " },
   ];
-  for (const { birth, url, want } of rows) {
-    const headers = { ...goodHeaders, "x-quorlet-birth": birth, "x-quorlet-peer-url": url };
+  for (const { logId, url, want } of rows) {
+    const headers = { ...goodHeaders, "x-quorlet-birth": logId, "x-quorlet-peer-url": url };
     await dialByHand(`127.0.0.1:${listener.port}`, { headers });
     assert.equal(seen.pop(), want);
   }
@@ -261,16 +261,16 @@ test("a removed member loses its connection and is refused", async (t) => {
 test("what is no frame, or too large a one, ends the connection only", async (t) => {
   const { link, address } = await acceptor(t, { frameBytesMax: 1_000 });
   const rows = [
-    { sent: "text", why: "text" },
-    { sent: new Uint8Array(1_001), why: "too large" },
+    { sent: "text", reason: "text" },
+    { sent: new Uint8Array(1_001), reason: "too large" },
   ];
-  for (const [i, { sent, why }] of rows.entries()) {
+  for (const [i, { sent, reason }] of rows.entries()) {
     const socket = await dialByHand(address);
-    assert.ok(socket instanceof WebSocket, why);
+    assert.ok(socket instanceof WebSocket, reason);
     socket.send(sent);
-    await turnsUntil(() => socket.readyState === WebSocket.CLOSED, why);
-    assert.equal(link.counters.badFrames, i + 1, why);
-    assert.equal(link.connected(one), false, why);
+    await turnsUntil(() => socket.readyState === WebSocket.CLOSED, reason);
+    assert.equal(link.counters.badFrames, i + 1, reason);
+    assert.equal(link.connected(one), false, reason);
   }
 });
 
@@ -339,12 +339,15 @@ test("a dialler hears why it was refused and keeps trying", async (t) => {
 
 test("an answer of somebody else is not believed", async (t) => {
   const rows = [
-    { headers: handshakeHeaders({ clusterId, id: three }, one), why: /another member responded/ },
-    { headers: handshakeHeaders({ clusterId: 1n, id: two }, one), why: /cluster ID/ },
-    { headers: handshakeHeaders({ clusterId, id: two }, three), why: /another member/ },
-    { headers: {}, why: /protocol version/ },
+    {
+      headers: handshakeHeaders({ clusterId, id: three }, one),
+      reason: /another member responded/,
+    },
+    { headers: handshakeHeaders({ clusterId: 1n, id: two }, one), reason: /cluster ID/ },
+    { headers: handshakeHeaders({ clusterId, id: two }, three), reason: /another member/ },
+    { headers: {}, reason: /protocol version/ },
   ];
-  for (const { headers, why } of rows) {
+  for (const { headers, reason } of rows) {
     const server = new WebSocketServer({ port: 0, host: "127.0.0.1" });
     server.on("headers", (lines) => {
       for (const [name, value] of Object.entries(headers)) lines.push(`${name}: ${value}`);
@@ -358,7 +361,7 @@ test("an answer of somebody else is not believed", async (t) => {
     const link = linkOf(t, one, { log });
     link.setPeer(two, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
     await turnsUntil(() => reasons.length > 0, "it is noticed");
-    assert.match(reasons[0] ?? "", why);
+    assert.match(reasons[0] ?? "", reason);
     assert.equal(link.connected(two), false);
     link.close();
     server.close();

@@ -36,7 +36,7 @@ export const failoverMutants: readonly Mutant[] = [
     name: "the exit of a leader is ignored",
     trap: "own",
     file: "src/raft/node.ts",
-    find: "    onPeerGone(this.#core, peer);\n",
+    find: "    onPeerExited(this.#core, peer);\n",
     replace: "",
     focus: onlyScenario("leaderExits"),
   },

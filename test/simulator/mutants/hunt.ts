@@ -37,8 +37,8 @@ export async function hunt(
   let [seeds, seed] = [0, Number.POSITIVE_INFINITY];
   let [checker, message] = ["", ""];
   const failures: string[] = [];
-  const onFound = (at: number, by: string, why: string): void => {
-    if (at < seed) [seed, checker, message] = [at, by, why];
+  const onFound = (at: number, by: string, reason: string): void => {
+    if (at < seed) [seed, checker, message] = [at, by, reason];
   };
   try {
     await bundleMutant(mutant, bundle);

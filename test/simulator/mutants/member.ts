@@ -77,8 +77,8 @@ export const memberMutants: readonly Mutant[] = [
     name: "late batches are never refused",
     trap: "own",
     file: "src/member/turn/pending.ts",
-    find: `    return this.#tick - bornTick >= this.#waitTicksMax;`,
-    replace: `    return this.#tick - bornTick >= 100 * this.#waitTicksMax;`,
+    find: `    return this.#tick - createdTick >= this.#waitTicksMax;`,
+    replace: `    return this.#tick - createdTick >= 100 * this.#waitTicksMax;`,
   },
   {
     name: "a lock is handed out without asking whether its lease is over",

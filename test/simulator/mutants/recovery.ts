@@ -96,7 +96,7 @@ const refills: readonly Mutant[] = [
     name: "a member serves while its state may be older than its promises",
     trap: "own",
     file: "src/member/requestService.ts",
-    find: `    return raft.isRepairing ? refusing(state.current) : state.current;`,
+    find: `    return raft.isRepairing ? rejecting(state.current) : state.current;`,
     replace: `    return state.current;`,
     focus: refilling,
   },

@@ -112,8 +112,8 @@ test("leases outlive a corrupt cluster, and end behind it", () => {
 test("there is room for so many", () => {
   const machine = new Machine();
   machine.apply(...Array.from({ length: alarmsMax }, (_, i) => alarm(activate, noSpace, i)));
-  const refusal = "refused 8 etcdserver: too many alarms";
-  assert.equal(ask(machine, alarm(activate, corrupt, 0)), refusal);
+  const rejection = "refused 8 etcdserver: too many alarms";
+  assert.equal(ask(machine, alarm(activate, corrupt, 0)), rejection);
   assert.equal(ask(machine, alarm(activate, noSpace, 0)), "0:1", "one that is on");
   assert.equal(machine.applier.alarms.list().length, alarmsMax);
   assert.equal(ask(machine, alarm(deactivate, noSpace, 7)), "7:1");

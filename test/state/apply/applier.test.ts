@@ -85,7 +85,7 @@ test("puts: previous pair, flags that keep, leases", () => {
       "the lease is looked at before the key",
     ],
   ];
-  for (const [one, want, why] of rows) assert.equal(show(machine.do(one)), want, why);
+  for (const [one, want, reason] of rows) assert.equal(show(machine.do(one)), want, reason);
   assert.equal(all(machine), "a=6 2/8/7");
 });
 
@@ -127,25 +127,25 @@ test("a batch is applied once, however often it is proposed", () => {
       sequence,
     });
   const rows = [
-    { from: [1n, 1, 1], applied: true, why: "the first" },
-    { from: [1n, 1, 1], applied: false, why: "the same again" },
-    { from: [1n, 1, 3], applied: true, why: "a newer one" },
-    { from: [1n, 1, 2], applied: false, why: "one that was overtaken" },
-    { from: [2n, 1, 1], applied: true, why: "another member counts for itself" },
-    { from: [1n, 2, 1], applied: true, why: "a new incarnation starts again" },
-    { from: [1n, 1, 4], applied: false, why: "a late batch of the old incarnation" },
+    { from: [1n, 1, 1], applied: true, reason: "the first" },
+    { from: [1n, 1, 1], applied: false, reason: "the same again" },
+    { from: [1n, 1, 3], applied: true, reason: "a newer one" },
+    { from: [1n, 1, 2], applied: false, reason: "one that was overtaken" },
+    { from: [2n, 1, 1], applied: true, reason: "another member counts for itself" },
+    { from: [1n, 2, 1], applied: true, reason: "a new incarnation starts again" },
+    { from: [1n, 1, 4], applied: false, reason: "a late batch of the old incarnation" },
   ] as const;
   for (const restarts of [false, true]) {
-    for (const { from, applied, why } of restarts ? [] : rows) {
+    for (const { from, applied, reason } of restarts ? [] : rows) {
       const before = machine.applier.revision;
       const outcomes = machine.applyEntry(batch(from));
-      assert.equal(outcomes !== undefined, applied, why);
-      assert.equal(machine.applier.revision, before + (applied ? 1 : 0), why);
+      assert.equal(outcomes !== undefined, applied, reason);
+      assert.equal(machine.applier.revision, before + (applied ? 1 : 0), reason);
     }
     machine.flush();
     machine.restart();
-    for (const { from, why } of rows) {
-      assert.equal(machine.applyEntry(batch(from)), undefined, `after a restart: ${why}`);
+    for (const { from, reason } of rows) {
+      assert.equal(machine.applyEntry(batch(from)), undefined, `after a restart: ${reason}`);
     }
   }
 });
@@ -215,7 +215,7 @@ test("a command that is refused changes nothing", () => {
 test("gates judge in order, before everything else", () => {
   const asked: string[] = [];
   const gate = (name: string, error?: typeof errNoSpace): Gate => ({
-    refusal: ({ kind }) => {
+    rejection: ({ kind }) => {
       asked.push(`${name} ${kind}`);
       return error;
     },

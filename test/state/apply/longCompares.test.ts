@@ -5,9 +5,9 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { errCanceled, errKeyNotFound } from "../../../src/base/errors.ts";
 import {
-  type Findings,
-  findingsBytesMax,
-  withFindings,
+  type CompareResults,
+  compareResultsBytesMax,
+  withCompareResults,
 } from "../../../src/protocol/proto/compareResults.ts";
 import { CompareResult, CompareTarget, type TxnRequest } from "../../../src/protocol/proto/kv.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
@@ -24,9 +24,9 @@ import { type Command, command, compareOf, leasesOf, Machine, op, show, txnOf } 
 const seed = process.env.QUORLET_SEED;
 const commandOf = ({ compare, success, failure }: TxnRequest) =>
   command.txn(compare, success, failure);
-const checked = (request: TxnRequest, findings: Findings): Command => ({
+const checked = (request: TxnRequest, findings: CompareResults): Command => ({
   kind: CommandKind.txn,
-  body: withFindings(commandOf(request).body, findings),
+  body: withCompareResults(commandOf(request).body, findings),
 });
 
 const keys = [..."abcdefghijk\xff"];
@@ -86,7 +86,7 @@ test("findings never change the result of a txn", () => {
     const machine = new Machine({ longDeletes, recentBytesMax: 0, leases: leasesOf(7n) });
     machine.apply(...keys.map((one) => command.put(one, "1")));
     const compares = new LongCompares(request);
-    let findings: Findings | undefined;
+    let findings: CompareResults | undefined;
     for (let i = 0; findings === undefined; i++) {
       perform(machine, during[i] ?? "flush");
       findings = compares.step(machine.applier.store, { keys: 5, rows: 4, bytes: 1_000 });
@@ -161,17 +161,17 @@ test("a short compare is proposed at once and unchanged, unless its values are l
   const { member, call, finish } = called(fill(new Machine(), "k", 20, "1".repeat(100_000)), plain);
   Object.assign(call, { cancelled: true });
   finish();
-  assert.deepEqual([member.proposed, call.answers], [[], [errCanceled]]);
+  assert.deepEqual([member.proposed, call.responses], [[], [errCanceled]]);
 });
 
 test("a client cannot send findings", () => {
   const compares = [{ failed: [], isComplete: true }];
   const { member, call } = called(new Machine(), checked(guardedPut, { revision: 1, compares }));
-  assert.deepEqual([member.proposed, call.answers], [[], [errKeyNotFound]]);
+  assert.deepEqual([member.proposed, call.responses], [[], [errKeyNotFound]]);
 });
 
 test("a finding that is too long is left out", () => {
-  const long = "k".repeat(findingsBytesMax);
+  const long = "k".repeat(compareResultsBytesMax);
   const machine = fill(new Machine(), long, 1, "2");
   const compares = [{ failed: [bytes(`${long}0`)], isComplete: true }];
   const cut = checked(guardedPut, { revision: 2, compares });

@@ -125,8 +125,8 @@ test("its ranges are refused together, and by the floor of its first step", () =
   const [first] = one.results;
   assert.ok(first?.kind === "range");
   const bytesOfOne = first.rows.reduce((sum, row) => sum + row.length + 3, 0);
-  const refused = { code: 8, message: /^grpc: trying to send message larger than max / };
-  assert.throws(() => finish(begin(bytesOfOne), harness, () => {}), refused);
+  const rejected = { code: 8, message: /^grpc: trying to send message larger than max / };
+  assert.throws(() => finish(begin(bytesOfOne), harness, () => {}), rejected);
   const begun = begin();
   assert.equal(begun.step(harness.store), undefined);
   const late = begin();

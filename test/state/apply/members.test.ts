@@ -27,7 +27,7 @@ const of = (voters: number[], learners: number[] = []): Membership => ({
 });
 const told = (value: number, ...peerUrls: string[]): MemberAttributes => ({
   id: id(value),
-  birth: 0,
+  logId: 0,
   name: "",
   peerUrls,
   clientUrls: [],
@@ -85,7 +85,7 @@ test("members come, tell their names, move and go, and all of it survives a rest
   assert.equal(table.members.known, false);
   table.change(of([1, 2]), { members: [told(1, "http://a:1"), told(2, "http://b:1")] });
   assert.equal(table.members.known, true);
-  assert.deepEqual(table.publish({ ...told(2), name: "two", birth: 7 }), {
+  assert.deepEqual(table.publish({ ...told(2), name: "two", logId: 7 }), {
     kind: "memberPublished",
     revision: 1,
   });
@@ -99,7 +99,7 @@ test("members come, tell their names, move and go, and all of it survives a rest
   assert.deepEqual(table.rows(), want, "a new address keeps the name");
   table.reopen({ written: true });
   assert.deepEqual(table.rows(), want);
-  assert.equal(table.members.get(id(2))?.birth, 7);
+  assert.equal(table.members.get(id(2))?.logId, 7);
   assert.equal(table.members.lastChange(id(2))?.sequence, 5);
   assert.deepEqual(table.members.configurations.at(-1)?.membership, of([1, 2], [3]));
   table.change(of([1]), { by: [2, 6] });
@@ -157,7 +157,7 @@ const anyText = fc.string({ unit: "grapheme", maxLength: 40 });
 const anyMember: fc.Arbitrary<MemberAttributes> = fc.record(
   {
     id: fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }).map(MemberId),
-    birth: fc.maxSafeNat().map((n) => n % 2 ** 48),
+    logId: fc.maxSafeNat().map((n) => n % 2 ** 48),
     name: anyText,
     peerUrls: fc.array(anyText, { maxLength: 5 }),
     clientUrls: fc.array(anyText, { maxLength: 5 }),

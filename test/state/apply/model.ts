@@ -24,7 +24,7 @@ export interface ModelPair {
 }
 type State = ReadonlyMap<string, ModelPair>;
 
-const refusals = {
+const rejections = {
   lease: "refused 5 etcdserver: requested lease not found",
   key: "refused 3 etcdserver: key not found",
   compacted: "refused 11 etcdserver: mvcc: required revision has been compacted",
@@ -46,8 +46,8 @@ export class Model {
   }
 
   put(request: PutRequest): string {
-    const refusal = this.#leaseRefusal(request) ?? this.#keyRefusal(request);
-    if (refusal !== undefined) return refusal;
+    const rejection = this.#leaseRejection(request) ?? this.#keyRejection(request);
+    if (rejection !== undefined) return rejection;
     const work = new Work(this.#now, this.revision);
     const answer = work.put(request);
     this.#commit(work);
@@ -62,15 +62,15 @@ export class Model {
   }
 
   compact(revision: number): string {
-    if (revision <= this.compacted) return refusals.compacted;
-    if (revision > this.revision) return refusals.future;
+    if (revision <= this.compacted) return rejections.compacted;
+    if (revision > this.revision) return rejections.future;
     this.compacted = revision;
     return `@${this.revision} compacted`;
   }
 
   range(request: RangeRequest): string {
-    if (request.revision > this.revision) return refusals.future;
-    if (request.revision > 0 && request.revision < this.compacted) return refusals.compacted;
+    if (request.revision > this.revision) return rejections.future;
+    if (request.revision > 0 && request.revision < this.compacted) return rejections.compacted;
     const state = request.revision > 0 ? this.states[request.revision] : this.#now;
     return rangeIn(state ?? new Map(), request, this.revision);
   }
@@ -80,13 +80,13 @@ export class Model {
     const ops = flatOps(path);
     for (const op of ops) {
       if (op.kind !== "put") continue;
-      const refusal = this.#keyRefusal(op.request) ?? this.#leaseRefusal(op.request);
-      if (refusal !== undefined) return refusal;
+      const rejection = this.#keyRejection(op.request) ?? this.#leaseRejection(op.request);
+      if (rejection !== undefined) return rejection;
     }
     for (const op of ops) {
       if (op.kind !== "range" || op.request.revision === 0) continue;
-      if (op.request.revision > this.revision) return refusals.future;
-      if (op.request.revision < this.compacted) return refusals.compacted;
+      if (op.request.revision > this.revision) return rejections.future;
+      if (op.request.revision < this.compacted) return rejections.compacted;
     }
     const work = new Work(this.#now, this.revision);
     const answer = this.#run(path, work);
@@ -102,15 +102,15 @@ export class Model {
     if (work.changed) this.states.push(work.state);
   }
 
-  #leaseRefusal(request: PutRequest): string | undefined {
+  #leaseRejection(request: PutRequest): string | undefined {
     return request.lease === 0n || this.#leases.includes(request.lease)
       ? undefined
-      : refusals.lease;
+      : rejections.lease;
   }
 
-  #keyRefusal(request: PutRequest): string | undefined {
+  #keyRejection(request: PutRequest): string | undefined {
     if (!request.ignoreValue && !request.ignoreLease) return undefined;
-    return this.#now.has(toLatin1(request.key)) ? undefined : refusals.key;
+    return this.#now.has(toLatin1(request.key)) ? undefined : rejections.key;
   }
 
   #path(request: TxnRequest): Path {
@@ -123,7 +123,7 @@ export class Model {
   }
 
   #run(path: Path, work: Work): string {
-    const answers = path.steps.flatMap((step) => {
+    const responses = path.steps.flatMap((step) => {
       if (!("kind" in step)) return [`@0 ${this.#run(step, work)}`];
       switch (step.kind) {
         case "put":
@@ -138,7 +138,7 @@ export class Model {
           return [];
       }
     });
-    return `${path.succeeded ? "then" : "else"} {${answers.join("; ")}}`;
+    return `${path.succeeded ? "then" : "else"} {${responses.join("; ")}}`;
   }
 }
 

@@ -232,7 +232,7 @@ export class Machine {
 /** A row as text: key=value created/modified/version, and the lease if there is one. */
 export function showRow(row: Uint8Array): string {
   const pair = decodeKeyValue(row);
-  if (pair instanceof Malformed) throw new Error(pair.why);
+  if (pair instanceof Malformed) throw new Error(pair.reason);
   const lease = pair.lease === noLease ? "" : ` lease ${pair.lease}`;
   const numbers = `${pair.createRevision}/${pair.modRevision}/${pair.version}`;
   return `${toLatin1(pair.key)}=${toLatin1(pair.value)} ${numbers}${lease}`;

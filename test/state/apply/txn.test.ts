@@ -113,7 +113,7 @@ const guards: readonly (readonly [Compare, boolean, string])[] = [
 
 test("guards on attributes", () => {
   const machine = filled();
-  for (const [guard, want, why] of guards) assert.equal(holds(machine, [guard]), want, why);
+  for (const [guard, want, reason] of guards) assert.equal(holds(machine, [guard]), want, reason);
 });
 
 test("guards are ANDed; none hold", () => {
@@ -133,7 +133,7 @@ test("the taken branch, its headers and what it sees", () => {
     {
       txn: command.txn([], [op.range("a"), op.put("a", "9"), op.range("a"), op.delete("x")]),
       want: "@7 then {@6 [a=3 2/4/2] of 1; @7 put; @7 [a=9 2/7/3] of 1; @7 deleted 0}",
-      why: "its own writes, and begin before the first of them",
+      reason: "its own writes, and begin before the first of them",
     },
     {
       txn: command.txn(
@@ -141,27 +141,27 @@ test("the taken branch, its headers and what it sees", () => {
         [op.put("a", "9", { prevKv: true }), op.range("a", "", { revision: 6 })],
       ),
       want: "@7 then {@7 put was a=3 2/4/2; @7 [a=3 2/4/2] of 1}",
-      why: "an explicit revision reads the past",
+      reason: "an explicit revision reads the past",
     },
     {
       txn: command.txn([], [op.delete("x"), op.range("z")]),
       want: "@6 then {@6 deleted 0; @6 [] of 0}",
-      why: "no change, no revision",
+      reason: "no change, no revision",
     },
     {
       txn: command.txn([], [op.delete("a", "c", true), op.delete("a", "c"), op.range("a", "z")]),
       want: "@7 then {@7 deleted 2 a=3 2/4/2, b=2 3/3/1 lease 7; @7 deleted 0; @7 [] of 0}",
-      why: "deletes may overlap",
+      reason: "deletes may overlap",
     },
     {
       txn: command.txn([], [op.txn([absent("a")], [op.put("t")], [op.range("a")]), op.put("u")]),
       want: "@7 then {@0 else {@6 [a=3 2/4/2] of 1}; @7 put}",
-      why: "nested headers are empty",
+      reason: "nested headers are empty",
     },
     {
       txn: command.txn([], [op.put("n", "1"), op.txn([absent("n")], [op.put("m", "2")])]),
       want: "@7 then {@7 put; @0 then {@7 put}}",
-      why: "nested guards look at the state before the txn",
+      reason: "nested guards look at the state before the txn",
     },
     {
       txn: command.txn(
@@ -169,11 +169,11 @@ test("the taken branch, its headers and what it sees", () => {
         [op.txn([], [op.put("n")]), op.txn([], [op.delete("n", "", true)]), op.range("n")],
       ),
       want: "@7 then {@0 then {@7 put}; @0 then {@7 deleted 1 n= 7/7/1}; @7 [] of 0}",
-      why: "put, then deleted by a sibling",
+      reason: "put, then deleted by a sibling",
     },
-    { txn: command.txn([], []), want: "@6 then {}", why: "an empty txn" },
+    { txn: command.txn([], []), want: "@6 then {}", reason: "an empty txn" },
   ];
-  for (const { txn, want, why } of rows) assert.equal(show(filled().do(txn)), want, why);
+  for (const { txn, want, reason } of rows) assert.equal(show(filled().do(txn)), want, reason);
 });
 
 test("what would fail on the taken path fails the whole txn before any write", () => {
@@ -183,52 +183,60 @@ test("what would fail on the taken path fails the whole txn before any write", (
   const compacted = `refused 11 ${errCompacted.message}`;
   const bad = op.put("x", "", { lease: 9n });
   const rows = [
-    { txn: command.txn([], [op.put("a"), bad]), want: lost, why: "unknown lease" },
-    { txn: command.txn([], [op.put("x", "", { ignoreValue: true })]), want: missing, why: "key" },
+    { txn: command.txn([], [op.put("a"), bad]), want: lost, reason: "unknown lease" },
+    {
+      txn: command.txn([], [op.put("x", "", { ignoreValue: true })]),
+      want: missing,
+      reason: "key",
+    },
     {
       txn: command.txn([], [op.put("n"), op.put("n2", "", { ignoreLease: true })]),
       want: missing,
-      why: "no pair to keep",
+      reason: "no pair to keep",
     },
     {
       txn: command.txn([], [op.put("n"), op.txn([], [op.put("n", "", { ignoreValue: true })])]),
       want: missing,
-      why: "what the txn itself puts does not count",
+      reason: "what the txn itself puts does not count",
     },
     {
       txn: command.txn([], [op.put("x", "", { ignoreValue: true, lease: 9n })]),
       want: missing,
-      why: "within a txn the key is looked at before the lease",
+      reason: "within a txn the key is looked at before the lease",
     },
     {
       txn: command.txn([], [op.range("a", "", { revision: 99 }), bad]),
       want: lost,
-      why: "puts are looked at before ranges",
+      reason: "puts are looked at before ranges",
     },
     {
       txn: command.txn([], [op.put("a"), op.range("a", "", { revision: 7 })]),
       want: future,
-      why: "its own revision is the future",
+      reason: "its own revision is the future",
     },
     {
       txn: command.txn([], [op.put("a"), op.range("a", "", { revision: 3 })]),
       want: compacted,
-      why: "below the floor",
+      reason: "below the floor",
     },
     {
       txn: command.txn([], [op.put("a"), op.range("a", "", { revision: -1 })]),
       want: compacted,
-      why: "negative is below the floor, in a txn",
+      reason: "negative is below the floor, in a txn",
     },
-    { txn: command.txn([], [op.txn([], [bad])]), want: lost, why: "nested" },
-    { txn: command.txn([absent("a")], [bad], []), want: "@6 else {}", why: "not the taken branch" },
+    { txn: command.txn([], [op.txn([], [bad])]), want: lost, reason: "nested" },
+    {
+      txn: command.txn([absent("a")], [bad], []),
+      want: "@6 else {}",
+      reason: "not the taken branch",
+    },
   ];
-  for (const { txn, want, why } of rows) {
+  for (const { txn, want, reason } of rows) {
     const machine = filled();
     machine.do(command.compact(4));
     const hash = machine.applier.store.stateHash();
-    assert.equal(show(machine.do(txn)), want, why);
-    assert.equal(machine.applier.store.stateHash(), hash, `${why}: nothing was written`);
+    assert.equal(show(machine.do(txn)), want, reason);
+    assert.equal(machine.applier.store.stateHash(), hash, `${reason}: nothing was written`);
   }
 });
 
@@ -280,9 +288,9 @@ test("the ranges of a read-only txn are refused together when their answers are 
   const machine = filled();
   const rowBytes = machine.applier.range(rangeOf("a")).rows[0]?.length ?? 0;
   const txn = txnOf([], [op.range("a"), op.range("a"), op.range("a", "b", { revision: 4 })]);
-  const refused = { code: 8, message: /^grpc: trying to send message larger than max / };
+  const rejected = { code: 8, message: /^grpc: trying to send message larger than max / };
   assert.ok(read(machine, txn, 3 * rowBytes));
-  assert.throws(() => read(machine, txn, 3 * rowBytes - 1), refused);
+  assert.throws(() => read(machine, txn, 3 * rowBytes - 1), rejected);
   const guarded = command.txn([], [op.put("a", "5"), op.range("a"), op.range("a"), op.range("a")]);
   assert.ok(show(machine.do(guarded)).startsWith("@7 then"), "the log knows no door");
 });

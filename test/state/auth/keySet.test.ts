@@ -18,22 +18,22 @@ test("a range is covered by the union of permissions, without a gap", () => {
     span("x", "\0"),
   ]);
   const rows = [
-    { of: span("a"), want: true, why: "the first key" },
-    { of: span("e"), want: false, why: "an end is not in it" },
-    { of: span("a", "e"), want: true, why: "two that touch are one" },
-    { of: span("a", "f"), want: false, why: "the last key is missing" },
-    { of: span("b", "n"), want: false, why: "there is a gap" },
-    { of: span("f"), want: true, why: "a single key" },
-    { of: span("f", "f\0"), want: true, why: "the same as a range" },
-    { of: span("f\0"), want: false, why: "the key behind a single one" },
-    { of: span("f", "\0"), want: false, why: "a single key is no open end" },
-    { of: span("x", "\0"), want: true, why: "an open end" },
-    { of: span("y", "\0"), want: true, why: "within an open end" },
-    { of: span("y", "zz"), want: true, why: "an end within an open one" },
-    { of: span("m", "\0"), want: false, why: "an end is no open one" },
-    { of: span("0"), want: false, why: "before the first" },
+    { of: span("a"), want: true, reason: "the first key" },
+    { of: span("e"), want: false, reason: "an end is not in it" },
+    { of: span("a", "e"), want: true, reason: "two that touch are one" },
+    { of: span("a", "f"), want: false, reason: "the last key is missing" },
+    { of: span("b", "n"), want: false, reason: "there is a gap" },
+    { of: span("f"), want: true, reason: "a single key" },
+    { of: span("f", "f\0"), want: true, reason: "the same as a range" },
+    { of: span("f\0"), want: false, reason: "the key behind a single one" },
+    { of: span("f", "\0"), want: false, reason: "a single key is no open end" },
+    { of: span("x", "\0"), want: true, reason: "an open end" },
+    { of: span("y", "\0"), want: true, reason: "within an open end" },
+    { of: span("y", "zz"), want: true, reason: "an end within an open one" },
+    { of: span("m", "\0"), want: false, reason: "an end is no open one" },
+    { of: span("0"), want: false, reason: "before the first" },
   ];
-  for (const { of, want, why } of rows) assert.equal(set.covers(intervalOf(of)), want, why);
+  for (const { of, want, reason } of rows) assert.equal(set.covers(intervalOf(of)), want, reason);
 });
 
 test("no permission covers nothing", () => {

@@ -141,10 +141,10 @@ test("a compaction between steps changes nothing, and its rows go when the hash 
 test("revisions that cannot be hashed are refused", () => {
   const harness = fill(new StoreHarness());
   harness.store.compact(10);
-  const refused = (revision: number) => () => harness.store.hash(revision);
-  assert.throws(refused(harness.store.revision + 1), (error) => error === errFutureRevision);
-  assert.throws(refused(9), (error) => error === errCompacted);
-  assert.throws(refused(1), (error) => error === errCompacted);
+  const rejected = (revision: number) => () => harness.store.hash(revision);
+  assert.throws(rejected(harness.store.revision + 1), (error) => error === errFutureRevision);
+  assert.throws(rejected(9), (error) => error === errCompacted);
+  assert.throws(rejected(1), (error) => error === errCompacted);
   const ofNothing = finish(new StoreHarness().store.hash(0)).hash;
   assert.equal(finish(harness.store.hash(-1)).hash, ofNothing, "etcd hashes nothing then");
   assert.equal(finish(harness.store.hash(10)).hashRevision, 10);

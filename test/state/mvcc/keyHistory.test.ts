@@ -73,48 +73,49 @@ test("a look at a revision finds the version visible at a revision", () => {
   // put 2, put 4, delete 6, put 8: two lives of one key, dead at 6 and 7.
   const index = keyIndexOf(put(2), put(4), tombstone(6), put(8));
   const rows = [
-    { at: 1, want: undefined, why: "before the first put" },
-    { at: 2, want: [2, 2, 0, 1], why: "a put is visible at its own revision" },
-    { at: 3, want: [2, 2, 0, 1], why: "and until the next" },
-    { at: 5, want: [2, 4, 0, 2], why: "newest at or below" },
-    { at: 6, want: undefined, why: "a tombstone hides the key at its own revision" },
-    { at: 7, want: undefined, why: "and until the next put" },
-    { at: 8, want: [8, 8, 0, 1], why: "a new life restarts the version" },
-    { at: 9, want: [8, 8, 0, 1], why: "nothing newer" },
+    { at: 1, want: undefined, reason: "before the first put" },
+    { at: 2, want: [2, 2, 0, 1], reason: "a put is visible at its own revision" },
+    { at: 3, want: [2, 2, 0, 1], reason: "and until the next" },
+    { at: 5, want: [2, 4, 0, 2], reason: "newest at or below" },
+    { at: 6, want: undefined, reason: "a tombstone hides the key at its own revision" },
+    { at: 7, want: undefined, reason: "and until the next put" },
+    { at: 8, want: [8, 8, 0, 1], reason: "a new life restarts the version" },
+    { at: 9, want: [8, 8, 0, 1], reason: "nothing newer" },
   ];
-  for (const { at, want, why } of rows) assert.deepEqual(seen(index, at), want, `at ${at}: ${why}`);
+  for (const { at, want, reason } of rows)
+    assert.deepEqual(seen(index, at), want, `at ${at}: ${reason}`);
 });
 
 test("several changes in one revision: the last one is what the revision shows", () => {
   const rows = [
-    { steps: [put(5, 0), tombstone(5, 3)], at5: undefined, why: "put, then deleted" },
-    { steps: [put(2), tombstone(5, 0), put(5, 1)], at5: [5, 5, 1, 1], why: "deleted, then put" },
-    { steps: [put(2), put(5, 0), put(5, 7)], at5: [2, 5, 7, 3], why: "put twice" },
+    { steps: [put(5, 0), tombstone(5, 3)], at5: undefined, reason: "put, then deleted" },
+    { steps: [put(2), tombstone(5, 0), put(5, 1)], at5: [5, 5, 1, 1], reason: "deleted, then put" },
+    { steps: [put(2), put(5, 0), put(5, 7)], at5: [2, 5, 7, 3], reason: "put twice" },
   ];
-  for (const { steps, at5, why } of rows) {
+  for (const { steps, at5, reason } of rows) {
     const index = keyIndexOf(...steps);
-    assert.deepEqual(seen(index, 5), at5, why);
+    assert.deepEqual(seen(index, 5), at5, reason);
     index.put(9, 0);
-    assert.deepEqual(seen(index, 5), at5, `${why}, seen from later`);
+    assert.deepEqual(seen(index, 5), at5, `${reason}, seen from later`);
   }
 });
 
 test("a compaction keeps what is visible from its revision on", () => {
   const lives = [put(2), put(4), tombstone(6), put(8), put(10)];
   const rows = [
-    { at: 1, drops: "", why: "nothing is older" },
-    { at: 2, drops: "", why: "the newest at the floor stays" },
-    { at: 3, drops: "", why: "visible at 3" },
-    { at: 4, drops: "2.0", why: "2 is hidden by 4" },
-    { at: 6, drops: "2.0 4.0", why: "a tombstone exactly there stays" },
-    { at: 7, drops: "2.0 4.0 6.0", why: "a life that ended before goes" },
-    { at: 9, drops: "2.0 4.0 6.0", why: "visible at 9" },
-    { at: 10, drops: "2.0 4.0 6.0 8.0", why: "the newest put always stays" },
-    { at: 99, drops: "2.0 4.0 6.0 8.0", why: "however high the floor" },
+    { at: 1, drops: "", reason: "nothing is older" },
+    { at: 2, drops: "", reason: "the newest at the floor stays" },
+    { at: 3, drops: "", reason: "visible at 3" },
+    { at: 4, drops: "2.0", reason: "2 is hidden by 4" },
+    { at: 6, drops: "2.0 4.0", reason: "a tombstone exactly there stays" },
+    { at: 7, drops: "2.0 4.0 6.0", reason: "a life that ended before goes" },
+    { at: 9, drops: "2.0 4.0 6.0", reason: "visible at 9" },
+    { at: 10, drops: "2.0 4.0 6.0 8.0", reason: "the newest put always stays" },
+    { at: 99, drops: "2.0 4.0 6.0 8.0", reason: "however high the floor" },
   ];
-  for (const { at, drops, why } of rows) {
+  for (const { at, drops, reason } of rows) {
     const index = keyIndexOf(...lives);
-    assert.deepEqual(index.compact(at), { drops, gone: false }, `${at}: ${why}`);
+    assert.deepEqual(index.compact(at), { drops, gone: false }, `${at}: ${reason}`);
     assert.deepEqual(index.compact(at), { drops: "", gone: false }, `${at} again`);
   }
 });

@@ -15,7 +15,7 @@ interface Row {
   readonly want: string;
   readonly count?: number;
   readonly more?: boolean;
-  readonly why: string;
+  readonly reason: string;
 }
 
 /** 2: a=3; 3: b=1; 4: c=2; 5: a=4; 6: d=0 and e=9; 7: delete c; 8: b=5. */
@@ -32,67 +32,83 @@ function filled(): StoreHarness {
 }
 
 function checkAll(harness: StoreHarness, rows: readonly Row[]): void {
-  for (const { ask, want, count, more = false, why } of rows) {
+  for (const { ask, want, count, more = false, reason } of rows) {
     const got = harness.store.read.range(query(ask));
-    assert.equal(keysOf(got.rows), want, why);
-    assert.equal(got.count, count ?? want.split(" ").filter(Boolean).length, `${why}: count`);
-    assert.equal(got.more, more, `${why}: more`);
+    assert.equal(keysOf(got.rows), want, reason);
+    assert.equal(got.count, count ?? want.split(" ").filter(Boolean).length, `${reason}: count`);
+    assert.equal(got.more, more, `${reason}: more`);
   }
 }
 
 test("which keys a request means", () => {
   checkAll(filled(), [
-    { ask: { from: "a" }, want: "a", why: "no end: the one key" },
-    { ask: { from: "x" }, want: "", why: "a missing key" },
-    { ask: { from: "c" }, want: "", why: "a deleted key" },
-    { ask: { from: "a", to: "d" }, want: "a b", why: "half open" },
-    { ask: { from: "b", to: "\0" }, want: "b d e", why: "one zero byte: up to the end" },
-    { ask: { from: "\0", to: "\0" }, want: "a b d e", why: "everything" },
-    { ask: { from: "b", to: "b" }, want: "", why: "end equal to the key" },
-    { ask: { from: "d", to: "b" }, want: "", why: "end before the key" },
-    { ask: { from: "a", to: "\0\0" }, want: "", why: "two zero bytes are an ordinary end" },
-    { ask: { from: "a\0", to: "e\0" }, want: "b d e", why: "the smallest neighbours" },
+    { ask: { from: "a" }, want: "a", reason: "no end: the one key" },
+    { ask: { from: "x" }, want: "", reason: "a missing key" },
+    { ask: { from: "c" }, want: "", reason: "a deleted key" },
+    { ask: { from: "a", to: "d" }, want: "a b", reason: "half open" },
+    { ask: { from: "b", to: "\0" }, want: "b d e", reason: "one zero byte: up to the end" },
+    { ask: { from: "\0", to: "\0" }, want: "a b d e", reason: "everything" },
+    { ask: { from: "b", to: "b" }, want: "", reason: "end equal to the key" },
+    { ask: { from: "d", to: "b" }, want: "", reason: "end before the key" },
+    { ask: { from: "a", to: "\0\0" }, want: "", reason: "two zero bytes are an ordinary end" },
+    { ask: { from: "a\0", to: "e\0" }, want: "b d e", reason: "the smallest neighbours" },
   ]);
 });
 
 test("which revision is read", () => {
   const harness = filled();
   checkAll(harness, [
-    { ask: { from: "a", to: "z", revision: 1 }, want: "", why: "the empty store" },
-    { ask: { from: "a", to: "z", revision: 4 }, want: "a b c", why: "the past" },
-    { ask: { from: "a", to: "z", revision: 6 }, want: "a b c d e", why: "both of one revision" },
-    { ask: { from: "a", to: "z", revision: 7 }, want: "a b d e", why: "after the delete" },
-    { ask: { from: "a", to: "z", revision: 8 }, want: "a b d e", why: "the current one" },
-    { ask: { from: "a", to: "z", revision: -3 }, want: "a b d e", why: "negative: current" },
-    { ask: { from: "c", revision: 6 }, want: "c", why: "one key of the past" },
+    { ask: { from: "a", to: "z", revision: 1 }, want: "", reason: "the empty store" },
+    { ask: { from: "a", to: "z", revision: 4 }, want: "a b c", reason: "the past" },
+    { ask: { from: "a", to: "z", revision: 6 }, want: "a b c d e", reason: "both of one revision" },
+    { ask: { from: "a", to: "z", revision: 7 }, want: "a b d e", reason: "after the delete" },
+    { ask: { from: "a", to: "z", revision: 8 }, want: "a b d e", reason: "the current one" },
+    { ask: { from: "a", to: "z", revision: -3 }, want: "a b d e", reason: "negative: current" },
+    { ask: { from: "c", revision: 6 }, want: "c", reason: "one key of the past" },
   ]);
-  const refused = (revision: number) => () =>
+  const rejected = (revision: number) => () =>
     harness.store.read.range(query({ from: "a", revision }));
-  assert.throws(refused(9), (error) => error === errFutureRevision);
+  assert.throws(rejected(9), (error) => error === errFutureRevision);
   assert.equal(harness.store.compact(5), undefined);
-  assert.throws(refused(4), (error) => error === errCompacted);
+  assert.throws(rejected(4), (error) => error === errCompacted);
   checkAll(harness, [
-    { ask: { from: "a", to: "z", revision: 5 }, want: "a b c", why: "the floor is readable" },
+    { ask: { from: "a", to: "z", revision: 5 }, want: "a b c", reason: "the floor is readable" },
   ]);
   harness.sweepAll();
   checkAll(harness, [
-    { ask: { from: "a", to: "z", revision: 5 }, want: "a b c", why: "when swept, too" },
+    { ask: { from: "a", to: "z", revision: 5 }, want: "a b c", reason: "when swept, too" },
   ]);
 });
 
 test("limit, more and count", () => {
   const all = { from: "\0", to: "\0" };
   checkAll(filled(), [
-    { ask: { ...all, limit: 2 }, want: "a b", count: 4, more: true, why: "cut" },
-    { ask: { ...all, limit: 4 }, want: "a b d e", why: "exactly enough" },
-    { ask: { ...all, limit: -1 }, want: "a b d e", why: "negative: no limit" },
-    { ask: { ...all, limit: 2, revision: 6 }, want: "a b", count: 5, more: true, why: "the past" },
-    { ask: { ...all, countOnly: true }, want: "", count: 4, why: "count only" },
-    { ask: { ...all, countOnly: true, limit: 1 }, want: "", count: 4, why: "limit ignored" },
-    { ask: { ...all, countOnly: true, revision: 6 }, want: "", count: 5, why: "count of the past" },
-    { ask: { ...all, countOnly: true, minModRevision: 99 }, want: "", count: 4, why: "no filter" },
-    { ask: { from: "a", countOnly: true }, want: "", count: 1, why: "one key" },
-    { ask: { from: "c", countOnly: true }, want: "", count: 0, why: "no key" },
+    { ask: { ...all, limit: 2 }, want: "a b", count: 4, more: true, reason: "cut" },
+    { ask: { ...all, limit: 4 }, want: "a b d e", reason: "exactly enough" },
+    { ask: { ...all, limit: -1 }, want: "a b d e", reason: "negative: no limit" },
+    {
+      ask: { ...all, limit: 2, revision: 6 },
+      want: "a b",
+      count: 5,
+      more: true,
+      reason: "the past",
+    },
+    { ask: { ...all, countOnly: true }, want: "", count: 4, reason: "count only" },
+    { ask: { ...all, countOnly: true, limit: 1 }, want: "", count: 4, reason: "limit ignored" },
+    {
+      ask: { ...all, countOnly: true, revision: 6 },
+      want: "",
+      count: 5,
+      reason: "count of the past",
+    },
+    {
+      ask: { ...all, countOnly: true, minModRevision: 99 },
+      want: "",
+      count: 4,
+      reason: "no filter",
+    },
+    { ask: { from: "a", countOnly: true }, want: "", count: 1, reason: "one key" },
+    { ask: { from: "c", countOnly: true }, want: "", count: 0, reason: "no key" },
   ]);
 });
 
@@ -100,79 +116,94 @@ test("sort orders and targets, and where the limit comes in", () => {
   const all = { from: "\0", to: "\0" };
   const { ascend, descend, none } = SortOrder;
   checkAll(filled(), [
-    { ask: { ...all, sortOrder: descend }, want: "e d b a", why: "keys down" },
+    { ask: { ...all, sortOrder: descend }, want: "e d b a", reason: "keys down" },
     {
       ask: { ...all, sortOrder: descend, limit: 2 },
       want: "e d",
       count: 4,
       more: true,
-      why: "sorted, then cut",
+      reason: "sorted, then cut",
     },
     {
       ask: { ...all, sortOrder: ascend, sortTarget: SortTarget.value },
       want: "d a b e",
-      why: "value",
+      reason: "value",
     },
     {
       ask: { ...all, sortOrder: descend, sortTarget: SortTarget.mod },
       want: "b d e a",
-      why: "mod",
+      reason: "mod",
     },
     {
       ask: { ...all, sortOrder: ascend, sortTarget: SortTarget.create },
       want: "a b d e",
-      why: "create",
+      reason: "create",
     },
     {
       ask: { ...all, sortOrder: ascend, sortTarget: SortTarget.version },
       want: "d e a b",
-      why: "version",
+      reason: "version",
     },
     {
       ask: { ...all, sortOrder: none, sortTarget: SortTarget.value },
       want: "d a b e",
-      why: "NONE sorts up",
+      reason: "NONE sorts up",
     },
     {
       ask: { ...all, sortOrder: none, sortTarget: SortTarget.value, limit: 1 },
       want: "a",
       count: 4,
       more: true,
-      why: "NONE is cut to limit + 1 keys before it is sorted",
+      reason: "NONE is cut to limit + 1 keys before it is sorted",
     },
     {
       ask: { ...all, sortOrder: ascend, sortTarget: SortTarget.value, limit: 1 },
       want: "d",
       count: 4,
       more: true,
-      why: "ASCEND is sorted first",
+      reason: "ASCEND is sorted first",
     },
-    { ask: { ...all, sortTarget: 99 }, want: "a b d e", why: "an unknown target does not sort" },
+    { ask: { ...all, sortTarget: 99 }, want: "a b d e", reason: "an unknown target does not sort" },
   ]);
 });
 
 test("filters on revisions", () => {
   const all = { from: "\0", to: "\0" };
   checkAll(filled(), [
-    { ask: { ...all, minModRevision: 6 }, want: "b d e", count: 4, why: "count is before filters" },
-    { ask: { ...all, maxModRevision: 5 }, want: "a", count: 4, why: "at most" },
-    { ask: { ...all, minCreateRevision: 3 }, want: "b d e", count: 4, why: "created from" },
-    { ask: { ...all, maxCreateRevision: 3 }, want: "a b", count: 4, why: "created up to" },
-    { ask: { ...all, minModRevision: 6, maxCreateRevision: 3 }, want: "b", count: 4, why: "and" },
+    {
+      ask: { ...all, minModRevision: 6 },
+      want: "b d e",
+      count: 4,
+      reason: "count is before filters",
+    },
+    { ask: { ...all, maxModRevision: 5 }, want: "a", count: 4, reason: "at most" },
+    { ask: { ...all, minCreateRevision: 3 }, want: "b d e", count: 4, reason: "created from" },
+    { ask: { ...all, maxCreateRevision: 3 }, want: "a b", count: 4, reason: "created up to" },
+    {
+      ask: { ...all, minModRevision: 6, maxCreateRevision: 3 },
+      want: "b",
+      count: 4,
+      reason: "and",
+    },
     {
       ask: { ...all, minModRevision: 6, limit: 1 },
       want: "b",
       count: 4,
       more: true,
-      why: "filtered, then cut",
+      reason: "filtered, then cut",
     },
-    { ask: { ...all, maxModRevision: 5, limit: 1 }, want: "a", count: 4, why: "no more that pass" },
-    { ask: { ...all, maxModRevision: -1 }, want: "", count: 4, why: "only 0 switches it off" },
-    { ask: { from: "a", minModRevision: 6 }, want: "", count: 1, why: "one key filtered away" },
+    {
+      ask: { ...all, maxModRevision: 5, limit: 1 },
+      want: "a",
+      count: 4,
+      reason: "no more that pass",
+    },
+    { ask: { ...all, maxModRevision: -1 }, want: "", count: 4, reason: "only 0 switches it off" },
+    { ask: { from: "a", minModRevision: 6 }, want: "", count: 1, reason: "one key filtered away" },
     {
       ask: { from: "a", revision: 4, maxModRevision: 4 },
       want: "a",
-      why: "by the row of the time",
+      reason: "by the row of the time",
     },
   ]);
 });
@@ -197,7 +228,7 @@ test("an answer is refused at the row that makes it too large, by what it tells"
   const read = (fields: Fields) =>
     keysOf(harness.store.read.range(query(fields), new ResponseBytes(bytesMax)).rows);
   const byValue = { ...all, sortTarget: SortTarget.value };
-  const refused: readonly Fields[] = [
+  const rejected: readonly Fields[] = [
     all,
     { ...all, limit: 3 },
     { ...all, revision: 4 },
@@ -210,7 +241,7 @@ test("an answer is refused at the row that makes it too large, by what it tells"
     code: 8,
     message: /^grpc: trying to send message larger than max \(3\d\d\d vs\. 2500\)$/,
   };
-  for (const fields of refused) assert.throws(() => read(fields), error, JSON.stringify(fields));
+  for (const fields of rejected) assert.throws(() => read(fields), error, JSON.stringify(fields));
   const told: readonly (readonly [Fields, string])[] = [
     [{ ...all, limit: 2 }, "a b"],
     [{ ...all, keysOnly: true }, "a b c d"],

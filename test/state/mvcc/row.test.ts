@@ -25,7 +25,7 @@ import {
 import { bytes } from "./support.ts";
 
 interface Sample {
-  readonly why: string;
+  readonly reason: string;
   readonly key?: string;
   readonly value?: string;
   readonly lease?: bigint;
@@ -34,23 +34,23 @@ interface Sample {
 }
 
 const samples: readonly Sample[] = [
-  { why: "the usual pair" },
-  { why: "a zero field is left out", value: "" },
-  { why: "all bytes", key: "\0\x01\x7f\x80\xff", value: "\0\xff" },
-  { why: "a key longer than the copying loop", key: "k".repeat(600) },
-  { why: "a value with a length of three bytes", value: "v".repeat(20_000) },
-  { why: "a value that gets a buffer of its own", value: "v".repeat(3000) },
-  { why: "a small lease", lease: 7n },
-  { why: "the largest lease", lease: 2n ** 63n - 1n },
-  { why: "a negative lease takes ten bytes", lease: -5n },
-  { why: "the smallest lease", lease: -(2n ** 63n) },
-  { why: "a revision above 32 bits", main: 2 ** 40 + 5, version: 2 ** 33 },
+  { reason: "the usual pair" },
+  { reason: "a zero field is left out", value: "" },
+  { reason: "all bytes", key: "\0\x01\x7f\x80\xff", value: "\0\xff" },
+  { reason: "a key longer than the copying loop", key: "k".repeat(600) },
+  { reason: "a value with a length of three bytes", value: "v".repeat(20_000) },
+  { reason: "a value that gets a buffer of its own", value: "v".repeat(3000) },
+  { reason: "a small lease", lease: 7n },
+  { reason: "the largest lease", lease: 2n ** 63n - 1n },
+  { reason: "a negative lease takes ten bytes", lease: -5n },
+  { reason: "the smallest lease", lease: -(2n ** 63n) },
+  { reason: "a revision above 32 bits", main: 2 ** 40 + 5, version: 2 ** 33 },
 ];
 
 test("a row is the protobuf encoding of its pair, and its fields are read back", () => {
   const writer = new RowWriter(1024);
   for (const {
-    why,
+    reason,
     key = "key",
     value = "value",
     lease = 0n,
@@ -66,24 +66,24 @@ test("a row is the protobuf encoding of its pair, and its fields are read back",
     const row = rowAt(place);
     const stored = storedAt(place);
     const pair = decodeKeyValue(row);
-    assert.ok(!(pair instanceof Malformed), why);
+    assert.ok(!(pair instanceof Malformed), reason);
     assert.deepEqual(
       { ...pair, key: toLatin1(pair.key), value: toLatin1(pair.value) },
       { key, createRevision: main - 1, modRevision: main, version, value, lease },
-      why,
+      reason,
     );
-    assert.equal(rowKeyText(row), key, why);
-    assert.equal(rowCreateRevision(row), main - 1, why);
-    assert.equal(rowModRevision(row), main, why);
-    assert.equal(rowVersion(row), version, why);
-    assert.equal(toLatin1(rowValue(row)), value, why);
-    assert.equal(rowLease(row), lease, why);
+    assert.equal(rowKeyText(row), key, reason);
+    assert.equal(rowCreateRevision(row), main - 1, reason);
+    assert.equal(rowModRevision(row), main, reason);
+    assert.equal(rowVersion(row), version, reason);
+    assert.equal(toLatin1(rowValue(row)), value, reason);
+    assert.equal(rowLease(row), lease, reason);
     const short = withoutValue(row);
-    assert.equal(rowValue(short).length, 0, why);
-    assert.equal(rowLease(short), lease, `${why}: keys_only keeps the lease`);
-    assert.equal(rowVersion(short), version, why);
-    assert.equal(isTombstone(stored), false, why);
-    assert.deepEqual(Buffer.from(rowOfStored(stored)), Buffer.from(row), why);
+    assert.equal(rowValue(short).length, 0, reason);
+    assert.equal(rowLease(short), lease, `${reason}: keys_only keeps the lease`);
+    assert.equal(rowVersion(short), version, reason);
+    assert.equal(isTombstone(stored), false, reason);
+    assert.deepEqual(Buffer.from(rowOfStored(stored)), Buffer.from(row), reason);
   }
 });
 

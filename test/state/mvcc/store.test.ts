@@ -171,15 +171,15 @@ test("Compact refuses what is below the floor or in the future", () => {
   const harness = new StoreHarness();
   harness.put("a");
   const rows = [
-    { revision: -1, want: errCompacted, why: "the floor before any compaction is -1" },
-    { revision: 3, want: errFutureRevision, why: "future" },
-    { revision: 0, want: undefined, why: "0 once on a fresh store" },
-    { revision: 0, want: errCompacted, why: "not again" },
-    { revision: 2, want: undefined, why: "the current revision" },
-    { revision: 2, want: errCompacted, why: "the same" },
+    { revision: -1, want: errCompacted, reason: "the floor before any compaction is -1" },
+    { revision: 3, want: errFutureRevision, reason: "future" },
+    { revision: 0, want: undefined, reason: "0 once on a fresh store" },
+    { revision: 0, want: errCompacted, reason: "not again" },
+    { revision: 2, want: undefined, reason: "the current revision" },
+    { revision: 2, want: errCompacted, reason: "the same" },
   ];
-  for (const { revision, want, why } of rows) {
-    assert.equal(harness.store.compact(revision), want, why);
+  for (const { revision, want, reason } of rows) {
+    assert.equal(harness.store.compact(revision), want, reason);
   }
   assert.equal(harness.store.revision, 2, "the revision did not move");
 });

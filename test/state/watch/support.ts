@@ -53,7 +53,7 @@ export interface Record {
 export class TestSink implements WatchSink {
   readonly records = new Map<WatcherId, Record>();
   readonly progress: number[] = [];
-  readonly denied: { readonly id: WatcherId; readonly why: string }[] = [];
+  readonly denied: { readonly id: WatcherId; readonly reason: string }[] = [];
   stopped = false;
   open = true;
   partsMax = 0;
@@ -96,7 +96,7 @@ export class TestSink implements WatchSink {
   }
 
   onDenied(id: WatcherId, { message }: EtcdError): void {
-    this.denied.push({ id, why: message });
+    this.denied.push({ id, reason: message });
   }
 
   onStopped(): void {

@@ -45,25 +45,25 @@ const rowsOf = (count: number, valueBytes: number): Rows =>
 
 test("what goes in comes out, and the tree is as high as it must be", () => {
   const cases = [
-    { rows: rowsOf(0, 0), levels: 0, why: "no row" },
-    { rows: rowsOf(1, 0), levels: 0, why: "an empty value" },
-    { rows: rowsOf(1, 1024 - 16 - 16 - 8), levels: 0, why: "a quarter of a page" },
-    { rows: rowsOf(1, 1024 - 16 - 16 - 7), levels: 1, why: "a byte more" },
-    { rows: rowsOf(1, pageBytes - 16 - 16 - 8), levels: 1, why: "a whole page" },
-    { rows: rowsOf(1, pageBytes - 16 - 16 - 7), levels: 1, why: "a byte of a second page" },
-    { rows: rowsOf(1, 1_600_000), levels: 1, why: "hundreds of pages" },
-    { rows: rowsOf(2, 2_500_000), levels: 2, why: "more than a draft keeps room for" },
-    { rows: rowsOf(2, pageBytes), levels: 2, why: "a page run each" },
-    { rows: rowsOf(170, 3_000), levels: 2, why: "a branch that is full" },
+    { rows: rowsOf(0, 0), levels: 0, reason: "no row" },
+    { rows: rowsOf(1, 0), levels: 0, reason: "an empty value" },
+    { rows: rowsOf(1, 1024 - 16 - 16 - 8), levels: 0, reason: "a quarter of a page" },
+    { rows: rowsOf(1, 1024 - 16 - 16 - 7), levels: 1, reason: "a byte more" },
+    { rows: rowsOf(1, pageBytes - 16 - 16 - 8), levels: 1, reason: "a whole page" },
+    { rows: rowsOf(1, pageBytes - 16 - 16 - 7), levels: 1, reason: "a byte of a second page" },
+    { rows: rowsOf(1, 1_600_000), levels: 1, reason: "hundreds of pages" },
+    { rows: rowsOf(2, 2_500_000), levels: 2, reason: "more than a draft keeps room for" },
+    { rows: rowsOf(2, pageBytes), levels: 2, reason: "a page run each" },
+    { rows: rowsOf(170, 3_000), levels: 2, reason: "a branch that is full" },
     // The 171st child opens a second branch, which takes one of the first along.
-    { rows: rowsOf(171, 3_000), levels: 3, why: "one child more" },
-    { rows: rowsOf(1_000, 3_000), levels: 3, why: "many pages" },
-    { rows: rowsOf(5_000, 3), levels: 2, why: "small rows" },
+    { rows: rowsOf(171, 3_000), levels: 3, reason: "one child more" },
+    { rows: rowsOf(1_000, 3_000), levels: 3, reason: "many pages" },
+    { rows: rowsOf(5_000, 3), levels: 2, reason: "small rows" },
   ];
-  for (const { rows, levels, why } of cases) {
+  for (const { rows, levels, reason } of cases) {
     const file = fileOf({ key: rows });
     assertHolds(file, { key: rows });
-    assert.equal(file.levels.get("key"), levels, why);
+    assert.equal(file.levels.get("key"), levels, reason);
   }
 });
 

@@ -128,18 +128,18 @@ onEach("scans give [from, to) in byte order and stop on demand", async (engine) 
   const keys = ["a", "aa", "b", "ba", "c", "\u00ff"];
   await submit(engine, { puts: keys.toReversed().map((key) => put(key, key)) });
   const rows = [
-    { from: "", to: undefined, want: keys, why: "everything" },
-    { from: "a", to: "b", want: ["a", "aa"], why: "from is in, to is not" },
-    { from: "ab", to: "bb", want: ["b", "ba"], why: "bounds need not be rows" },
-    { from: "b", to: undefined, want: ["b", "ba", "c", "\u00ff"], why: "to the end" },
-    { from: "c", to: "b", want: [], why: "an empty range" },
-    { from: "\u00ff\u00ff", to: undefined, want: [], why: "behind the last row" },
+    { from: "", to: undefined, want: keys, reason: "everything" },
+    { from: "a", to: "b", want: ["a", "aa"], reason: "from is in, to is not" },
+    { from: "ab", to: "bb", want: ["b", "ba"], reason: "bounds need not be rows" },
+    { from: "b", to: undefined, want: ["b", "ba", "c", "\u00ff"], reason: "to the end" },
+    { from: "c", to: "b", want: [], reason: "an empty range" },
+    { from: "\u00ff\u00ff", to: undefined, want: [], reason: "behind the last row" },
   ];
-  for (const { from, to, want, why } of rows) {
+  for (const { from, to, want, reason } of rows) {
     assert.deepEqual(
       rowsOf(engine, from, to),
       want.map((key) => `${key}=${key}`),
-      why,
+      reason,
     );
   }
   let seen = 0;

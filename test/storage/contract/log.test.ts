@@ -128,13 +128,13 @@ onEach("reads stop at the byte limit, but give one entry at least", async ({ log
   const count = (from: number, to: number, bytesMax: number): number =>
     log.entries({ from: LogIndex(from), to: LogIndex(to), bytesMax }).length;
   const rows = [
-    { got: count(1, 11, 250), want: 2, why: "the third would pass the limit" },
-    { got: count(1, 11, 300), want: 3, why: "the limit is inclusive" },
-    { got: count(5, 11, 0), want: 1, why: "never below one" },
-    { got: count(3, 3, 100), want: 0, why: "an empty range" },
-    { got: count(11, 11, 100), want: 0, why: "empty at the end" },
+    { got: count(1, 11, 250), want: 2, reason: "the third would pass the limit" },
+    { got: count(1, 11, 300), want: 3, reason: "the limit is inclusive" },
+    { got: count(5, 11, 0), want: 1, reason: "never below one" },
+    { got: count(3, 3, 100), want: 0, reason: "an empty range" },
+    { got: count(11, 11, 100), want: 0, reason: "empty at the end" },
   ];
-  for (const { got, want, why } of rows) assert.equal(got, want, why);
+  for (const { got, want, reason } of rows) assert.equal(got, want, reason);
   for (const [from, to] of [
     [0, 1],
     [5, 12],
@@ -149,14 +149,14 @@ onEach("reads stop at the byte limit, but give one entry at least", async ({ log
 onEach("entries that do not follow are a mistake", async ({ log }) => {
   await save(log, { entries: entries(1, 4, 2) });
   const rows = [
-    { add: [entry(5, 2)], why: "a gap" },
-    { add: [entry(4, 1)], why: "an older term" },
-    { add: [entry(4, 2), entry(6, 2)], why: "a gap within" },
-    { add: [entry(4, 3), entry(5, 2)], why: "terms go back within" },
-    { add: [entry(0, 2)], why: "before the first index" },
+    { add: [entry(5, 2)], reason: "a gap" },
+    { add: [entry(4, 1)], reason: "an older term" },
+    { add: [entry(4, 2), entry(6, 2)], reason: "a gap within" },
+    { add: [entry(4, 3), entry(5, 2)], reason: "terms go back within" },
+    { add: [entry(0, 2)], reason: "before the first index" },
   ];
-  for (const { add, why } of rows) {
-    assert.throws(() => log.save({ entries: add }, true, () => {}), AssertionFailure, why);
+  for (const { add, reason } of rows) {
+    assert.throws(() => log.save({ entries: add }, true, () => {}), AssertionFailure, reason);
   }
   assert.equal(log.lastIndex(), 3);
   log.close();

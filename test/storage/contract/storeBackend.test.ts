@@ -13,11 +13,17 @@ import type {
   StoreBackend,
   StoreMoment,
 } from "../../../src/storage/storeBackend.ts";
-import { engines, finished, homeOptions, beginning as nothing, submit } from "../storeFixture.ts";
+import {
+  backendOptions,
+  engines,
+  finished,
+  beginning as nothing,
+  submit,
+} from "../storeFixture.ts";
 
 /** A home, and what the next start finds after this one died as it stands. */
 interface Made {
-  readonly home: StoreBackend;
+  readonly backend: StoreBackend;
   restart(logBase: StoreMoment): Promise<StoreBackend>;
 }
 
@@ -36,21 +42,21 @@ const makers: readonly { readonly name: string; make(): Made }[] = [
       const directory = path.join(folder, `${++folders}`, "store");
       const open = (logBase: StoreMoment): StoreBackend =>
         // A small map, so that snapshots pass through its growth.
-        openLmdbBackend(homeOptions(directory, { engine, logBase }));
-      const home = open(nothing);
+        openLmdbBackend(backendOptions(directory, { engine, logBase }));
+      const backend = open(nothing);
       // The files as they are now; storage/storeCrash.slow.test.ts kills a process.
       const restart = async (logBase: StoreMoment): Promise<StoreBackend> => {
-        await home.close();
+        await backend.close();
         return open(logBase);
       };
-      return { home, restart };
+      return { backend, restart };
     },
   })),
   {
     name: "memory",
     make: () => {
-      const home = new MemoryBackend({ defer: (run) => setImmediate(run) });
-      return { home, restart: async (logBase) => home.afterCrash(logBase) };
+      const backend = new MemoryBackend({ defer: (run) => setImmediate(run) });
+      return { backend, restart: async (logBase) => backend.afterCrash(logBase) };
     },
   },
 ];
@@ -63,8 +69,8 @@ const row = (key: string, value: string, table: Table = Table.key): TableRow => 
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
-async function incomingOf(home: StoreBackend, ...rows: TableRow[]): Promise<IncomingStore> {
-  const incoming = home.begin();
+async function incomingOf(backend: StoreBackend, ...rows: TableRow[]): Promise<IncomingStore> {
+  const incoming = backend.begin();
   await finished((done) => incoming.add(rows, done));
   return incoming;
 }
@@ -83,32 +89,32 @@ function onEach(title: string, run: (made: Made) => unknown): void {
     test(`${name}: ${title}`, async () => {
       const made = make();
       await run(made);
-      await made.home.close();
+      await made.backend.close();
     });
   }
 }
 
-onEach("an incoming store takes the place of the one in use", async ({ home }) => {
-  await submit(home.engine, { puts: [row("a", "old"), row("b", "old")] });
-  const old = home.engine;
-  const incoming = await incomingOf(home, row("m", "1", Table.meta), row("a", "new"));
+onEach("an incoming store takes the place of the one in use", async ({ backend }) => {
+  await submit(backend.engine, { puts: [row("a", "old"), row("b", "old")] });
+  const old = backend.engine;
+  const incoming = await incomingOf(backend, row("m", "1", Table.meta), row("a", "new"));
   await finished((done) => incoming.add([row("c", "new")], done));
-  assert.deepEqual(rowsOf(home.engine), ["1/a=old", "1/b=old"], "not in use yet");
+  assert.deepEqual(rowsOf(backend.engine), ["1/a=old", "1/b=old"], "not in use yet");
   await finished((done) => incoming.finish(moment(9), done));
-  assert.equal(home.engine, old);
+  assert.equal(backend.engine, old);
   await finished((done) => incoming.commit(done));
-  assert.notEqual(home.engine, old);
-  assert.deepEqual(rowsOf(home.engine), ["0/m=1", "1/a=new", "1/c=new"]);
-  await submit(home.engine, { puts: [row("d", "later")] });
-  assert.deepEqual(rowsOf(home.engine), ["0/m=1", "1/a=new", "1/c=new", "1/d=later"]);
+  assert.notEqual(backend.engine, old);
+  assert.deepEqual(rowsOf(backend.engine), ["0/m=1", "1/a=new", "1/c=new"]);
+  await submit(backend.engine, { puts: [row("d", "later")] });
+  assert.deepEqual(rowsOf(backend.engine), ["0/m=1", "1/a=new", "1/c=new", "1/d=later"]);
 });
 
 onEach("the swap waits for the batch under way, and nobody sees a closed engine", async (made) => {
-  const { home } = made;
-  const incoming = await incomingOf(home, row("a", "new"));
+  const { backend } = made;
+  const incoming = await incomingOf(backend, row("a", "new"));
   await finished((done) => incoming.finish(moment(9), done));
   const order: string[] = [];
-  const old = home.engine;
+  const old = backend.engine;
   old.submit({ puts: [row("x", "1")], deletes: [] }, () => {
     order.push("first batch");
     // A member that rests its writer does not do this; the home waits all the same.
@@ -125,19 +131,19 @@ onEach("the swap waits for the batch under way, and nobody sees a closed engine"
   assert.equal(isDone, false, "done never comes within commit");
   // Every turn until then reads from an engine that answers.
   while (!isDone) {
-    home.engine.get(Table.key, Buffer.from("x"));
-    home.engine.size();
+    backend.engine.get(Table.key, Buffer.from("x"));
+    backend.engine.size();
     await new Promise(setImmediate);
   }
   await committed;
   assert.deepEqual(order, ["first batch", "second batch", "commit"]);
-  assert.deepEqual(rowsOf(home.engine), ["1/a=new"]);
+  assert.deepEqual(rowsOf(backend.engine), ["1/a=new"]);
 });
 
-onEach("what is pinned in the old store is let go by the swap", async ({ home }) => {
-  await submit(home.engine, { puts: [row("a", "old")] });
-  const pin = home.engine.pin();
-  const incoming = await incomingOf(home, row("a", "new"));
+onEach("what is pinned in the old store is let go by the swap", async ({ backend }) => {
+  await submit(backend.engine, { puts: [row("a", "old")] });
+  const pin = backend.engine.pin();
+  const incoming = await incomingOf(backend, row("a", "new"));
   await finished((done) => incoming.finish(moment(9), done));
   assert.equal(pin.isOpen, true);
   await finished((done) => incoming.commit(done));
@@ -145,8 +151,8 @@ onEach("what is pinned in the old store is let go by the swap", async ({ home })
   pin.close();
 });
 
-onEach("a snapshot larger than any map so far", async ({ home }) => {
-  const incoming = home.begin();
+onEach("a snapshot larger than any map so far", async ({ backend }) => {
+  const incoming = backend.begin();
   const value = "v".repeat(900);
   const many = Array.from({ length: 2000 }, (_, i) => row(`k${10_000 + i}`, value));
   for (let i = 0; i < many.length; i += 250) {
@@ -154,44 +160,44 @@ onEach("a snapshot larger than any map so far", async ({ home }) => {
   }
   await finished((done) => incoming.finish(moment(9), done));
   await finished((done) => incoming.commit(done));
-  assert.equal(rowsOf(home.engine).length, 2000);
-  assert.ok(home.engine.size().inUseBytes > 2000 * 900);
-  await submit(home.engine, { puts: [row("a", "1")] });
-  assert.equal(rowsOf(home.engine).length, 2001);
+  assert.equal(rowsOf(backend.engine).length, 2000);
+  assert.ok(backend.engine.size().inUseBytes > 2000 * 900);
+  await submit(backend.engine, { puts: [row("a", "1")] });
+  assert.equal(rowsOf(backend.engine).length, 2001);
 });
 
-onEach("an abandoned store leaves nothing, and another one may begin", async ({ home }) => {
-  await submit(home.engine, { puts: [row("a", "old")] });
-  const first = await incomingOf(home, row("b", "first"));
-  assert.throws(() => home.begin(), AssertionFailure);
+onEach("an abandoned store leaves nothing, and another one may begin", async ({ backend }) => {
+  await submit(backend.engine, { puts: [row("a", "old")] });
+  const first = await incomingOf(backend, row("b", "first"));
+  assert.throws(() => backend.begin(), AssertionFailure);
   first.abandon();
   first.abandon();
-  const second = await incomingOf(home, row("c", "second"));
+  const second = await incomingOf(backend, row("c", "second"));
   await finished((done) => second.finish(moment(9), done));
   second.abandon();
-  assert.deepEqual(rowsOf(home.engine), ["1/a=old"]);
-  const third = await incomingOf(home, row("d", "third"));
+  assert.deepEqual(rowsOf(backend.engine), ["1/a=old"]);
+  const third = await incomingOf(backend, row("d", "third"));
   await finished((done) => third.finish(moment(9), done));
   await finished((done) => third.commit(done));
-  assert.deepEqual(rowsOf(home.engine), ["1/d=third"]);
-  await incomingOf(home);
+  assert.deepEqual(rowsOf(backend.engine), ["1/d=third"]);
+  await incomingOf(backend);
 });
 
-onEach("an abandoned store calls back no more", async ({ home }) => {
+onEach("an abandoned store calls back no more", async ({ backend }) => {
   for (const step of ["add", "finish"]) {
-    const incoming = home.begin();
+    const incoming = backend.begin();
     const called = (): never => assert.fail("abandoned");
     if (step === "add") incoming.add([row("a", "1")], called);
     else incoming.finish(moment(1), called);
     incoming.abandon();
-    await submit(home.engine, { puts: [row("x", step)] });
-    await submit(home.engine, { puts: [row("y", step)] });
+    await submit(backend.engine, { puts: [row("x", step)] });
+    await submit(backend.engine, { puts: [row("y", step)] });
   }
 });
 
-onEach("steps out of order are mistakes", async ({ home }) => {
+onEach("steps out of order are mistakes", async ({ backend }) => {
   const nop = (): void => {};
-  const incoming = home.begin();
+  const incoming = backend.begin();
   assert.throws(() => incoming.commit(nop), AssertionFailure);
   const added = finished((done) => incoming.add([row("a", "1")], done));
   assert.throws(() => incoming.add([], nop), AssertionFailure);
@@ -204,8 +210,8 @@ onEach("steps out of order are mistakes", async ({ home }) => {
   await committed;
 });
 
-onEach("rows change once more before the store is whole", async ({ home }) => {
-  const incoming = await incomingOf(home, row("a", "1"), row("b", "1"), row("c", "1"));
+onEach("rows change once more before the store is whole", async ({ backend }) => {
+  const incoming = await incomingOf(backend, row("a", "1"), row("b", "1"), row("c", "1"));
   const change = {
     puts: [row("b", "2"), row("d", "2")],
     deletes: [row("a", ""), row("none", "")],
@@ -213,15 +219,15 @@ onEach("rows change once more before the store is whole", async ({ home }) => {
   await finished((done) => incoming.change(change, done));
   await finished((done) => incoming.finish(moment(9), done));
   await finished((done) => incoming.commit(done));
-  assert.deepEqual(rowsOf(home.engine), ["1/b=2", "1/c=1", "1/d=2"]);
+  assert.deepEqual(rowsOf(backend.engine), ["1/b=2", "1/c=1", "1/d=2"]);
 });
 
-onEach("a store that replaces the one in use is found by who holds that", async ({ home }) => {
+onEach("a store that replaces the one in use is found by who holds that", async ({ backend }) => {
   const rows = [row("m", "1", Table.meta), row("a", "1"), row("b", "1")];
-  await submit(home.engine, { puts: rows });
-  const { engine } = home;
+  await submit(backend.engine, { puts: rows });
+  const { engine } = backend;
   const pin = engine.pin();
-  const incoming = await incomingOf(home, ...rows);
+  const incoming = await incomingOf(backend, ...rows);
   await finished((done) => incoming.finish(moment(9), done));
   let isDone = false;
   engine.submit({ puts: [row("a", "late")], deletes: [] }, () => {});
@@ -238,12 +244,12 @@ onEach("a store that replaces the one in use is found by who holds that", async 
     await new Promise(setImmediate);
   }
   await replaced;
-  assert.equal(home.engine, engine);
+  assert.equal(backend.engine, engine);
   assert.equal(pin.isOpen, false);
   assert.deepEqual(rowsOf(engine), ["0/m=1", "1/a=1", "1/b=1"]);
   await submit(engine, { puts: [row("c", "later")], deletes: [row("a", "")] });
   assert.deepEqual(rowsOf(engine), ["0/m=1", "1/b=1", "1/c=later"]);
-  const other = await incomingOf(home, row("d", "1"));
+  const other = await incomingOf(backend, row("d", "1"));
   other.abandon();
 });
 
@@ -263,10 +269,10 @@ const deaths: readonly { at: string; base: StoreMoment; want: "old" | "new" }[] 
   { at: "committed", base: moment(12), want: "new" },
 ];
 
-async function advance(home: StoreBackend, at: string): Promise<void> {
+async function advance(backend: StoreBackend, at: string): Promise<void> {
   const steps = ["begun", "adding", "added", "finishing", "finished", "committing", "committed"];
   const reach = steps.indexOf(at);
-  const incoming = home.begin();
+  const incoming = backend.begin();
   if (reach < 1) return;
   const added = finished((done) => incoming.add([row("a", "new")], done));
   if (reach < 2) return;
@@ -282,8 +288,8 @@ async function advance(home: StoreBackend, at: string): Promise<void> {
 
 for (const { at, base, want } of deaths) {
   onEach(`dead while ${at}, log behind ${base.index}/${base.term}: ${want}`, async (made) => {
-    await submit(made.home.engine, { puts: [row("a", "old")] });
-    await advance(made.home, at);
+    await submit(made.backend.engine, { puts: [row("a", "old")] });
+    await advance(made.backend, at);
     const next = await made.restart(base);
     assert.deepEqual(rowsOf(next.engine), [`1/a=${want}`]);
     // And once more: what was decided stays decided.

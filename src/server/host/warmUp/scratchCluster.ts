@@ -20,7 +20,7 @@ export class ScratchCluster {
   readonly callers: readonly ScratchCaller[];
 
   /** @param onFault called if a member stops by itself. */
-  constructor(onFault: (why: string) => void) {
+  constructor(onFault: (reason: string) => void) {
     const post = (message: FromMember): void => {
       if (message.kind === "fault") onFault(message.message);
     };
@@ -64,7 +64,7 @@ function startMember(id: MemberId, post: (message: FromMember) => void): MemberH
   host.onMessage({
     kind: "start",
     incarnation: 1,
-    birth: 1,
+    logId: 1,
     folders: undefined,
     mayCreate: true,
     clientUrls: [],

@@ -30,7 +30,9 @@ export async function warmUp(
   const { revision } = real;
   const isIdle = (): boolean => !real.isInUse && real.revision === revision;
   const beganMs = performance.now();
-  const cluster = new ScratchCluster((why) => real.log.warn("the warm-up failed", { why }));
+  const cluster = new ScratchCluster((reason) =>
+    real.log.warn("the warm-up failed", { why: reason }),
+  );
   const deadline = setTimeout(() => cluster.close(), msMax);
   const requests = new ScratchRequests();
   for (let round = 0; round < roundsMax && cluster.isOpen && isIdle(); round++) {
