@@ -34,9 +34,7 @@ export interface MemberBoot {
    * for new ones.
    */
   readonly incarnation: number;
-  /**
-   * The first incarnation in this directory; a new directory of the same member has another one.
-   */
+  /** Random; a new directory of the same member has another one. */
   readonly logId: number;
   readonly logDirectory: string;
   readonly storeDirectory: string;
