@@ -5,9 +5,9 @@ import type { EtcdError } from "../base/errors.ts";
 import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
 import { AlarmAction, AlarmKind, encodeAlarmRequest } from "../protocol/proto/maintenanceCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { AuthenticatedCommandWriter } from "../state/apply/calledCommand.ts";
+import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { memberItself } from "../state/auth/access.ts";
+import { internalCaller } from "../state/auth/access.ts";
 import type { Admission } from "./admission.ts";
 import type { MemberContext } from "./context.ts";
 import type { MembershipManager } from "./membership/membershipManager.ts";
@@ -26,7 +26,7 @@ interface AutoMaintenanceParts {
 
 export class AutoMaintenance {
   readonly #context: MemberContext;
-  readonly #commandWriter = new AuthenticatedCommandWriter(memberItself);
+  readonly #commandWriter = new AuthenticatedCommandWriter(internalCaller);
   readonly #parts: AutoMaintenanceParts;
   readonly compactor: AutoCompactor | undefined;
   readonly quota: Quota;
@@ -117,11 +117,15 @@ export class AutoMaintenance {
     const { auth } = this.#context.state.current;
     const { propose } = this.#parts.admission;
     const completion: ProposalCompletion = {
-      onOutcome: (outcome) => done(outcome.kind === "refused" ? outcome.error : undefined),
+      onOutcome: (outcome) => done(outcome.kind === "rejected" ? outcome.error : undefined),
       onRejected: done,
     };
     if (!auth.isEnabled) propose(kind, body, completion);
     else
-      propose(CommandKind.called, this.#commandWriter.write(kind, body, auth.revision), completion);
+      propose(
+        CommandKind.authenticated,
+        this.#commandWriter.write(kind, body, auth.revision),
+        completion,
+      );
   }
 }

@@ -11,7 +11,7 @@ export type MemberEvent =
   /** A connection to the peer closed, so frames may have been lost. */
   | { readonly kind: "peerDisconnected"; readonly peer: MemberId }
   /** The peer's process or thread appears to have exited. */
-  | { readonly kind: "peerGone"; readonly peer: MemberId }
+  | { readonly kind: "peerExited"; readonly peer: MemberId }
   /** Campaign now, without waiting for the election timeout; for the start of a whole cluster. */
   | { readonly kind: "campaign" }
   /** Take no more steps and refuse all waiting and new requests. */

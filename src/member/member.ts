@@ -66,7 +66,7 @@ export class Member {
       case "peerDisconnected":
         raft.reportUnreachable(event.peer);
         break;
-      case "peerGone":
+      case "peerExited":
         raft.reportExited(event.peer);
         break;
       case "campaign":
@@ -240,7 +240,7 @@ export class Member {
     const { directory } = membership;
     if (!directory.takeChanged()) return;
     ports.onLinks?.(directory.links());
-    if (!directory.isOut) return;
+    if (!directory.isSelfRemoved) return;
     this.#stop();
     ports.onRemoved?.();
   }

@@ -3,7 +3,7 @@
 import type { MemberId, Term } from "../base/brand.ts";
 import { errDefragmentFailed, errStopped } from "../base/errors.ts";
 import { type AlarmRecord, wouldTakeSpace } from "../state/apply/alarms.ts";
-import { AuthenticatedCommandWriter } from "../state/apply/calledCommand.ts";
+import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import { Access, anonymous, type Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
@@ -91,7 +91,7 @@ export class RequestService implements MemberService {
     if (rejection !== undefined) completion.onRejected(rejection);
     else {
       const command = this.#commandWriter.write(kind, body, auth.revision);
-      this.#proposeWithinQuota(CommandKind.called, command, completion);
+      this.#proposeWithinQuota(CommandKind.authenticated, command, completion);
     }
   }
 

@@ -83,10 +83,10 @@ export interface StateReader {
    */
   range(request: RangeRequest): RangeOutcome;
   /**
-   * @param bytesMax limit for the rows of the answer. Reading stops and throws as soon as it is
+   * @param bytesMax limit for the rows of the response. Reading stops and throws as soon as it is
    * exceeded.
-   * @returns the answer, or a read that `step` continues.
-   * @throws {EtcdError} as `range`, or if the answer is too large.
+   * @returns the response, or a read that `step` continues.
+   * @throws {EtcdError} as `range`, or if the response is too large.
    */
   beginRange(request: RangeRequest, bytesMax: number): RangeOutcome | LongRange;
   /** The same for a transaction that contains only ranges. */
@@ -101,7 +101,7 @@ export interface StateReader {
 }
 
 /** Details about a slow request for the log. */
-export interface RequestFacts {
+export interface RequestDetails {
   readonly prefix: string;
   /** The request without values, as formatted by protocol/proto/requestText.ts. */
   readonly request: string;
@@ -117,13 +117,13 @@ export interface ReadTimes {
   readonly slowMsMin: number;
   readonly requests: RequestCounters;
   /** Logs a slow request. Some are left out if there are very many. */
-  tell(tookMs: number, facts: () => RequestFacts): void;
+  logSlow(tookMs: number, facts: () => RequestDetails): void;
 }
 
 export interface MemberService {
   readonly clusterId: bigint;
   readonly id: MemberId;
-  /** The current term, for the headers of answers. */
+  /** The current term, for the headers of responses. */
   readonly term: Term;
   /** A learner rejects most calls, unless it is a read replica. */
   readonly rejectsClients: boolean;
@@ -132,7 +132,7 @@ export interface MemberService {
   /** Users and roles, as applied on this member. */
   readonly auth: Pick<
     AuthState,
-    "isEnabled" | "revision" | "users" | "roles" | "tokens" | "judge" | "passwordRevision"
+    "isEnabled" | "revision" | "users" | "roles" | "tokens" | "prepare" | "passwordRevision"
   >;
   /** The caller's permissions in the current state. */
   readonly access: Access;
@@ -152,7 +152,7 @@ export interface MemberService {
   onLeaderLost(onLost: () => void): () => void;
   /**
    * Adds a valid command to the batch of this turn. `body` is copied before the call returns.
-   * Refuses within the call if the member is overloaded or stopped.
+   * Rejects within the call if the member is overloaded or stopped.
    */
   propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void;
   /** Confirms a read with the quorum round of this turn. */

@@ -178,7 +178,7 @@ export class Call {
 
   #onOutcome(service: MemberService, outcome: Outcome): void {
     this.#answer();
-    if (outcome.kind === "refused") {
+    if (outcome.kind === "rejected") {
       this.#checkRejectedWrite(outcome.error);
       this.#parts.onEnd(this, "failed", outcome.error);
       return;
@@ -198,7 +198,7 @@ export class Call {
     );
   }
 
-  #onWritten(outcome: Exclude<Outcome, { kind: "refused" }>): void {
+  #onWritten(outcome: Exclude<Outcome, { kind: "rejected" }>): void {
     this.#checkWrite(outcome);
     this.op.revision = outcome.revision;
     this.#parts.onEnd(this, "done", undefined);
@@ -214,7 +214,7 @@ export class Call {
     check(isExpected, name, () => `${describeOperation(this.op)} is rejected: ${error.message}`);
   }
 
-  #checkWrite(outcome: Exclude<Outcome, { kind: "refused" }>): void {
+  #checkWrite(outcome: Exclude<Outcome, { kind: "rejected" }>): void {
     const { op } = this;
     const { action } = op;
     const { responses } = this.#parts.checkers;

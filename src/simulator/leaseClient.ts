@@ -173,8 +173,9 @@ export class LeaseClient {
     this.#ask(on.next, (service, done) =>
       service.propose(kind, body, {
         onOutcome: (outcome) => {
-          if (outcome.kind === "refused" && this.#isExpected(outcome.error)) return done(undefined);
-          if (outcome.kind === "refused") on.onRejected(outcome.error);
+          if (outcome.kind === "rejected" && this.#isExpected(outcome.error))
+            return done(undefined);
+          if (outcome.kind === "rejected") on.onRejected(outcome.error);
           else on.onOutcome(outcome);
           done("done");
         },

@@ -29,7 +29,7 @@ export class PartialFaults {
   reportExit(member: SimMember, observers = this.#peersOf(member)): void {
     for (const observer of observers) {
       observer.later(this.#world.random.integer(evidenceUsMax), () =>
-        observer.handle({ kind: "peerGone", peer: member.id }),
+        observer.handle({ kind: "peerExited", peer: member.id }),
       );
     }
   }

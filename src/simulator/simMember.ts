@@ -14,7 +14,7 @@ import { RelayLink } from "../member/peer/relay.ts";
 import type { MemberService } from "../member/service.ts";
 import { type MemberSettings, memberSettings } from "../member/settings.ts";
 import type { Applier } from "../state/apply/applier.ts";
-import { memberItself } from "../state/auth/access.ts";
+import { internalCaller } from "../state/auth/access.ts";
 import type { LongDeleteBounds } from "../state/mvcc/state.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
@@ -79,7 +79,7 @@ export class SimMember implements EventOwner {
   #incarnation = 0;
   #pausedUntilUs = 0;
   #ticks = 0;
-  #isOut = false;
+  #isSelfRemoved = false;
   readonly #tick = (): void => {
     this.#tickLater();
     this.#ticks++;
@@ -119,7 +119,7 @@ export class SimMember implements EventOwner {
   }
 
   start(): void {
-    if (this.#life !== undefined || this.#isOut) return;
+    if (this.#life !== undefined || this.#isSelfRemoved) return;
     const { checkers, network, disk } = this.#parts;
     const { trace, doubles, random, odds } = this.#world;
     this.#incarnation++;
@@ -158,7 +158,7 @@ export class SimMember implements EventOwner {
     );
     if (applier === undefined) throw new AssertionFailure("a member has a state");
     // Whoever is no user of ours asks in the member's own name once users count.
-    const open = odds.features.userClients > 0 ? member.service.as(memberItself) : member.service;
+    const open = odds.features.userClients > 0 ? member.service.as(internalCaller) : member.service;
     const service = doubles.service?.(open) ?? open;
     const turn = (): void => this.#turn(life);
     const life: Incarnation = {
@@ -260,7 +260,7 @@ export class SimMember implements EventOwner {
   /** It is a member no more, and nobody starts it again. */
   retire(): void {
     this.crash("removed");
-    this.#isOut = true;
+    this.#isSelfRemoved = true;
   }
 
   /** Nothing happens to the member until then; what was to happen comes late, ticks only once. */

@@ -7,7 +7,7 @@ import type { WatchCalls } from "../member/watches.ts";
 import { encodePutRequest } from "../protocol/proto/encodeRequests.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { memberItself } from "../state/auth/access.ts";
+import { internalCaller } from "../state/auth/access.ts";
 import { AuthAction, encodeAuthChange } from "../state/auth/changes.ts";
 import type { WatchSink } from "../state/watch/stream.ts";
 import {
@@ -69,7 +69,7 @@ export class UserClient {
     if (change === undefined || !this.#isRunning) return;
     let isDone = false;
     this.#visit((service) =>
-      service.as(memberItself).propose(CommandKind.auth, change, {
+      service.as(internalCaller).propose(CommandKind.auth, change, {
         onOutcome: () => {
           isDone = true;
         },
@@ -107,7 +107,7 @@ export class UserClient {
     this.#visit((service) =>
       service.as({ user, authRevision: undefined }).propose(CommandKind.put, body, {
         onOutcome: (outcome) => {
-          const rejection = outcome.kind === "refused" ? outcome.error.message : undefined;
+          const rejection = outcome.kind === "rejected" ? outcome.error.message : undefined;
           this.#world.sites.count(
             rejection === undefined ? "permission.granted" : "permission.denied",
           );
@@ -180,7 +180,7 @@ export class UserClient {
     ])();
     this.#visit((service) =>
       service
-        .as(memberItself)
+        .as(internalCaller)
         .propose(CommandKind.auth, change, { onOutcome: () => {}, onRejected: () => {} }),
     );
   }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallError } from "../../src/client/callError.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import { graceMsOf } from "../../src/member/leases/leaseDuty.ts";
+import { graceMsOf } from "../../src/member/leases/leaseProposals.ts";
 import { stableTiming as timing } from "../support/timing.ts";
 
 test("leases end when their time is over, and their holders know it", async () => {

@@ -78,7 +78,7 @@ for (const who of ["leader", "follower"] as const) {
 test("a lease whose time ran out meanwhile gets an election timeout for its renewal", () => {
   for (const [ticks, want] of [
     [0, "leaseRevoke"],
-    [defaultTiming.electionTicks, "refused"],
+    [defaultTiming.electionTicks, "rejected"],
   ] as const) {
     const { cluster } = afterLongTxn("leader", steadily);
     cluster.tick(ticks);

@@ -236,21 +236,21 @@ test("who told of a log is held to it, from the first time on", () => {
   const cluster = started(3, 27);
   const { directory } = cluster.leader().internals;
   const newcomer = memberId(4);
-  assert.equal(directory.peerStatus(newcomer, 7), "stranger");
+  assert.equal(directory.peerStatus(newcomer, 7), "unknown");
   change(cluster.leader(), addVoter(4));
   cluster.settle();
   assert.equal(directory.peerStatus(newcomer, 0), "member", "it does not say");
   assert.equal(directory.peerStatus(newcomer, 4), "member");
   assert.equal(
     directory.peerStatus(newcomer, 5),
-    "reborn",
+    "logReplaced",
     "its directory was emptied before it published",
   );
   cluster.join(newcomer);
   cluster.tick(30);
   assertLists(cluster, "m1 m2 m3 m4");
   assert.equal(directory.peerStatus(newcomer, 4), "member", "now the log says so");
-  assert.equal(directory.peerStatus(newcomer, 5), "reborn");
+  assert.equal(directory.peerStatus(newcomer, 5), "logReplaced");
 });
 
 test("a removed member does not fall back to the initial member list", () => {

@@ -163,7 +163,7 @@ test("a disk that changed a row: the alarm CORRUPT names its member, and nobody 
   assert.deepEqual(cluster.leader().service.alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
   const after = [put(cluster.leader(), "k", "w"), compact(cluster.leader(), 2)];
   cluster.tick(2);
-  assert.deepEqual(after.map(kindOf), ["refused", "refused"]);
+  assert.deepEqual(after.map(kindOf), ["rejected", "rejected"]);
 });
 
 test("a member that is briefly behind the leader is still compared", () => {

@@ -31,7 +31,7 @@ function propose(member: Member, kind: CommandKind, body: Uint8Array): { said: s
   const result = { said: "waiting" };
   member.service.propose(kind, Buffer.from(body), {
     onOutcome: (outcome: Outcome) => {
-      result.said = outcome.kind === "refused" ? outcome.error.message : outcome.kind;
+      result.said = outcome.kind === "rejected" ? outcome.error.message : outcome.kind;
     },
     onRejected: (error) => {
       result.said = error.message;

@@ -185,7 +185,7 @@ test("a cluster refuses writes while one member is full, and goes on when old hi
   const other = put(cluster.member(second), "k", "small");
   const removed = remove(member, "none");
   cluster.tick(1);
-  assert.equal(kindOf(other), "refused");
+  assert.equal(kindOf(other), "rejected");
   assert.equal(kindOf(removed), "deleteRange");
   const compacted = compact(member, written);
   cluster.tick(10);

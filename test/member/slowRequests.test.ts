@@ -138,7 +138,7 @@ test("slow requests by the hundred make few lines, and large ones short lines", 
   // All of one moment: a clock that only the disk moves would let the second pass.
   const { times } = cluster.leader().service;
   for (let i = 0; i < 100; i++) {
-    times.tell(150, () => ({ prefix: "", request: `${i}`, response: "" }));
+    times.logSlow(150, () => ({ prefix: "", request: `${i}`, response: "" }));
   }
   assert.equal(lines.length, pacedLinesMax);
   assert.equal(cluster.leader().internals.numbers().counters.slowApplies, 100);

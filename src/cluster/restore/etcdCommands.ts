@@ -14,7 +14,7 @@ import {
 import { Malformed, Reader } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
-import { type Caller, memberItself } from "../../state/auth/access.ts";
+import { type Caller, internalCaller } from "../../state/auth/access.ts";
 import { AuthAction, encodeAuthChange } from "../../state/auth/changes.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 
@@ -93,7 +93,7 @@ export function etcdCommandOf(request: Uint8Array): EtcdCommand | undefined {
     throw new SnapshotFileError(`its log has a request of unknown kind ${field}: use a snapshot`);
   }
   const body = kind === CommandKind.leaseGrant ? withLeastTtl(message) : message;
-  return { kind, body, caller: uncheckedKinds.has(kind) ? memberItself : callerOf(header) };
+  return { kind, body, caller: uncheckedKinds.has(kind) ? internalCaller : callerOf(header) };
 }
 
 function callerOf(header: Uint8Array): Caller {

@@ -125,7 +125,7 @@ async function beginWithFile(file: string, wanted: EtcdImport): Promise<number> 
     skipHashCheck: true,
     bumpRevision: 0,
     // All members must choose the same one, in whatever order they were named.
-    noSpaceHeir: seed.members.map(({ id }) => id).sort((a, b) => Number(a - b))[0],
+    noSpaceAlarmOwner: seed.members.map(({ id }) => id).sort((a, b) => Number(a - b))[0],
   });
 }
 

@@ -8,7 +8,7 @@ import { errAuthOldRevision, errPermissionDenied, errUserEmpty } from "../../bas
 import type { OnProgress } from "../../base/ports.ts";
 import { EntryKind } from "../../raft/types.ts";
 import { Applier } from "../../state/apply/applier.ts";
-import { AuthenticatedCommandWriter } from "../../state/apply/calledCommand.ts";
+import { AuthenticatedCommandWriter } from "../../state/apply/authenticatedCommand.ts";
 import { BatchBuilder, CommandKind } from "../../state/apply/command.ts";
 import { EtcdFile } from "../../state/apply/etcdFile.ts";
 import { EtcdRows } from "../../state/apply/etcdRows.ts";
@@ -76,13 +76,16 @@ async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise
     const command = etcdCommandOf(request);
     if (command === undefined) continue;
     const { kind, body, caller } = command;
-    builder.add(CommandKind.called, new AuthenticatedCommandWriter(caller).write(kind, body, 0));
+    builder.add(
+      CommandKind.authenticated,
+      new AuthenticatedCommandWriter(caller).write(kind, body, 0),
+    );
     const index = LogIndex(applier.applied + 1);
     const data = builder.finish({ member: owner.memberId, incarnation: 1, sequence: index });
     const entry = { kind: EntryKind.normal, index, term: applier.appliedTerm, data };
     // The log also has the requests that etcd refused; they are refused again.
     for (const outcome of applier.apply(entry, true) ?? []) {
-      if (outcome.kind === "refused" && denials.has(outcome.error)) deniedCount++;
+      if (outcome.kind === "rejected" && denials.has(outcome.error)) deniedCount++;
       closeUnread(outcome);
     }
     if (applier.unflushedBytes > unflushedBytesMax) await flush(applier, engine);

@@ -36,7 +36,7 @@ import type { ClusterSeed, MemberSeed } from "../identity.ts";
 import { SnapshotFile } from "./snapshotFile.ts";
 import { writeRows } from "./writeRows.ts";
 
-export interface RestoreOptions extends Pick<NewCluster, "noSpaceHeir"> {
+export interface RestoreOptions extends Pick<NewCluster, "noSpaceAlarmOwner"> {
   readonly file: string;
   /** Missing or empty. */
   readonly dataDir: string;
@@ -119,7 +119,7 @@ async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number
         clientUrls: [],
       })),
       bumpRevision,
-      noSpaceHeir: restoration.noSpaceHeir,
+      noSpaceAlarmOwner: restoration.noSpaceAlarmOwner,
     };
     const rows = new EtcdRows(bolt, cluster);
     const owner = { clusterId, memberId: self.id };

@@ -4,14 +4,14 @@
 
 import type { LeaseId } from "../../base/brand.ts";
 import { CommandKind } from "../../state/apply/command.ts";
-import { encodeCheckpoints, type LeaseCommandHeader } from "../../state/apply/leaseDuties.ts";
+import { encodeCheckpoints, type LeaseCommandHeader } from "../../state/apply/leaseCommands.ts";
 import {
   type Checkpoint,
   checkpointsPerCommandMax,
   dueCheckpoints,
 } from "../../state/lease/checkpoint.ts";
 import type { GrantedLease, Lessor } from "../../state/lease/lessor.ts";
-import { type ProposeLeaseCommand, retryTicks } from "./leaseDuty.ts";
+import { type ProposeLeaseCommand, retryTicks } from "./leaseProposals.ts";
 
 /** Checks for due checkpoints per period. */
 const looksPerPeriod = 5;

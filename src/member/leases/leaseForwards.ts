@@ -7,7 +7,7 @@ import {
   type LeaseReply,
   leaseRecordsMax,
 } from "./leaseFrames.ts";
-import type { OwnQuestion } from "./leaseQuestions.ts";
+import type { OwnQuestion } from "./leaseQueries.ts";
 
 /**
  * Request ids per start of a member, so that an answer to an earlier start matches no current

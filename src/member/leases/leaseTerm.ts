@@ -6,14 +6,14 @@
 import type { LeaseId, LogIndex, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import { CommandKind } from "../../state/apply/command.ts";
-import { encodeExpiry, type LeaseCommandHeader } from "../../state/apply/leaseDuties.ts";
+import { encodeExpiry, type LeaseCommandHeader } from "../../state/apply/leaseCommands.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
 import { Deadlines } from "../../state/lease/deadlines.ts";
 import type { GrantedLease, LeaseSink, Lessor } from "../../state/lease/lessor.ts";
 import type { MemberTiming } from "../events.ts";
 import type { Propose } from "../service.ts";
 import { LeaseCheckpoints } from "./leaseCheckpoints.ts";
-import { graceMsOf, retryTicks } from "./leaseDuty.ts";
+import { graceMsOf, retryTicks } from "./leaseProposals.ts";
 
 /** Most keys of a lease for `onExpired`; more than a line of the access log shows. */
 const toldKeysMax = 2_048;

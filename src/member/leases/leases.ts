@@ -18,9 +18,9 @@ import type { Admission } from "../admission.ts";
 import type { MemberContext } from "../context.ts";
 import { requestTicksMax } from "../events.ts";
 import { LeaderProof } from "./leaderProof.ts";
-import { graceMsOf, leaseTtlSecMinOf } from "./leaseDuty.ts";
 import { LeaseForwards } from "./leaseForwards.ts";
 import { decodeLeaseFrame, type LeaseReply, LeaseRequestFrame } from "./leaseFrames.ts";
+import { graceMsOf, leaseTtlSecMinOf } from "./leaseProposals.ts";
 import {
   isRenewal,
   type LeaseQuestion,
@@ -29,7 +29,7 @@ import {
   type PeerQuestion,
   rejectOwn,
   respondToOwn,
-} from "./leaseQuestions.ts";
+} from "./leaseQueries.ts";
 import {
   type LeaseEnd,
   type LeaseRequests,

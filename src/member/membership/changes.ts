@@ -195,7 +195,7 @@ export class Changes {
     const result =
       rejection === undefined
         ? raft.proposeMembership(changeOf(request), contextOf({ request, origin }))
-        : "refused";
+        : "rejected";
     if (result === "accepted") {
       this.#inbox.delete(from);
       return true;

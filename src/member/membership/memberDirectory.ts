@@ -21,8 +21,8 @@ export type PeerAdmission =
   | "member"
   | "removed"
   /** A member whose log is not its first one: it has lost entries that it acknowledged. */
-  | "reborn"
-  | "stranger";
+  | "logReplaced"
+  | "unknown";
 
 const noContext: ChangeContext = { origin: undefined, members: [] };
 
@@ -60,7 +60,7 @@ export class MemberDirectory {
   }
 
   /** Whether this member was removed from the cluster. */
-  get isOut(): boolean {
+  get isSelfRemoved(): boolean {
     return this.#state.current.members.isRemoved(this.#self);
   }
 
@@ -98,8 +98,8 @@ export class MemberDirectory {
   peerStatus(id: MemberId, logId: number): PeerAdmission {
     if (this.isRemoved(id)) return "removed";
     const known = this.links().find((member) => member.id === id);
-    if (known === undefined) return "stranger";
-    return logId === 0 || logId === this.#logIdOf(known, logId) ? "member" : "reborn";
+    if (known === undefined) return "unknown";
+    return logId === 0 || logId === this.#logIdOf(known, logId) ? "member" : "logReplaced";
   }
 
   /**

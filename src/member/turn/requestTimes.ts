@@ -5,7 +5,7 @@ import { PacedLog } from "../../base/pacedLog.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import type { RequestCounters } from "../../state/apply/requestCounters.ts";
 import { requestTextOf, responseTextOf, type SlowCommand } from "../../state/apply/slowCommand.ts";
-import type { ReadTimes, RequestFacts } from "../service.ts";
+import type { ReadTimes, RequestDetails } from "../service.ts";
 
 const message = "apply request took too long";
 
@@ -34,7 +34,7 @@ export class RequestTimes implements ReadTimes {
     return this.clock.nowMs();
   }
 
-  tell(tookMs: number, facts: () => RequestFacts): void {
+  logSlow(tookMs: number, facts: () => RequestDetails): void {
     this.#counters.slowApplies++;
     this.#log.warn(message, () => {
       const { prefix, request, response, error } = facts();
@@ -52,11 +52,11 @@ export class RequestTimes implements ReadTimes {
   /** Called for one slow command of the log. */
   onSlow(command: SlowCommand): void {
     this.#toldMs += command.tookMs;
-    this.tell(command.tookMs, () => ({
+    this.logSlow(command.tookMs, () => ({
       prefix: "",
       request: requestTextOf(command),
       response: responseTextOf(command),
-      ...(command.outcome?.kind === "refused" && { error: command.outcome.error.message }),
+      ...(command.outcome?.kind === "rejected" && { error: command.outcome.error.message }),
     }));
   }
 
@@ -67,7 +67,7 @@ export class RequestTimes implements ReadTimes {
     const restMs = tookMs - this.#toldMs;
     this.#toldMs = 0;
     if (restMs <= this.slowMsMin) return;
-    this.tell(restMs, () => ({ prefix: "", request: `entries:${entries}`, response: "" }));
+    this.logSlow(restMs, () => ({ prefix: "", request: `entries:${entries}`, response: "" }));
   }
 }
 

@@ -195,7 +195,7 @@ export class AuthService {
   #ifAllowed(call: UnaryCall, change: AuthChange, proceed: () => void): void {
     this.#member.readIndex({
       onReady: () => {
-        const edit = this.#access.root() ?? this.#member.auth.judge(change);
+        const edit = this.#access.root() ?? this.#member.auth.prepare(change);
         if (edit instanceof EtcdError) call.fail(edit);
         else if (edit === nothingToDo) call.respond(this.#encodeHeader());
         else proceed();
@@ -207,7 +207,7 @@ export class AuthService {
   #propose(call: UnaryCall, body: Uint8Array): void {
     this.#member.propose(CommandKind.auth, body, {
       onOutcome: (outcome) => {
-        if (outcome.kind === "refused") call.fail(outcome.error);
+        if (outcome.kind === "rejected") call.fail(outcome.error);
         else call.respond(this.#encodeHeader());
       },
       onRejected: (error) => call.fail(error),

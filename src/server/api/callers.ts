@@ -3,7 +3,7 @@
 
 import { EtcdError, errAuthOldRevision, errInvalidAuthToken } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
-import { anonymous, type Caller, memberItself } from "../../state/auth/access.ts";
+import { anonymous, type Caller, internalCaller } from "../../state/auth/access.ts";
 import type {
   CallMetadata,
   MethodTable,
@@ -161,7 +161,7 @@ export class Callers {
    */
   #tableOf(call: CallMetadata): MethodTable | "later" | undefined {
     if (call.isOwner) {
-      this.#ownerTable ??= this.#methodsOf(this.#member.as(memberItself));
+      this.#ownerTable ??= this.#methodsOf(this.#member.as(internalCaller));
       return this.#ownerTable;
     }
     const token = tokenOf(call);

@@ -185,7 +185,7 @@ class PhysicalCompaction implements ProposalCompletion {
 
   onOutcome(outcome: Outcome): void {
     const settled = () => this.#responses.outcome(this.#call, outcome);
-    if (outcome.kind === "refused" && outcome.error !== errCompacted) settled();
+    if (outcome.kind === "rejected" && outcome.error !== errCompacted) settled();
     else this.#whenSettled(settled);
   }
 
@@ -229,7 +229,7 @@ class ResponseEncoder {
 
   #whole(call: UnaryCall, outcome: Outcome): void {
     try {
-      if (outcome.kind === "refused") {
+      if (outcome.kind === "rejected") {
         call.fail(outcome.error);
         return;
       }

@@ -2,7 +2,7 @@
 
 import { unreachable } from "../../base/assert.ts";
 import { totalBytes } from "../../base/bytes.ts";
-import type { RequestFacts } from "../../member/service.ts";
+import type { RequestDetails } from "../../member/service.ts";
 import { decodeTxnRequest } from "../../protocol/proto/decodeRequests.ts";
 import { encodeRangeResponse, encodeTxnResponse } from "../../protocol/proto/encodeResponses.ts";
 import type { RangeRequest, TxnRequest } from "../../protocol/proto/kv.ts";
@@ -45,7 +45,7 @@ export class RangeRead extends Read {
     if (readMs !== undefined) rangeReads.observe(readMs, isDone);
   }
 
-  protected override text(): Pick<RequestFacts, "prefix" | "request"> {
+  protected override text(): Pick<RequestDetails, "prefix" | "request"> {
     return { prefix: "read-only range ", request: rangeText(this.#request) };
   }
 
@@ -87,7 +87,7 @@ export class TxnRead extends Read {
     return { step, end: () => begun.end() };
   }
 
-  protected override text(): Pick<RequestFacts, "prefix" | "request"> {
+  protected override text(): Pick<RequestDetails, "prefix" | "request"> {
     return { prefix: "read-only txn ", request: txnText(this.#decoded()) };
   }
 

@@ -114,7 +114,7 @@ export class LeaseService {
   #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array): void {
     this.#member.propose(kind, body, {
       onOutcome: (outcome) => {
-        if (outcome.kind === "refused") call.fail(outcome.error);
+        if (outcome.kind === "rejected") call.fail(outcome.error);
         else call.respond(this.#encode(outcome));
       },
       onRejected: (error) => call.fail(error),

@@ -86,7 +86,7 @@ export class MaintenanceService {
     if (!isKnownAlarm(request)) return call.fail(errUnknownAlarm);
     this.#member.propose(CommandKind.alarm, message, {
       onOutcome: (outcome) => {
-        if (outcome.kind === "refused") return call.fail(outcome.error);
+        if (outcome.kind === "rejected") return call.fail(outcome.error);
         assert(outcome.kind === "alarm", "outcome does not match the command");
         const header = this.#headers.at(outcome.revision);
         call.respond(encodeAlarmResponse(this.#writer, header, outcome.alarms));
@@ -144,7 +144,7 @@ export class MaintenanceService {
     if (rejection !== undefined) return call.fail(rejection);
     this.#member.propose(CommandKind.downgrade, message, {
       onOutcome: (outcome) => {
-        if (outcome.kind === "refused") return call.fail(outcome.error);
+        if (outcome.kind === "rejected") return call.fail(outcome.error);
         const header = this.#headers.at(this.#member.state.revision);
         call.respond(encodeDowngradeResponse(this.#writer, header, clusterVersion));
       },

@@ -21,7 +21,7 @@ import { encodeLeaseGrantRequest, encodeLeaseIdRequest } from "../../protocol/pr
 import type { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
-import { memberItself } from "../../state/auth/access.ts";
+import { internalCaller } from "../../state/auth/access.ts";
 import { checkDeleteRange, checkSize } from "./validate.ts";
 
 /** TTL of the lease that is granted if a call has none, as in etcd. Nobody renews it. */
@@ -60,7 +60,7 @@ export class QueueCommands {
    */
   forCleanup(): QueueCommands {
     const limits = { ...defaultRequestLimits, requestBytesMax: this.#requestBytesMax };
-    return new QueueCommands(this.#member.as(memberItself), this.#writer, limits);
+    return new QueueCommands(this.#member.as(internalCaller), this.#writer, limits);
   }
 
   grant(completion: CommandCompletion<"leaseGrant">): void {
@@ -136,7 +136,7 @@ function only<Kind extends Outcome["kind"]>(
 ): ProposalCompletion {
   return {
     onOutcome: (outcome) => {
-      if (outcome.kind === "refused") completion.onRejected(outcome.error);
+      if (outcome.kind === "rejected") completion.onRejected(outcome.error);
       else if (isOf(kind, outcome)) completion.onDone(outcome);
       else unreachable("outcome does not match the command");
     },

@@ -2,7 +2,7 @@
 // served. Slow reads are logged; the duration includes the wait.
 import { totalBytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled } from "../../base/errors.ts";
-import type { MemberService, ReadCompletion, RequestFacts } from "../../member/service.ts";
+import type { MemberService, ReadCompletion, RequestDetails } from "../../member/service.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { UnaryCall } from "./call.ts";
 import type { Headers } from "./header.ts";
@@ -40,7 +40,7 @@ export abstract class Read implements ReadCompletion {
    * Description of the request, without values; undefined if slow reads of this kind are not
    * logged.
    */
-  protected text(): Pick<RequestFacts, "prefix" | "request"> | undefined {
+  protected text(): Pick<RequestDetails, "prefix" | "request"> | undefined {
     return undefined;
   }
 
@@ -101,13 +101,13 @@ export abstract class Read implements ReadCompletion {
     return answer;
   }
 
-  #finish(isDone: boolean, more: () => Pick<RequestFacts, "response" | "error">): void {
+  #finish(isDone: boolean, more: () => Pick<RequestDetails, "response" | "error">): void {
     const { times } = this.reading.member;
     const nowMs = times.nowMs();
     const tookMs = nowMs - this.#sinceMs;
     this.count(isDone, tookMs, this.#begunMs === undefined ? undefined : nowMs - this.#begunMs);
     const text = tookMs > times.slowMsMin ? this.text() : undefined;
-    if (text !== undefined) times.tell(tookMs, () => ({ ...text, ...more() }));
+    if (text !== undefined) times.logSlow(tookMs, () => ({ ...text, ...more() }));
   }
 }
 

@@ -51,7 +51,7 @@ export class SimpleTokens implements Tokens {
     const body = encodeTokenChange({ kind: "logIn", token, nowMs, authRevision });
     this.#member.propose(CommandKind.auth, body, {
       onOutcome: (outcome) => {
-        if (outcome.kind === "refused") return completion.onRejected(outcome.error);
+        if (outcome.kind === "rejected") return completion.onRejected(outcome.error);
         assert(outcome.kind === "auth", "outcome does not match the command");
         completion.onToken(`${text}.${outcome.index}`);
       },

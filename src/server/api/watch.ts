@@ -31,9 +31,9 @@ import {
 } from "../../protocol/proto/watchCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { Access } from "../../state/auth/access.ts";
+import type { WatchFlags } from "../../state/watch/flags.ts";
 import type { EventMessage } from "../../state/watch/message.ts";
 import type { CreateRejection, WatchSink } from "../../state/watch/stream.ts";
-import type { WatchWants } from "../../state/watch/wants.ts";
 import {
   type StreamCall,
   type StreamHandler,
@@ -225,7 +225,7 @@ class WatchCall implements StreamHandler, WatchSink {
 const statusText = ({ code, message }: EtcdError): string =>
   `rpc error: code = ${statusNames[code]} desc = ${message}`;
 
-function wantsOf(create: WatchCreateRequest): WatchWants {
+function wantsOf(create: WatchCreateRequest): WatchFlags {
   const { prevKv, filters, fragment } = create;
   return {
     prevKv,

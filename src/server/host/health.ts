@@ -6,7 +6,7 @@ import { EtcdError, errTimeout } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { type RangeRequest, SortOrder, SortTarget } from "../../protocol/proto/kv.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
-import { memberItself } from "../../state/auth/access.ts";
+import { internalCaller } from "../../state/auth/access.ts";
 import { type Fields, type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";
 import type { Page } from "../gateway/server.ts";
 
@@ -60,7 +60,7 @@ const anyKey: RangeRequest = {
 
 const serializableRead: Check = ({ member }, done) => {
   try {
-    member.as(memberItself).state.range(anyKey);
+    member.as(internalCaller).state.range(anyKey);
     done(undefined);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;

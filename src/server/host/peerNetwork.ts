@@ -87,7 +87,7 @@ export class PeerNetwork {
     );
     this.#log = log;
     this.#strangers = new RateLimitedLog(log, systemClock);
-    this.#ports.onExited = (peer) => this.onEvent?.({ kind: "peerGone", peer });
+    this.#ports.onExited = (peer) => this.onEvent?.({ kind: "peerExited", peer });
   }
 
   /** The link to all peers that `attach` and `follow` have set. */
@@ -142,7 +142,7 @@ export class PeerNetwork {
       ...(this.#tls === undefined ? {} : { tls: this.#tls }),
       peerStatus: (id, { logId, peerUrls }) => {
         const standing = peerStatus(id, logId);
-        const mayStay = standing === "stranger" && this.#admit(id, peerUrls.map(linkUrl));
+        const mayStay = standing === "unknown" && this.#admit(id, peerUrls.map(linkUrl));
         return mayStay ? "member" : standing;
       },
       onExcluded,
@@ -159,7 +159,7 @@ export class PeerNetwork {
       accepts: (id, logId) => peerStatus(id, logId) === "member",
     });
     sockets.onDisconnected = (peer) => this.onEvent?.({ kind: "peerDisconnected", peer });
-    sockets.onExited = (peer) => this.onEvent?.({ kind: "peerGone", peer });
+    sockets.onExited = (peer) => this.onEvent?.({ kind: "peerExited", peer });
   }
 
   tick(): void {

@@ -64,11 +64,11 @@ export type PeerStatus =
   | "member"
   | "removed"
   /** A member whose log is not the one it began with: it lost what it acknowledged. */
-  | "reborn"
-  | "stranger";
+  | "logReplaced"
+  | "unknown";
 
 /** Why a member is permanently excluded from the cluster. */
-export type Exclusion = Extract<PeerStatus, "removed" | "reborn">;
+export type Exclusion = Extract<PeerStatus, "removed" | "logReplaced">;
 
 export interface HandshakeRejection {
   readonly kind: "refused";
@@ -120,9 +120,9 @@ export function checkHandshake(
     return rejected(403, "the sender is not a member: it has the ID of this one");
   const standing = peerStatus(from, { logId: logIdIn(headers), peerUrls: peerUrlsIn(headers) });
   if (standing === "removed") return rejected(410, "the sender was removed from the cluster");
-  if (standing === "reborn")
+  if (standing === "logReplaced")
     return rejected(409, "the sender lost the data directory with which it joined");
-  if (standing === "stranger") return rejected(403, "the sender is not a member");
+  if (standing === "unknown") return rejected(403, "the sender is not a member");
   const version = versionWith(headers, self) ?? 0;
   if (version === 1 && from > self.id) return rejected(403, wrongDialler);
   const lane = laneIn(headers);
@@ -179,7 +179,7 @@ export function exclusionIn(
 ): Exclusion | undefined {
   if (headers[header.cluster] !== self.clusterId.toString(16)) return undefined;
   if (statusCode === 410) return "removed";
-  return statusCode === 409 ? "reborn" : undefined;
+  return statusCode === 409 ? "logReplaced" : undefined;
 }
 
 /** Header lines by which the acceptor of a request identifies itself. */
@@ -205,7 +205,7 @@ export function checkResponse(
   if (fault !== undefined) return fault.reason;
   if (memberIdOf(headers[header.from]) !== peer) return "another member responded";
   const standing = peerStatus(peer, { logId: logIdIn(headers), peerUrls: [] });
-  return standing === "reborn"
+  return standing === "logReplaced"
     ? "the peer lost the data directory with which it joined"
     : undefined;
 }

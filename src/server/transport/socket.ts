@@ -96,8 +96,7 @@ export class SocketLink implements PeerLink {
     this.#options = options;
     this.#rejections = new RejectionLog(options.log);
     this.#errors = new RateLimitedLog(options.log, steadyClock);
-    this.#peerStatus =
-      options.peerStatus ?? ((id) => (this.#peers.has(id) ? "member" : "stranger"));
+    this.#peerStatus = options.peerStatus ?? ((id) => (this.#peers.has(id) ? "member" : "unknown"));
     this.#limits = { ...defaultSocketLinkLimits, ...options.limits };
     this.#server = new WebSocketServer({
       noServer: true,

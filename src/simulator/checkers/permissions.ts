@@ -7,7 +7,7 @@ import { decodePutRequest } from "../../protocol/proto/decodeRequests.ts";
 import { AlarmAction, decodeAlarmRequest } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
-import { readAuthenticated } from "../../state/apply/calledCommand.ts";
+import { readAuthenticated } from "../../state/apply/authenticatedCommand.ts";
 import { batchOrigin, CommandKind, forEachCommand } from "../../state/apply/command.ts";
 import type { AuthState } from "../../state/auth/authState.ts";
 import { type AuthChange, decodeAuthChange } from "../../state/auth/changes.ts";
@@ -135,7 +135,7 @@ class PermissionModel {
     this.#last.set(member, [incarnation, sequence]);
     forEachCommand(data, (kind, from, to) => {
       beforeCommand();
-      if (kind !== CommandKind.called) {
+      if (kind !== CommandKind.authenticated) {
         this.#run(
           kind,
           data.subarray(from, to),

@@ -16,7 +16,7 @@ import {
 } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Engine, type EngineRow, Table } from "../../storage/engine.ts";
-import { readAuthenticated } from "./calledCommand.ts";
+import { readAuthenticated } from "./authenticatedCommand.ts";
 import { CommandKind } from "./command.ts";
 import type { Command, Gate, Gates } from "./gates.ts";
 import type { StageRow } from "./members.ts";
@@ -116,7 +116,7 @@ function takesSpace(command: Command): boolean {
 
 /** The same check for a command that is about to enter the log. */
 export function wouldTakeSpace(kind: CommandKind, body: Uint8Array): boolean {
-  if (kind === CommandKind.called) {
+  if (kind === CommandKind.authenticated) {
     const called = readAuthenticated(body, 0);
     return wouldTakeSpace(called.kind, body.subarray(called.from));
   }

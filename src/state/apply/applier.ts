@@ -49,11 +49,11 @@ import { ReadBudget } from "../mvcc/readBudget.ts";
 import { Store, type StoreOptions } from "../mvcc/store.ts";
 import { Alarms } from "./alarms.ts";
 import { ApplyCounters } from "./applyCounters.ts";
-import { bodyOfAuthenticated } from "./calledCommand.ts";
+import { bodyOfAuthenticated } from "./authenticatedCommand.ts";
 import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
 import { Downgrade } from "./downgrade.ts";
 import { type Command, firstRejection, type Gate, type Gates, orderedGates } from "./gates.ts";
-import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseDuties.ts";
+import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseCommands.ts";
 import { checkpoint, expire, grant, grantRejection, revoke } from "./leases.ts";
 import { hasLongCompares } from "./longCompares.ts";
 import { beginRange, type LongRange } from "./longRange.ts";
@@ -241,7 +241,7 @@ export class Applier {
     const { data } = entry;
     forEachCommand(data, (kind, from, to) => {
       const outcome =
-        kind === CommandKind.called
+        kind === CommandKind.authenticated
           ? this.#runAuthenticated(data, from, to, wanted)
           : this.#run(kind, data, from, to, wanted);
       if (outcome !== undefined && wanted) outcomes.push(outcome);
@@ -523,4 +523,4 @@ export class Applier {
   }
 }
 
-const rejected = (error: EtcdError): Outcome => ({ kind: "refused", error });
+const rejected = (error: EtcdError): Outcome => ({ kind: "rejected", error });

@@ -19,7 +19,7 @@ export class ApplyCounters {
 
   /** @param leasesGone number of leases that the command removed. */
   note(kind: CommandKind, outcome: Outcome | undefined, leasesGone: number): void {
-    const isRejected = outcome?.kind === "refused";
+    const isRejected = outcome?.kind === "rejected";
     const counts = isRejected ? this.rejected : this.done;
     counts[kind] = (counts[kind] ?? 0) + 1;
     this.leasesRevoked += leasesGone;

@@ -23,7 +23,7 @@ export const CommandKind = {
   deleteRange: 2,
   txn: 3,
   compact: 4,
-  /** The leader itself proposes checkpoint and expire; see leaseDuties.ts. */
+  /** The leader itself proposes checkpoint and expire; see leaseCommands.ts. */
   leaseGrant: 5,
   leaseRevoke: 6,
   leaseCheckpoint: 7,
@@ -32,10 +32,10 @@ export const CommandKind = {
   memberPublish: 9,
   alarm: 10,
   /**
-   * Any other command together with its caller; see calledCommand.ts. This and later kinds need
+   * Any other command together with its caller; see authenticatedCommand.ts. This and later kinds need
    * batches of version 2.
    */
-  called: 11,
+  authenticated: 11,
   /** A change of users, roles or tokens; see state/auth/changes.ts. */
   auth: 12,
   /**
@@ -87,7 +87,8 @@ export class BatchBuilder {
     const end = this.#offset + commandHeaderBytes + body.length;
     if (end > this.#buffer.length) this.#grow(end);
     const buffer = this.#buffer;
-    if (kind === CommandKind.called || kind === CommandKind.auth) this.#version = formatVersionMax;
+    if (kind === CommandKind.authenticated || kind === CommandKind.auth)
+      this.#version = formatVersionMax;
     buffer[this.#offset] = kind;
     buffer.writeUInt32LE(body.length, this.#offset + 1);
     buffer.set(body, this.#offset + commandHeaderBytes);

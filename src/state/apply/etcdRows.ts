@@ -44,7 +44,7 @@ export interface NewCluster {
    */
   readonly bumpRevision: number;
   /** Takes over the alarms NOSPACE, since a member only ends its own. Missing: they keep their ids. */
-  readonly noSpaceHeir?: MemberId | undefined;
+  readonly noSpaceAlarmOwner?: MemberId | undefined;
 }
 
 /** Where the log of each member begins: etcd's has one entry for each of them. */
@@ -253,7 +253,7 @@ function tombstoneOf({ key }: StoredHead, main: number): Uint8Array {
 }
 
 /** etcdserverpb.AlarmMember: member and kind. */
-function alarmOf(key: Uint8Array, { noSpaceHeir }: NewCluster): EngineRow {
+function alarmOf(key: Uint8Array, { noSpaceAlarmOwner }: NewCluster): EngineRow {
   const reader = new Reader(key);
   let [memberId, kind] = [0n, 0];
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -262,7 +262,7 @@ function alarmOf(key: Uint8Array, { noSpaceHeir }: NewCluster): EngineRow {
     else reader.skip(tag, 2);
   }
   if (reader.fault !== undefined || kind < 1 || kind > 255) throw damaged("invalid alarm record");
-  if (kind === AlarmKind.noSpace) memberId = noSpaceHeir ?? memberId;
+  if (kind === AlarmKind.noSpace) memberId = noSpaceAlarmOwner ?? memberId;
   return alarmRow({ memberId, kind });
 }
 

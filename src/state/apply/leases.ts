@@ -11,7 +11,7 @@ import type { LeaseGrantRequest } from "../../protocol/proto/lease.ts";
 import { Table } from "../../storage/engine.ts";
 import { type Lessor, leaseRow, leaseRowKey } from "../lease/lessor.ts";
 import type { Store } from "../mvcc/store.ts";
-import type { Checkpoints, Expiry, LeaseCommandHeader } from "./leaseDuties.ts";
+import type { Checkpoints, Expiry, LeaseCommandHeader } from "./leaseCommands.ts";
 import type { LeaseDutyResult, LeaseGrantResult, LeaseRevokeResult } from "./outcome.ts";
 
 /** Longest TTL that etcd grants, in seconds: about 285 years. */

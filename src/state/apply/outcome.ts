@@ -121,7 +121,7 @@ export interface AuthResult {
 }
 
 export interface RejectedResult {
-  readonly kind: "refused";
+  readonly kind: "rejected";
   readonly error: EtcdError;
 }
 

@@ -5,7 +5,7 @@ import type { EtcdError } from "../../base/errors.ts";
 import { Access, anonymous, type Caller } from "../auth/access.ts";
 import type { AuthState } from "../auth/authState.ts";
 import type { Lessor } from "../lease/lessor.ts";
-import { readAuthenticated } from "./calledCommand.ts";
+import { readAuthenticated } from "./authenticatedCommand.ts";
 import type { Command, Gate } from "./gates.ts";
 
 /** Most cached callers. Each has its own view of the permissions. */

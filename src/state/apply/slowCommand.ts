@@ -70,7 +70,7 @@ const encodedBytesMax = 1_048_576;
 
 /** Size of the answer without the header's ids, which are added later. */
 export function responseTextOf({ outcome }: SlowCommand): string {
-  if (outcome === undefined || outcome.kind === "refused") return "";
+  if (outcome === undefined || outcome.kind === "rejected") return "";
   const header = { ids: new Uint8Array(0), revision: outcome.revision, raftTerm: 0 };
   const writer = new Writer(Number.MAX_SAFE_INTEGER);
   switch (outcome.kind) {

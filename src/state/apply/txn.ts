@@ -49,7 +49,7 @@ export function txn(
 ): TxnOutcome | RejectedResult | undefined {
   const plan = planOf(store, request, byCompareResults(store, request));
   const error = putRejection(store, plan) ?? rangeRejection(store, plan);
-  if (error !== undefined) return wanted ? { kind: "refused", error } : undefined;
+  if (error !== undefined) return wanted ? { kind: "rejected", error } : undefined;
   store.write.begin();
   const allowance = wanted ? new ReadBudget(bounds) : undefined;
   const results = execute(store, plan, { wanted, bounds, allowance });

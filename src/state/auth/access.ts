@@ -39,7 +39,7 @@ export interface Caller {
 
 export const anonymous: Caller = { user: "", authRevision: undefined };
 /** The member's own commands need no permission. */
-export const memberItself: Caller = { user: "", authRevision: 0 };
+export const internalCaller: Caller = { user: "", authRevision: 0 };
 
 type Right = "read" | "write";
 
@@ -61,7 +61,7 @@ export class Access {
 
   /** Whether the caller may do everything. */
   get isOpen(): boolean {
-    return !this.#state().isEnabled || this.#caller === memberItself;
+    return !this.#state().isEnabled || this.#caller === internalCaller;
   }
 
   get rejection(): EtcdError | undefined {

@@ -126,7 +126,7 @@ export class AuthState implements AuthTables {
   }
 
   /** Computes the effect of a change without applying it. */
-  judge(change: AuthChange): Edit | EtcdError {
+  prepare(change: AuthChange): Edit | EtcdError {
     return editOf(this, change);
   }
 

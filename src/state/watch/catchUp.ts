@@ -6,8 +6,8 @@ import { rowKeyText } from "../../protocol/proto/row.ts";
 import { isTombstone, rowOfStored } from "../mvcc/row.ts";
 import type { Store } from "../mvcc/store.ts";
 import { type EventCoding, KeyEvent } from "./event.ts";
+import { Want } from "./flags.ts";
 import { Backlog, type EventMessage, messageRevisionsMax } from "./message.ts";
-import { Want } from "./wants.ts";
 import { Pace, type WatchedRange, type Watcher } from "./watcher.ts";
 
 /** A round ends with the revision in which it reaches one of these limits. */

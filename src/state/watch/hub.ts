@@ -18,6 +18,7 @@ import type { Store } from "../mvcc/store.ts";
 import { bytesAtOnceMax, CatchUp, roundRowsMax } from "./catchUp.ts";
 import { Deferrals } from "./deferrals.ts";
 import { type EncodeEvent, type EventCoding, KeyEvent } from "./event.ts";
+import { bitsOf, Want } from "./flags.ts";
 import { Backlog, type EventMessage } from "./message.ts";
 import {
   type CreateResult,
@@ -27,7 +28,6 @@ import {
   WatchStream,
   type WatchStreamHost,
 } from "./stream.ts";
-import { bitsOf, Want } from "./wants.ts";
 import { Pace, WatchedRange, Watcher } from "./watcher.ts";
 
 export interface WatchLimits {

@@ -3,8 +3,8 @@
 
 import { unreachable } from "../../base/assert.ts";
 import type { EventCoding, KeyEvent } from "./event.ts";
+import { sharedWants, Want } from "./flags.ts";
 import { LongMessage, type MessageBody } from "./longMessage.ts";
-import { sharedWants, Want } from "./wants.ts";
 
 /** Most revisions in one message (etcd's limit for watchers that catch up). */
 export const messageRevisionsMax = 1000;

@@ -1,8 +1,8 @@
 // The watchers of one client stream, and the interface to its client.
 import type { EtcdError } from "../../base/errors.ts";
 import type { Interval } from "../../base/rangeTree.ts";
+import type { WatchFlags } from "./flags.ts";
 import type { EventMessage } from "./message.ts";
-import type { WatchWants } from "./wants.ts";
 import type { Watcher, WatcherId } from "./watcher.ts";
 
 /**
@@ -36,7 +36,7 @@ export interface WatchSpec {
   readonly rangeEnd: Uint8Array;
   /** First revision to send, from 1; 0: only future changes. */
   readonly start: number;
-  readonly wants: WatchWants;
+  readonly wants: WatchFlags;
   /** 0: choose the next free id. */
   readonly id: WatcherId;
 }

@@ -13,7 +13,7 @@ import type {
   ProposalCompletion,
   ReadCompletion,
   ReadTimes,
-  RequestFacts,
+  RequestDetails,
   StateReader,
 } from "../../../src/member/service.ts";
 import type { BackupRequests } from "../../../src/member/snapshots/backupRequests.ts";
@@ -77,12 +77,12 @@ export class FakeMember implements MemberService {
 
   /** What the clock says, and what was told of slow reads. */
   clockMs = 0;
-  readonly told: (RequestFacts & { readonly tookMs: number })[] = [];
+  readonly told: (RequestDetails & { readonly tookMs: number })[] = [];
   readonly times: ReadTimes = {
     nowMs: () => this.clockMs,
     slowMsMin: 100,
     requests: new RequestCounters(),
-    tell: (tookMs, facts) => void this.told.push({ tookMs, ...facts() }),
+    logSlow: (tookMs, facts) => void this.told.push({ tookMs, ...facts() }),
   };
 
   /** A test that watches gives it a hub. */

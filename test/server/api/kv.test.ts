@@ -118,7 +118,7 @@ test("refusals reach the caller as they are", () => {
   for (const method of ["Put", "DeleteRange", "Txn", "Compact"]) {
     const applied = run(method, requestOf(method));
     const error = errFutureRevision;
-    applied.member.proposed[0]?.completion.onOutcome({ kind: "refused", error });
+    applied.member.proposed[0]?.completion.onOutcome({ kind: "rejected", error });
     assert.deepEqual(applied.call.responses, [errFutureRevision], method);
     const lost = run(method, requestOf(method));
     lost.member.proposed[0]?.completion.onRejected(errTimeout);
@@ -354,7 +354,7 @@ test("a read that waited long for its quorum is told of, served or refused", () 
 
 test("compaction answers at once, or when the store has dropped the old revisions", () => {
   const compacted: Outcome = { kind: "compact", revision: Revision(9) };
-  const rejected = (error: EtcdError): Outcome => ({ kind: "refused", error });
+  const rejected = (error: EtcdError): Outcome => ({ kind: "rejected", error });
   const rows = [
     { physical: false, outcome: compacted, waits: false, reason: "logical" },
     { physical: true, outcome: compacted, waits: true, reason: "physical" },
@@ -376,7 +376,7 @@ test("compaction answers at once, or when the store has dropped the old revision
     if (waits) member.state.revision = Revision(20);
     for (const done of member.compactions) done();
     assert.equal(call.responses.length, 1, reason);
-    if (outcome.kind === "refused") assert.equal(call.responses[0], outcome.error, reason);
+    if (outcome.kind === "rejected") assert.equal(call.responses[0], outcome.error, reason);
     else {
       const revision = waits ? "20" : "9";
       const want = { header: { ...header, revision, raft_term: "7" } };

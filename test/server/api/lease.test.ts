@@ -111,7 +111,7 @@ test("a grant and a revoke are answered with what the log made of them", () => {
     service.revoke(each, encodeMessage("LeaseRevokeRequest", { ID: "-1" }));
   }
   member.proposed[1]?.completion.onOutcome({ kind: "leaseRevoke", revision });
-  member.proposed[2]?.completion.onOutcome({ kind: "refused", error: errLeaseNotFound });
+  member.proposed[2]?.completion.onOutcome({ kind: "rejected", error: errLeaseNotFound });
   assert.deepEqual(responseOf(revoked, "LeaseRevokeResponse"), {});
   assert.deepEqual(rejected.responses, [errLeaseNotFound]);
 });

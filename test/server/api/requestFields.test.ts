@@ -102,7 +102,7 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
   member.auth.apply({ kind: "userAdd", request }, () => {});
   member.auth.apply({ kind: "roleAdd", name: "root" }, () => {});
   member.auth.apply({ kind: "userGrant", name: "root", role: "root" }, () => {});
-  member.auth.judge = () => ({});
+  member.auth.prepare = () => ({});
   member.propose = (kind, body, completion) => {
     // The service itself handles `physical`, once the compaction is applied.
     if (kind === CommandKind.compact)

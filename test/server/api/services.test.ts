@@ -130,7 +130,7 @@ test("Alarm: what the log refuses, and what it does not take", () => {
   const member = new FakeMember();
   const message = encodeMessage("AlarmRequest", { action: 1, alarm: 1 });
   const calls = [0, 1].map(() => run(member, "/etcdserverpb.Maintenance/Alarm", message));
-  member.proposed[0]?.completion.onOutcome({ kind: "refused", error: errTooManyAlarms });
+  member.proposed[0]?.completion.onOutcome({ kind: "rejected", error: errTooManyAlarms });
   member.proposed[1]?.completion.onRejected(errStopped);
   assert.deepEqual(
     calls.map(({ responses }) => responses),

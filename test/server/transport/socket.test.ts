@@ -115,7 +115,7 @@ test("strangers are refused with a reason", async (t) => {
 test("bad peer: a removed member learns of its removal from any peer that it dials", async (t) => {
   const standings = new Map<MemberId, PeerStatus>([
     [one, "removed"],
-    [three, "reborn"],
+    [three, "logReplaced"],
   ]);
   const seen: string[] = [];
   const target = new SocketLink({
@@ -125,7 +125,7 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     limits: brisk,
     peerStatus: (id, { logId, peerUrls }) => {
       seen.push(`${id} ${logId} ${peerUrls}`);
-      return standings.get(id) ?? "stranger";
+      return standings.get(id) ?? "unknown";
     },
   });
   const listener = await listenForPeers(target, { host: "127.0.0.1", port: 0 });
@@ -155,7 +155,7 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
   });
   t.after(() => higher.close());
   higher.setPeer(two, `ws://127.0.0.1:${listener.port}`);
-  await turnsUntil(() => told.includes("3 reborn"), "the member with the higher ID");
+  await turnsUntil(() => told.includes("3 logReplaced"), "the member with the higher ID");
 });
 
 test("every address of a peer is dialled in turn, and each says once why it fails", async (t) => {
@@ -185,7 +185,7 @@ test("a peer with other data than it began with is not talked to", async (t) => 
     random: new Prng(2),
     log,
     limits: brisk,
-    peerStatus: () => "reborn",
+    peerStatus: () => "logReplaced",
   });
   t.after(() => link.close());
   link.setPeer(two, `ws://${address}`);
@@ -203,7 +203,7 @@ test("what a sender says about itself is taken whole or not at all", async (t) =
     limits: brisk,
     peerStatus: (_id, { logId, peerUrls }) => {
       seen.push(`${logId} ${peerUrls}`);
-      return "stranger";
+      return "unknown";
     },
   });
   const listener = await listenForPeers(target, { host: "127.0.0.1", port: 0 });

@@ -34,15 +34,15 @@ test("raised, asked for by kind, and taken away by member and kind", () => {
     { one: alarm(deactivate, noSpace, 0), want: "" },
     { one: alarm(deactivate, none), want: "" },
     { one: alarm(get, none), want: "5:1 18446744073709551615:1 5:2" },
-    { one: alarm(7, noSpace), want: "refused 3 etcdserver: unknown alarm or action" },
-    { one: alarm(activate, 3), want: "refused 3 etcdserver: unknown alarm or action" },
+    { one: alarm(7, noSpace), want: "rejected 3 etcdserver: unknown alarm or action" },
+    { one: alarm(activate, 3), want: "rejected 3 etcdserver: unknown alarm or action" },
   ];
   for (const { one, want } of rows) assert.equal(ask(machine, one), want);
   assert.equal(machine.applier.revision, 1, "an alarm is no revision");
 });
 
-const full = "refused 8 etcdserver: mvcc: database space exceeded";
-const broken = "refused 15 etcdserver: corrupt cluster";
+const full = "rejected 8 etcdserver: mvcc: database space exceeded";
+const broken = "rejected 15 etcdserver: corrupt cluster";
 const within = op.txn([], [op.put("e")]);
 const commands: readonly (readonly [string, Command, noSpace: string, corrupt: string])[] = [
   ["put", command.put("a"), full, broken],
@@ -57,7 +57,7 @@ const commands: readonly (readonly [string, Command, noSpace: string, corrupt: s
   [
     "revoke of none",
     command.revoke(99n),
-    "refused 5 etcdserver: requested lease not found",
+    "rejected 5 etcdserver: requested lease not found",
     broken,
   ],
   ["compaction", command.compact(2), "@6 compacted", broken],
@@ -112,7 +112,7 @@ test("leases outlive a corrupt cluster, and end behind it", () => {
 test("there is room for so many", () => {
   const machine = new Machine();
   machine.apply(...Array.from({ length: alarmsMax }, (_, i) => alarm(activate, noSpace, i)));
-  const rejection = "refused 8 etcdserver: too many alarms";
+  const rejection = "rejected 8 etcdserver: too many alarms";
   assert.equal(ask(machine, alarm(activate, corrupt, 0)), rejection);
   assert.equal(ask(machine, alarm(activate, noSpace, 0)), "0:1", "one that is on");
   assert.equal(machine.applier.alarms.list().length, alarmsMax);

@@ -55,7 +55,7 @@ test("puts: previous pair, flags that keep, leases", () => {
     [command.put("a", "3", { lease: 7n }), "@4 put", "a known lease"],
     [
       command.put("a", "4", { lease: 9n }),
-      "refused 5 etcdserver: requested lease not found",
+      "rejected 5 etcdserver: requested lease not found",
       "an unknown lease, and nothing is written",
     ],
     [
@@ -76,12 +76,12 @@ test("puts: previous pair, flags that keep, leases", () => {
     [command.put("a", "6", { prevKv: true }), "@8 put was a=5 2/7/6 lease -8", "detaches"],
     [
       command.put("x", "", { ignoreValue: true }),
-      "refused 3 etcdserver: key not found",
+      "rejected 3 etcdserver: key not found",
       "nothing to keep",
     ],
     [
       command.put("x", "", { ignoreValue: true, lease: 9n }),
-      "refused 5 etcdserver: requested lease not found",
+      "rejected 5 etcdserver: requested lease not found",
       "the lease is looked at before the key",
     ],
   ];
@@ -107,14 +107,14 @@ test("what cannot be decoded is refused alike on every member, and the rest of t
     const machine = new Machine();
     const outcomes = machine.apply(command.put("a"), { kind, body: broken }, command.put("b"));
     assert.deepEqual(
-      outcomes.map((outcome) => (outcome.kind === "refused" ? outcome.error.code : show(outcome))),
+      outcomes.map((outcome) => (outcome.kind === "rejected" ? outcome.error.code : show(outcome))),
       ["@2 put", StatusCode.internal, "@3 put"],
       `kind ${kind}`,
     );
   }
   const unknown = { kind: 99 as CommandKind, body: Buffer.alloc(0) };
   const [outcome] = new Machine().apply(unknown);
-  assert.equal(outcome?.kind, "refused");
+  assert.equal(outcome?.kind, "rejected");
 });
 
 test("a batch is applied once, however often it is proposed", () => {
@@ -228,7 +228,7 @@ test("gates judge in order, before everything else", () => {
     },
   });
   const outcome = machine.do(command.put("a", "", { lease: 404n }));
-  assert.deepEqual(outcome, { kind: "refused", error: errNoSpace });
+  assert.deepEqual(outcome, { kind: "rejected", error: errNoSpace });
   assert.deepEqual(asked.splice(0), ["corrupt put", "quota put"]);
   machine.apply(command.delete("a"), command.txn([], []), command.compact(0));
   assert.deepEqual(

@@ -12,10 +12,10 @@ test("asked for, begun, refused while it is under way, ended", () => {
   const machine = new Machine();
   const rows = [
     [validate, "@1 downgrade"],
-    [cancel, "refused 9 etcdserver: no inflight downgrade job"],
+    [cancel, "rejected 9 etcdserver: no inflight downgrade job"],
     [enable, "@1 downgrade"],
-    [validate, "refused 9 etcdserver: cluster has a downgrade job in progress"],
-    [enable, "refused 9 etcdserver: cluster has a downgrade job in progress"],
+    [validate, "rejected 9 etcdserver: cluster has a downgrade job in progress"],
+    [enable, "rejected 9 etcdserver: cluster has a downgrade job in progress"],
     [cancel, "@1 downgrade"],
     [validate, "@1 downgrade"],
   ] as const;

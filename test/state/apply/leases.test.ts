@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, LogIndex, Term } from "../../../src/base/brand.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { decodeCheckpoints, decodeExpiry } from "../../../src/state/apply/leaseDuties.ts";
+import { decodeCheckpoints, decodeExpiry } from "../../../src/state/apply/leaseCommands.ts";
 import { command, Machine, op, rangeOf, show, showRow } from "./support.ts";
 
 const all = (machine: Machine): string =>
@@ -24,10 +24,10 @@ test("grants: any id but 0, the TTL bound before the id", () => {
     { id: -7n, ttl: 9_000_000_000, want: "@1 granted -7 for 9000000000" },
     { id: -(2n ** 63n), ttl: 10, want: "@1 granted -9223372036854775808 for 10" },
     { id: 2n ** 63n - 1n, ttl: 10, want: "@1 granted 9223372036854775807 for 10" },
-    { id: 7n, ttl: 10, want: "refused 9 etcdserver: lease already exists" },
-    { id: 7n, ttl: 9_000_000_001, want: "refused 11 etcdserver: too large lease TTL" },
-    { id: 8n, ttl: 9_000_000_001, want: "refused 11 etcdserver: too large lease TTL" },
-    { id: 0n, ttl: 10, want: "refused 5 etcdserver: requested lease not found" },
+    { id: 7n, ttl: 10, want: "rejected 9 etcdserver: lease already exists" },
+    { id: 7n, ttl: 9_000_000_001, want: "rejected 11 etcdserver: too large lease TTL" },
+    { id: 8n, ttl: 9_000_000_001, want: "rejected 11 etcdserver: too large lease TTL" },
+    { id: 0n, ttl: 10, want: "rejected 5 etcdserver: requested lease not found" },
   ];
   for (const { id, ttl, want } of rows)
     assert.equal(show(machine.do(command.grant(id, ttl))), want);
@@ -50,7 +50,7 @@ test("a revoke deletes the keys in byte order at one revision", () => {
   assert.equal(all(machine), "other=1 5/5/1");
   assert.equal(
     show(machine.do(command.revoke(7n))),
-    "refused 5 etcdserver: requested lease not found",
+    "rejected 5 etcdserver: requested lease not found",
   );
 });
 
@@ -75,7 +75,7 @@ test("a key hangs on the lease that was put last", () => {
   machine.apply(command.revoke(7n));
   assert.equal(all(machine), "a=2 2/4/2 lease 8, b=3 3/6/3");
   const unknown = machine.do(command.txn([], [op.put("d", "1"), op.put("e", "1", { lease: 7n })]));
-  assert.equal(show(unknown), "refused 5 etcdserver: requested lease not found");
+  assert.equal(show(unknown), "rejected 5 etcdserver: requested lease not found");
   assert.equal(all(machine), "a=2 2/4/2 lease 8, b=3 3/6/3", "the refused txn left nothing");
 });
 

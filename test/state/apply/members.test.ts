@@ -126,7 +126,7 @@ test("a name of nobody is refused", () => {
   const table = new Table();
   table.change(of([1]));
   const outcome = table.publish({ ...told(9), name: "nine" });
-  assert.match(JSON.stringify(outcome), /refused/);
+  assert.match(JSON.stringify(outcome), /rejected/);
   assert.equal(table.members.get(id(9)), undefined);
 });
 

@@ -239,7 +239,7 @@ function read(machine: Machine, request: RangeRequest): string {
     return show(machine.applier.range(request));
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    return show({ kind: "refused", error });
+    return show({ kind: "rejected", error });
   }
 }
 

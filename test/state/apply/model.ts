@@ -25,10 +25,10 @@ export interface ModelPair {
 type State = ReadonlyMap<string, ModelPair>;
 
 const rejections = {
-  lease: "refused 5 etcdserver: requested lease not found",
-  key: "refused 3 etcdserver: key not found",
-  compacted: "refused 11 etcdserver: mvcc: required revision has been compacted",
-  future: "refused 11 etcdserver: mvcc: required revision is a future revision",
+  lease: "rejected 5 etcdserver: requested lease not found",
+  key: "rejected 3 etcdserver: key not found",
+  compacted: "rejected 11 etcdserver: mvcc: required revision has been compacted",
+  future: "rejected 11 etcdserver: mvcc: required revision is a future revision",
 };
 
 export class Model {

@@ -31,7 +31,7 @@ import {
   type Expiry,
   encodeCheckpoints,
   encodeExpiry,
-} from "../../../src/state/apply/leaseDuties.ts";
+} from "../../../src/state/apply/leaseCommands.ts";
 import type { OpOutcome, Outcome } from "../../../src/state/apply/outcome.ts";
 import type { LeaseIndex } from "../../../src/state/mvcc/leases.ts";
 import { encodeMessage } from "../../support/messages.ts";
@@ -266,8 +266,8 @@ export function show(outcome: Outcome | OpOutcome): string {
       return `@${outcome.revision} granted ${outcome.id} for ${outcome.ttlSec}`;
     case "leaseDuty":
       return `@${outcome.revision} duty ${outcome.inTerm ? "done" : "of another term"}`;
-    case "refused":
-      return `refused ${outcome.error.code} ${outcome.error.message}`;
+    case "rejected":
+      return `rejected ${outcome.error.code} ${outcome.error.message}`;
     default:
       return `@${outcome.revision} ${outcome.kind}`;
   }

@@ -177,10 +177,10 @@ test("the taken branch, its headers and what it sees", () => {
 });
 
 test("what would fail on the taken path fails the whole txn before any write", () => {
-  const lost = "refused 5 etcdserver: requested lease not found";
-  const missing = "refused 3 etcdserver: key not found";
-  const future = `refused 11 ${errFutureRevision.message}`;
-  const compacted = `refused 11 ${errCompacted.message}`;
+  const lost = "rejected 5 etcdserver: requested lease not found";
+  const missing = "rejected 3 etcdserver: key not found";
+  const future = `rejected 11 ${errFutureRevision.message}`;
+  const compacted = `rejected 11 ${errCompacted.message}`;
   const bad = op.put("x", "", { lease: 9n });
   const rows = [
     { txn: command.txn([], [op.put("a"), bad]), want: lost, reason: "unknown lease" },

@@ -44,7 +44,7 @@ test("random changes agree with a list", () => {
   const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
   const random = new Prng(seed);
   const deadlines = new Deadlines();
-  const ends = new Map<LeaseId, { endMs: number; isOut: boolean }>();
+  const ends = new Map<LeaseId, { endMs: number; isSelfRemoved: boolean }>();
   let nowMs = 0;
   for (let step = 0; step < 20_000; step++) {
     const lease = id(random.integer(200));
@@ -53,16 +53,18 @@ test("random changes agree with a list", () => {
     if (choice < 6) {
       const endMs = nowMs + random.integer(500);
       deadlines.set(lease, endMs);
-      ends.set(lease, { endMs, isOut: known?.isOut ?? false });
+      ends.set(lease, { endMs, isSelfRemoved: known?.isSelfRemoved ?? false });
     } else if (choice === 6) {
       deadlines.remove(lease);
       ends.delete(lease);
     } else if (choice === 7) {
       deadlines.putBack(lease);
-      if (known !== undefined) known.isOut = false;
+      if (known !== undefined) known.isSelfRemoved = false;
     } else {
       nowMs += random.integer(20);
-      const want = [...ends].filter(([, { endMs, isOut }]) => !isOut && endMs <= nowMs);
+      const want = [...ends].filter(
+        ([, { endMs, isSelfRemoved }]) => !isSelfRemoved && endMs <= nowMs,
+      );
       const got = deadlines.takeDue(nowMs, 1_000);
       assert.deepEqual(new Set(got), new Set(want.map(([key]) => key)), `seed ${seed}, ${step}`);
       const gotEnds = got.map((key) => ends.get(key)?.endMs ?? 0);
@@ -71,7 +73,7 @@ test("random changes agree with a list", () => {
         [...gotEnds].sort((a, b) => a - b),
         `seed ${seed}, ${step}: order`,
       );
-      for (const [, entry] of want) entry.isOut = true;
+      for (const [, entry] of want) entry.isSelfRemoved = true;
     }
     assert.equal(deadlines.count, ends.size);
   }

@@ -1,7 +1,7 @@
 // A client that keeps up cannot see that the events of a large deletion were deferred.
 import assert from "node:assert/strict";
 import test from "node:test";
-import { Want } from "../../../src/state/watch/wants.ts";
+import { Want } from "../../../src/state/watch/flags.ts";
 import { spec, WatchHarness } from "./support.ts";
 
 function afterLargeDeletion() {

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Want } from "../../../src/state/watch/wants.ts";
+import { Want } from "../../../src/state/watch/flags.ts";
 
 import { spec, WatchHarness } from "./support.ts";
 

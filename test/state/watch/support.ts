@@ -7,10 +7,10 @@ import { Prng } from "../../../src/base/prng.ts";
 import { pairOf, rowKeyText, rowModRevision, rowValue } from "../../../src/protocol/proto/row.ts";
 import type { LongDeleteBounds } from "../../../src/state/mvcc/state.ts";
 import { Store } from "../../../src/state/mvcc/store.ts";
+import { Want, type WatchFlags } from "../../../src/state/watch/flags.ts";
 import { WatchHub, type WatchLimits } from "../../../src/state/watch/hub.ts";
 import type { EventMessage } from "../../../src/state/watch/message.ts";
 import type { WatchSink, WatchStream } from "../../../src/state/watch/stream.ts";
-import { Want, type WatchWants } from "../../../src/state/watch/wants.ts";
 import type { WatcherId } from "../../../src/state/watch/watcher.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
 
@@ -197,7 +197,7 @@ export class WatchHarness {
   }
 }
 
-function wantsOf(bits: number): WatchWants {
+function wantsOf(bits: number): WatchFlags {
   return {
     prevKv: (bits & Want.prevKv) !== 0,
     noPut: (bits & Want.noPut) !== 0,

@@ -1,6 +1,6 @@
 // The options of a watcher, besides its keys.
 
-export interface WatchWants {
+export interface WatchFlags {
   /** Include the previous pair, unless there was none or it is compacted. */
   readonly prevKv: boolean;
   readonly noPut: boolean;
@@ -16,7 +16,7 @@ export const Want = { prevKv: 1, noPut: 2, noDelete: 4, fragment: 8, progress: 1
 /** Options that affect the bytes of events: watchers that agree in these share messages. */
 export const sharedWants: number = Want.prevKv | Want.noPut | Want.noDelete | Want.fragment;
 
-export function bitsOf(wants: WatchWants): number {
+export function bitsOf(wants: WatchFlags): number {
   return (
     (wants.prevKv ? Want.prevKv : 0) |
     (wants.noPut ? Want.noPut : 0) |

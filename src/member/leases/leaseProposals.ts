@@ -1,6 +1,6 @@
 // Types and times shared by the parts that handle a leader's leases.
 import type { CommandKind } from "../../state/apply/command.ts";
-import type { LeaseCommandHeader } from "../../state/apply/leaseDuties.ts";
+import type { LeaseCommandHeader } from "../../state/apply/leaseCommands.ts";
 import type { MemberTiming } from "../events.ts";
 
 /** Ticks before a refused proposal is repeated. */

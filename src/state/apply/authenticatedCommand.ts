@@ -7,7 +7,7 @@
 // `by`: 0 a user, 1 the member itself. Commands without this head have an anonymous caller.
 
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
-import { anonymous, type Caller, memberItself } from "../auth/access.ts";
+import { anonymous, type Caller, internalCaller } from "../auth/access.ts";
 import type { CommandKind } from "./command.ts";
 
 const headBytes = 10;
@@ -31,7 +31,7 @@ export class AuthenticatedCommandWriter {
   constructor(caller: Caller) {
     const name = utf8Bytes(caller.user);
     this.#head = Buffer.alloc(headBytes + name.length);
-    this.#head[1] = Number(caller === memberItself);
+    this.#head[1] = Number(caller === internalCaller);
     this.#head.writeUInt16LE(name.length, 8);
     this.#head.set(name, headBytes);
     this.#authRevision = caller.authRevision;
@@ -66,7 +66,7 @@ export function readAuthenticated(data: Uint8Array, from: number): Authenticated
   const authRevision = view.getUint32(2, true) + view.getUint16(6, true) * 0x1_0000_0000;
   const nameFrom = from + headBytes;
   const bodyFrom = nameFrom + view.getUint16(8, true);
-  if (view.getUint8(1) === 1) return { kind, caller: memberItself, from: bodyFrom };
+  if (view.getUint8(1) === 1) return { kind, caller: internalCaller, from: bodyFrom };
   const user = utf8Text(data.subarray(nameFrom, bodyFrom));
   return { kind, caller: user === "" ? anonymous : { user, authRevision }, from: bodyFrom };
 }
