@@ -1,5 +1,5 @@
 // The replicated alarms: which members raised which. They are applied in the order of the log, so
-// that all members refuse the same commands while one is active. Each alarm has one row in
+// that all members reject the same commands while one is active. Each alarm has one row in
 // Table.alarm:
 //
 //   key    | kind u8 | id of the member u64 BE |
@@ -28,7 +28,7 @@ export interface AlarmRecord {
   readonly kind: number;
 }
 
-/** A cluster has few members and two kinds of alarms; more can only come from a mistake. */
+/** A cluster has few members and two kinds of alarms; more can only come from a bug. */
 export const alarmsMax = 1_024;
 const formatVersion = 1;
 const lowestKey = Buffer.of(0);
@@ -104,7 +104,7 @@ export class Alarms {
 
 const whileCorrupt: Gate = { rejection: () => errCorrupt };
 
-/** Refuses commands that need more space; others, such as deletions, pass. */
+/** Rejects commands that need more space; others, such as deletions, pass. */
 const withoutSpace: Gate = {
   rejection: (command) => (takesSpace(command) ? errNoSpace : undefined),
 };
@@ -116,7 +116,7 @@ function takesSpace(command: Command): boolean {
 
 /** The same check for a command that is about to enter the log. */
 export function wouldTakeSpace(kind: CommandKind, body: Uint8Array): boolean {
-  if (kind === CommandKind.authenticated) {
+  if (kind === CommandKind.called) {
     const called = readAuthenticated(body, 0);
     return wouldTakeSpace(called.kind, body.subarray(called.from));
   }

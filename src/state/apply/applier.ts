@@ -75,7 +75,7 @@ export interface ApplierOptions extends StoreOptions {
   readonly lessor?: Lessor;
   readonly gates?: Gates;
   readonly counters?: ApplyCounters;
-  /** Measures commands, except plain puts, which cannot be slow by themselves. */
+  /** Measures commands, except plain puts, which cannot be slow individually. */
   readonly times?: ApplyTimes;
   readonly readBounds?: ReadBounds | undefined;
 }
@@ -100,7 +100,7 @@ export class Applier {
    * Which check applies to a simple put. A permission check needs only its key, other gates the
    * whole request.
    */
-  #gateOfPlain: "none" | "permission" | "whole" = "none";
+  #gateOfPlain: "none" | "permission" | "all" = "none";
   readonly #counters: ApplyCounters;
   readonly #times: ApplyTimes | undefined;
   readonly #readBounds: ReadBounds;
@@ -208,8 +208,8 @@ export class Applier {
   }
 
   /**
-   * Returns the answer, or an object for reading it in steps.
-   * @throws {EtcdError} as `range`, and for an answer above `bytesMax`.
+   * Returns the response, or an object for reading it in steps.
+   * @throws {EtcdError} as `range`, and for a response above `bytesMax`.
    */
   beginRange(request: RangeRequest, bytesMax: number): RangeOutcome | LongRange {
     return beginRange(this.store, request, { bytesMax, bounds: this.#readBounds });
@@ -241,7 +241,7 @@ export class Applier {
     const { data } = entry;
     forEachCommand(data, (kind, from, to) => {
       const outcome =
-        kind === CommandKind.authenticated
+        kind === CommandKind.called
           ? this.#runAuthenticated(data, from, to, wanted)
           : this.#run(kind, data, from, to, wanted);
       if (outcome !== undefined && wanted) outcomes.push(outcome);
@@ -271,7 +271,7 @@ export class Applier {
   ): Outcome | undefined {
     const leaseCount = this.lessor.count;
     const isPlain =
-      kind === CommandKind.put && this.#gateOfPlain !== "whole" && this.#plain.read(data, from, to);
+      kind === CommandKind.put && this.#gateOfPlain !== "all" && this.#plain.read(data, from, to);
     const outcome = isPlain
       ? this.#putPlain(wanted)
       : this.#timed(kind, viewOf(data, from, to - from), wanted);
@@ -302,7 +302,7 @@ export class Applier {
 
   /**
    * Returns everything that changed since the last batch; undefined if nothing did. Only one batch
-   * may be under way.
+   * may be in progress.
    */
   takeBatch(): EngineBatch | undefined {
     this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));
@@ -469,11 +469,11 @@ export class Applier {
   #alarm(request: AlarmRequest | Malformed): Outcome {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     if (!isKnownAlarm(request)) return rejected(errUnknownAlarm);
-    const isQuestion = request.action === AlarmAction.get;
+    const isReadOnly = request.action === AlarmAction.get;
     // Skip the other gates: a corrupt cluster must be able to raise the alarm, and a full one to
     // remove it.
     const error = this.auth.isEnabled
-      ? this.#permission.rejection({ kind: "alarm", isQuestion })
+      ? this.#permission.rejection({ kind: "alarm", isReadOnly })
       : undefined;
     if (error !== undefined) return rejected(error);
     const alarms = this.alarms.apply(request, this.#stage);
@@ -505,7 +505,7 @@ export class Applier {
     this.#gates = this.#gatesNow();
     const [first, second] = this.#gates;
     const isPermissionAlone = first === this.#permission && second === undefined;
-    this.#gateOfPlain = first === undefined ? "none" : isPermissionAlone ? "permission" : "whole";
+    this.#gateOfPlain = first === undefined ? "none" : isPermissionAlone ? "permission" : "all";
   }
 
   #gatesNow(): readonly Gate[] {

@@ -17,13 +17,13 @@ export class ApplyCounters {
   leasesExpired = 0;
   readonly leaseTtlSec = new Histogram(ttlBoundsSec);
 
-  /** @param leasesGone number of leases that the command removed. */
-  note(kind: CommandKind, outcome: Outcome | undefined, leasesGone: number): void {
+  /** @param removedLeaseCount number of leases that the command removed. */
+  note(kind: CommandKind, outcome: Outcome | undefined, removedLeaseCount: number): void {
     const isRejected = outcome?.kind === "rejected";
     const counts = isRejected ? this.rejected : this.done;
     counts[kind] = (counts[kind] ?? 0) + 1;
-    this.leasesRevoked += leasesGone;
-    if (outcome?.kind === "leaseDuty") this.leasesExpired += leasesGone;
+    this.leasesRevoked += removedLeaseCount;
+    if (outcome?.kind === "leaseDuty") this.leasesExpired += removedLeaseCount;
     if (outcome?.kind !== "leaseGrant") return;
     this.leasesGranted++;
     this.leaseTtlSec.observe(outcome.ttlSec);

@@ -27,11 +27,11 @@ export function byCompareResults(store: Store, request: TxnRequest): Decide | un
     return version !== undefined && version.modified <= revision;
   };
   return (guard) => {
-    const finding = byGuard.get(guard);
-    if (finding?.failed.some(isUnchanged)) return false;
+    const checked = byGuard.get(guard);
+    if (checked?.failed.some(isUnchanged)) return false;
     const { all, dead } = store.read.countDead(keyRange(guard.key, guard.rangeEnd));
     if (all === dead) return holdsForNone(guard);
-    if (finding?.isComplete !== true) return holds(store, guard);
+    if (checked?.isComplete !== true) return holds(store, guard);
     return keys ? holdsForKeys(store, guard, keys) : holdsForNewer(store, guard, revision);
   };
 }

@@ -35,11 +35,11 @@ export const CommandKind = {
    * Any other command together with its caller; see authenticatedCommand.ts. This and later kinds need
    * batches of version 2.
    */
-  authenticated: 11,
+  called: 11,
   /** A change of users, roles or tokens; see state/auth/changes.ts. */
   auth: 12,
   /**
-   * See downgrade.ts. Written in batches of version 1: members that do not know the command refuse
+   * See downgrade.ts. Written in batches of version 1: members that do not know the command reject
    * it, without losing data.
    */
   downgrade: 13,
@@ -87,8 +87,7 @@ export class BatchBuilder {
     const end = this.#offset + commandHeaderBytes + body.length;
     if (end > this.#buffer.length) this.#grow(end);
     const buffer = this.#buffer;
-    if (kind === CommandKind.authenticated || kind === CommandKind.auth)
-      this.#version = formatVersionMax;
+    if (kind === CommandKind.called || kind === CommandKind.auth) this.#version = formatVersionMax;
     buffer[this.#offset] = kind;
     buffer.writeUInt32LE(body.length, this.#offset + 1);
     buffer.set(body, this.#offset + commandHeaderBytes);

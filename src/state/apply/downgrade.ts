@@ -21,7 +21,7 @@ export class Downgrade {
     return new Downgrade(row && utf8Text(row));
   }
 
-  /** @returns the error if the request is refused. A query changes nothing. */
+  /** @returns the error if the request is rejected. A query changes nothing. */
   apply({ action, version }: DowngradeRequest, stage: StageRow): EtcdError | undefined {
     if (action === DowngradeAction.cancel) {
       if (this.#target === undefined) return errNoDowngrade;

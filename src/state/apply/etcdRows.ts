@@ -104,7 +104,7 @@ export class EtcdRows {
   }
 
   /**
-   * Tells states apart by keys, history, leases, alarms and the revision of users. It leaves out what
+   * Distinguishes states by keys, history, leases, alarms and the revision of users. It leaves out what
    * differs among the members of one etcd, such as salts. Final after the last row.
    */
   get fingerprint(): string {
@@ -177,8 +177,8 @@ export class EtcdRows {
     const head = this.#head;
     head.read(stored);
     const { from, to } = head.key;
-    const isWhole = from < to && to <= stored.length && head.main === (isTombstone ? 0 : main);
-    if (!isWhole) throw damaged(`revision ${main} without its key`);
+    const isComplete = from < to && to <= stored.length && head.main === (isTombstone ? 0 : main);
+    if (!isComplete) throw damaged(`revision ${main} without its key`);
     const revision = Buffer.allocUnsafeSlow(revisionKeyBytes);
     writeKeyOf(revision, 0, main, sub);
     return {

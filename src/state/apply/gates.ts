@@ -19,10 +19,10 @@ export type Command =
   | { readonly kind: "leaseGrant"; readonly request: LeaseGrantRequest }
   | { readonly kind: "leaseRevoke"; readonly id: LeaseId }
   /** A query changes nothing. */
-  | { readonly kind: "alarm"; readonly isQuestion: boolean };
+  | { readonly kind: "alarm"; readonly isReadOnly: boolean };
 
 export interface Gate {
-  /** @returns the reason for refusing the command; undefined if it may run. */
+  /** @returns the reason for rejecting the command; undefined if it may run. */
   rejection(command: Command): EtcdError | undefined;
 }
 

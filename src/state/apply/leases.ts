@@ -12,7 +12,7 @@ import { Table } from "../../storage/engine.ts";
 import { type Lessor, leaseRow, leaseRowKey } from "../lease/lessor.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { Checkpoints, Expiry, LeaseCommandHeader } from "./leaseCommands.ts";
-import type { LeaseDutyResult, LeaseGrantResult, LeaseRevokeResult } from "./outcome.ts";
+import type { LeaseCommandResult, LeaseGrantResult, LeaseRevokeResult } from "./outcome.ts";
 
 /** Longest TTL that etcd grants, in seconds: about 285 years. */
 const leaseTtlSecMax = 9_000_000_000;
@@ -70,19 +70,20 @@ export function revoke({ store, lessor }: LeaseState, id: LeaseId): LeaseRevokeR
  * Revokes leases that the leader found expired, each at its own revision. Does nothing in another
  * term than that of the proposal.
  */
-export function expire(state: LeaseState, expiry: Expiry): LeaseDutyResult {
+export function expire(state: LeaseState, expiry: Expiry): LeaseCommandResult {
   const inTerm = expiry.term === state.appliedTerm;
-  if (inTerm) for (const id of expiry.ids) if (isAsSeen(state, expiry, id)) revoke(state, id);
+  if (inTerm)
+    for (const id of expiry.ids) if (isUnchangedSinceProposal(state, expiry, id)) revoke(state, id);
   return { kind: "leaseDuty", revision: state.store.revision, inTerm };
 }
 
 /** Records the remaining time of leases, with the same rule about the term. */
-export function checkpoint(state: LeaseState, noted: Checkpoints): LeaseDutyResult {
+export function checkpoint(state: LeaseState, noted: Checkpoints): LeaseCommandResult {
   const { store, lessor, applied: index } = state;
   const { revision } = store;
   if (noted.term !== state.appliedTerm) return { kind: "leaseDuty", revision, inTerm: false };
   for (const { id, remainingSec } of noted.checkpoints) {
-    if (!isAsSeen(state, noted, id)) continue;
+    if (!isUnchangedSinceProposal(state, noted, id)) continue;
     const lease = lessor.checkpoint(id, { remainingSec, index });
     store.stage(Table.lease, leaseRowKey(id), leaseRow(lease));
   }
@@ -90,7 +91,11 @@ export function checkpoint(state: LeaseState, noted: Checkpoints): LeaseDutyResu
 }
 
 /** Whether the lease exists and has not changed since the leader's proposal. */
-function isAsSeen({ lessor }: LeaseState, { seen }: LeaseCommandHeader, id: LeaseId): boolean {
+function isUnchangedSinceProposal(
+  { lessor }: LeaseState,
+  { seen }: LeaseCommandHeader,
+  id: LeaseId,
+): boolean {
   const lease = lessor.get(id);
   return lease !== undefined && lease.changedIndex <= seen;
 }

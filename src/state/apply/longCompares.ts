@@ -14,16 +14,16 @@ import { comparesOf, holdsFor, holdsForRow, isWithin, readsRows } from "./compar
 import type { ReadBounds } from "./readBounds.ts";
 
 /** This many rows are compared at once, whatever their size. */
-const rowsAtOnce = 8;
+const rowsPerStep = 8;
 
 /** Most failed keys of a finding. One is enough, unless it changes before the txn is applied. */
 const failedKeysMax = 8;
 
 /** False for the usual txn, which compares single keys. Needs no state and allocates nothing. */
 export const mayHaveLongCompares = (request: TxnRequest): boolean =>
-  rowsAtMost(request) > rowsAtOnce;
+  rowCountMax(request) > rowsPerStep;
 
-function rowsAtMost({ compare, success, failure }: TxnRequest): number {
+function rowCountMax({ compare, success, failure }: TxnRequest): number {
   let rows = success.reduce(addNestedRows, 0) + failure.reduce(addNestedRows, 0);
   for (const guard of compare) {
     if (guard.rangeEnd.length > 0) return Number.POSITIVE_INFINITY;
@@ -33,7 +33,7 @@ function rowsAtMost({ compare, success, failure }: TxnRequest): number {
 }
 
 const addNestedRows = (rows: number, op: RequestOp): number =>
-  op.kind === "txn" ? rows + rowsAtMost(op.request) : rows;
+  op.kind === "txn" ? rows + rowCountMax(op.request) : rows;
 
 /** Whether the compares of all branches visit too many keys or bytes for one turn. */
 export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadBounds): boolean {
@@ -46,7 +46,7 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
     if (keys >= bounds.keysAtOnce) return true;
     if (readsRows(guard)) rows += all - dead;
   }
-  if (rows <= rowsAtOnce) return false;
+  if (rows <= rowsPerStep) return false;
   // The index does not know the size of a row.
   let bytes = 0;
   const fits = (version: KeyVersion): boolean => {
@@ -59,9 +59,10 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
 }
 
 /** What a step may still do. */
-type Left = { -readonly [Name in keyof StepBounds]: number };
+type StepBudget = { -readonly [Name in keyof StepBounds]: number };
 
-const isSpent = ({ keys, rows, bytes }: Left): boolean => keys <= 0 || rows <= 0 || bytes <= 0;
+const isSpent = ({ keys, rows, bytes }: StepBudget): boolean =>
+  keys <= 0 || rows <= 0 || bytes <= 0;
 
 export class LongCompares {
   readonly #guards: readonly Compare[];
@@ -87,7 +88,10 @@ export class LongCompares {
     for (const left = { ...bounds }; !isSpent(left); left.rows--) {
       const scan = this.#openScan(store);
       if (scan === undefined)
-        return { revision: store.revision, compares: this.#scans.map(({ finding }) => finding) };
+        return {
+          revision: store.revision,
+          compares: this.#scans.map(({ compareResult }) => compareResult),
+        };
       scan.advance(left);
     }
     return undefined;
@@ -131,11 +135,11 @@ class Scan {
     return this.#next === undefined || this.#hasMoreFailed;
   }
 
-  get finding(): CompareResult {
+  get compareResult(): CompareResult {
     return { failed: [...this.#failed].map(fromLatin1), isComplete: !this.#hasMoreFailed };
   }
 
-  advance(left: Left): void {
+  advance(left: StepBudget): void {
     if (this.#next === undefined) return;
     const from = fromLatin1(this.#next);
     const { to } = keyRange(this.#guard.key, this.#guard.rangeEnd);
@@ -159,7 +163,7 @@ class Scan {
     else this.#fail(key);
   }
 
-  #passes(version: KeyVersion, left: Left): boolean {
+  #passes(version: KeyVersion, left: StepBudget): boolean {
     if (!readsRows(this.#guard)) return holdsFor(this.#store, this.#guard, version);
     const row = this.#store.read.rowInBulk(version);
     left.rows--;

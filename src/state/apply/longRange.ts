@@ -1,5 +1,5 @@
 // A range with many keys or bytes, read and encoded in steps, so that other requests need not wait
-// for all of it. The answer shows the state at one revision, as if it had been read at once.
+// for all of it. The response shows the state at one revision, as if it had been read at once.
 import type { Revision } from "../../base/brand.ts";
 import type { Task } from "../../base/task.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
@@ -15,7 +15,7 @@ import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds
 import { ReadTask } from "./readTask.ts";
 
 export interface LongReadLimits {
-  /** Most bytes of encoded rows; a longer answer is refused. */
+  /** Most bytes of encoded rows; a longer response is rejected. */
   readonly bytesMax: number;
   readonly step: StepBounds;
 }
@@ -74,17 +74,17 @@ export function beginRange(
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
   if (request.rangeEnd.length === 0)
     return range(store, request, new ResponseBytes(parts.bytesMax));
-  if (keysToLookAt(store, request) >= bounds.keysAtOnce) return begun(store, request, parts);
+  if (keysToScan(store, request) >= bounds.keysAtOnce) return startLongRange(store, request, parts);
   const answer = bytesOfAttempt(parts.bytesMax, bounds);
   try {
     return range(store, request, answer);
   } catch (error) {
     if (!answer.isOver || parts.bytesMax <= bounds.bytesAtOnce) throw error;
-    return begun(store, request, parts);
+    return startLongRange(store, request, parts);
   }
 }
 
-function begun(store: Store, request: RangeRequest, parts: LongReadLimits): LongRange {
+function startLongRange(store: Store, request: RangeRequest, parts: LongReadLimits): LongRange {
   const rejection = store.read.rejectionAt(request.revision);
   if (rejection !== undefined) throw rejection;
   store.read.noteRange();
@@ -95,7 +95,7 @@ function begun(store: Store, request: RangeRequest, parts: LongReadLimits): Long
 }
 
 /** Number of keys to visit, including deleted ones. Infinity if values must be read for sorting. */
-export function keysToLookAt(store: Store, request: RangeRequest): number {
+export function keysToScan(store: Store, request: RangeRequest): number {
   const { key, rangeEnd, revision, limit, countOnly, sortTarget } = request;
   if (rangeEnd.length === 0) return 1;
   const isOfNow = revision <= 0 || revision >= store.revision;

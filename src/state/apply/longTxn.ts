@@ -10,7 +10,7 @@ import { ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { allHoldAt } from "./compare.ts";
 import { hasLongCompares, mayHaveLongCompares } from "./longCompares.ts";
-import { keysToLookAt, type LongReadLimits, readRange } from "./longRange.ts";
+import { keysToScan, type LongReadLimits, readRange } from "./longRange.ts";
 import type { LongRangeOutcome, LongTxnOutcome, TxnOutcome } from "./outcome.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import { ReadTask } from "./readTask.ts";
@@ -64,7 +64,7 @@ export function beginTxn(
 ): TxnOutcome | LongTxn {
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
   const isLong =
-    txnKeysToLookAt(store, request) >= bounds.keysAtOnce ||
+    txnKeysToScan(store, request) >= bounds.keysAtOnce ||
     (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
   if (isLong) return taskOf(request, parts);
   const answer = bytesOfAttempt(parts.bytesMax, bounds);
@@ -77,9 +77,9 @@ export function beginTxn(
 }
 
 /** Number of keys to visit for the compares and the longer branch. */
-function txnKeysToLookAt(store: Store, { compare, success, failure }: TxnRequest): number {
+function txnKeysToScan(store: Store, { compare, success, failure }: TxnRequest): number {
   const keysOf = (ops: readonly RequestOp[]): number =>
-    rangesOf(ops).reduce((sum, request) => sum + keysToLookAt(store, request), 0);
+    rangesOf(ops).reduce((sum, request) => sum + keysToScan(store, request), 0);
   const guarded = compare.reduce((sum, guard) => sum + guardedKeys(store, guard), 0);
   return guarded + Math.max(keysOf(success), keysOf(failure));
 }

@@ -15,7 +15,7 @@ export interface MemberAttributes {
   /**
    * Random number of the log with which this member began, 48 bits; 0 until the member has
    * published it. If it comes back with another log, it has lost acknowledged entries and is
-   * refused.
+   * rejected.
    */
   readonly logId: number;
   /** Empty until the member has started. */

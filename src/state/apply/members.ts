@@ -29,7 +29,7 @@ export const configurationsMax = 16;
 
 /**
  * Number of removed ids to remember; the latest ones stay. A member that was removed earlier is
- * refused all the same, as an unknown one, and new ids are random 64-bit numbers.
+ * rejected all the same, as an unknown one, and new ids are random 64-bit numbers.
  */
 export const removedIdsMax = 1_024;
 
@@ -119,10 +119,10 @@ export class Members {
     );
     stage(Table.meta, configurationsKey, encodeConfigurations(this.#configurations));
     const ids = new Set([...membership.voters, ...membership.outgoing, ...membership.learners]);
-    for (const told of members) {
-      if (!ids.has(told.id)) continue;
-      const { peerUrls } = told;
-      this.#set({ ...(this.#members.get(told.id) ?? told), peerUrls }, stage);
+    for (const attributes of members) {
+      if (!ids.has(attributes.id)) continue;
+      const { peerUrls } = attributes;
+      this.#set({ ...(this.#members.get(attributes.id) ?? attributes), peerUrls }, stage);
     }
     for (const id of ids) this.#ensure(id, stage);
     for (const id of this.#members.keys()) if (!ids.has(id)) this.#remove(id, index, stage);

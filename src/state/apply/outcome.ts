@@ -1,5 +1,5 @@
 // Outcomes of commands and reads. Pairs are rows: mvccpb.KeyValue messages that were encoded at the
-// put and are copied into every answer.
+// put and are copied into every response.
 import type { LeaseId, LogIndex, Revision } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -25,7 +25,7 @@ export interface LongRangeOutcome {
   readonly kind: "longRange";
   readonly revision: Revision;
   readonly rowCount: number;
-  /** Consecutive rows, encoded as in the answer (protocol/proto/rangeParts.ts). */
+  /** Consecutive rows, encoded as in the response (protocol/proto/rangeParts.ts). */
   readonly parts: readonly Uint8Array[];
   readonly more: boolean;
   readonly count: number;
@@ -55,7 +55,7 @@ export interface DeleteRangeOutcome {
   readonly revision: Revision;
   readonly deleted: number;
   readonly prevRows: readonly Uint8Array[];
-  /** Further rows for `prevRows`, which must be read before the answer is sent. */
+  /** Further rows for `prevRows`, which must be read before the response is sent. */
   readonly unread?: Unread;
 }
 
@@ -86,7 +86,7 @@ export interface LeaseRevokeResult {
 }
 
 /** Result of a leader's expiry or checkpoint. */
-export interface LeaseDutyResult {
+export interface LeaseCommandResult {
   readonly kind: "leaseDuty";
   readonly revision: Revision;
   /** False if it was applied in a later term than proposed, and therefore did nothing. */
@@ -133,7 +133,7 @@ export type Outcome =
   | CompactResult
   | LeaseGrantResult
   | LeaseRevokeResult
-  | LeaseDutyResult
+  | LeaseCommandResult
   | MemberPublishedResult
   | AlarmResult
   | AuthResult
@@ -160,7 +160,7 @@ export function unreadOf(outcome: Outcome | OpOutcome): Exclude<OpOutcome, TxnOu
   return undefined;
 }
 
-/** Size of all rows in the answer. */
+/** Size of all rows in the response. */
 export function rowBytesOf(result: OpOutcome): number {
   switch (result.kind) {
     case "range":

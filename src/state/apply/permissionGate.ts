@@ -14,7 +14,7 @@ const callersMax = 1_000;
 export class PermissionGate implements Gate {
   readonly #state: AuthState;
   readonly #lessor: Lessor;
-  readonly #forNobody: Access;
+  readonly #anonymousAccess: Access;
   /** By the caller's encoded head in the log, without the kind of the command. */
   readonly #known = new Map<string, Access>();
   #access: Access;
@@ -25,9 +25,9 @@ export class PermissionGate implements Gate {
   constructor(state: AuthState, lessor: Lessor) {
     this.#state = state;
     this.#lessor = lessor;
-    this.#forNobody = this.#accessOf(anonymous);
-    this.#access = this.#forNobody;
-    this.#lastAccess = this.#forNobody;
+    this.#anonymousAccess = this.#accessOf(anonymous);
+    this.#access = this.#anonymousAccess;
+    this.#lastAccess = this.#anonymousAccess;
   }
 
   /**
@@ -35,21 +35,21 @@ export class PermissionGate implements Gate {
    * @param from start of the command's head, which ends before `to`.
    */
   enter(data: Uint8Array, from: number, to: number): void {
-    if (!spells(this.#lastHead, data, from + 1, to)) {
+    if (!equalsLatin1(this.#lastHead, data, from + 1, to)) {
       const head = latin1Of(data, from + 1, to);
       this.#lastHead = head;
       this.#lastAccess =
-        this.#known.get(head) ?? this.#meet(head, readAuthenticated(data, from).caller);
+        this.#known.get(head) ?? this.#cacheAccess(head, readAuthenticated(data, from).caller);
     }
     this.#access = this.#lastAccess;
   }
 
   /** Commands without a head have no identified caller. */
   leave(): void {
-    this.#access = this.#forNobody;
+    this.#access = this.#anonymousAccess;
   }
 
-  #meet(head: string, caller: Caller): Access {
+  #cacheAccess(head: string, caller: Caller): Access {
     const access = this.#accessOf(caller);
     if (this.#known.size >= callersMax) this.#known.clear();
     this.#known.set(head, access);
@@ -75,7 +75,7 @@ export class PermissionGate implements Gate {
       case "leaseRevoke":
         return this.#access.anyUser() ?? this.#access.writeLease(command.id);
       case "alarm":
-        return command.isQuestion ? this.#access.anyUser() : this.#access.root();
+        return command.isReadOnly ? this.#access.anyUser() : this.#access.root();
     }
   }
 
@@ -89,7 +89,7 @@ export class PermissionGate implements Gate {
 }
 
 /** Whether bytes [from, to) are the text in latin1. */
-function spells(text: string, bytes: Uint8Array, from: number, to: number): boolean {
+function equalsLatin1(text: string, bytes: Uint8Array, from: number, to: number): boolean {
   if (text.length !== to - from) return false;
   for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) !== bytes[from + i]) return false;
   return true;

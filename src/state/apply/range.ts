@@ -1,4 +1,4 @@
-// Executes a range: the store's answer together with the revision for its header.
+// Executes a range: the store's response together with the revision for its header.
 
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import type { ResponseBytes } from "../mvcc/responseBytes.ts";
@@ -7,8 +7,8 @@ import type { RangeOutcome } from "./outcome.ts";
 
 /**
  * Also works within a transaction, whose writes it sees.
- * @param answer the answer that contains the range; undefined: no size limit.
- * @throws {EtcdError} for a compacted or future revision, or if the answer becomes too large.
+ * @param respond the response that contains the range; undefined: no size limit.
+ * @throws {EtcdError} for a compacted or future revision, or if the response becomes too large.
  */
 export function range(store: Store, request: RangeRequest, answer?: ResponseBytes): RangeOutcome {
   const { rows, more, count } = store.read.range(request, answer);

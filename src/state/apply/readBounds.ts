@@ -23,6 +23,6 @@ export const defaultReadBounds: ReadBounds = {
   step: { keys: 1_024, rows: 256, bytes: partBytesMin },
 };
 
-/** Measures a read that is tried at once, for an answer of at most `bytesMax`. */
+/** Measures a read that is tried at once, for a response of at most `bytesMax`. */
 export const bytesOfAttempt = (bytesMax: number, { bytesAtOnce }: ReadBounds): ResponseBytes =>
   bytesMax <= bytesAtOnce ? new ResponseBytes(bytesMax) : new ReadBytes(bytesAtOnce);

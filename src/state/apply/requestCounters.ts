@@ -22,7 +22,7 @@ export class Durations {
 }
 
 export class RequestCounters {
-  /** From a request to its answer. */
+  /** From a request to its response. */
   readonly ranges = new Durations();
   readonly readOnlyTxns = new Durations();
   readonly commands = new Map<number, Durations>();
@@ -38,13 +38,13 @@ export class RequestCounters {
 
   /**
    * Counts each command of a batch with the wait of its first one.
-   * @param isApplied as in etcd, a command that the state machine refuses has succeeded here.
+   * @param isApplied as in etcd, a command that the state machine rejects has succeeded here.
    */
   onBatch(data: Uint8Array, tookMs: number, isApplied: boolean): void {
     let runKind = 0;
     let runCount = 0;
     forEachCommand(data, (outer, from) => {
-      const kind = outer === CommandKind.authenticated ? (data[from] ?? 0) : outer;
+      const kind = outer === CommandKind.called ? (data[from] ?? 0) : outer;
       if (kind !== runKind && runCount > 0) {
         this.#commandsOf(runKind).observe(tookMs, isApplied, runCount);
         runCount = 0;

@@ -63,12 +63,12 @@ export function requestTextOf({ kind, body }: SlowCommand): string {
 }
 
 /**
- * For longer answers, only the size of the rows is logged, since encoding them just to measure them
+ * For longer responses, only the size of the rows is logged, since encoding them just to measure them
  * would be expensive.
  */
 const encodedBytesMax = 1_048_576;
 
-/** Size of the answer without the header's ids, which are added later. */
+/** Size of the response without the header's ids, which are added later. */
 export function responseTextOf({ outcome }: SlowCommand): string {
   if (outcome === undefined || outcome.kind === "rejected") return "";
   const header = { ids: new Uint8Array(0), revision: outcome.revision, raftTerm: 0 };

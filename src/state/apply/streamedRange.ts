@@ -10,7 +10,7 @@ import type { RangeSteps, StepBounds } from "../mvcc/rangeSteps.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { RangePart } from "./outcome.ts";
 
-interface Begun {
+interface StartedRange {
   readonly store: Store;
   readonly steps: RangeSteps;
   /** The revision that all parts show. */
@@ -20,7 +20,7 @@ interface Begun {
 
 export class StreamedRange {
   readonly request: RangeRequest;
-  #begun: Begun | undefined;
+  #started: StartedRange | undefined;
 
   constructor(request: RangeRequest) {
     this.request = { ...request, sortOrder: Order.none, sortTarget: Target.key };
@@ -35,10 +35,10 @@ export class StreamedRange {
    * @throws {EtcdError} if the revision is compacted or in the future.
    */
   step(store: Store, bounds: StepBounds): RangePart {
-    this.#begun ??= this.#begin(store);
-    const { steps, at, revision, ...begun } = this.#begun;
+    this.#started ??= this.#begin(store);
+    const { steps, at, revision, ...started } = this.#started;
     // A snapshot has replaced the store after parts of the old one were sent.
-    if (store !== begun.store) throw errLeaderChanged;
+    if (store !== started.store) throw errLeaderChanged;
     if (at < store.compactedRevision) throw errCompacted;
     const rows: Uint8Array[] = [];
     const hasMore = steps.step(bounds, rows);
@@ -46,7 +46,7 @@ export class StreamedRange {
     return { rows: this.request.keysOnly ? rows.map(withoutLease) : rows, end };
   }
 
-  #begin(store: Store): Begun {
+  #begin(store: Store): StartedRange {
     const rejection = store.read.rejectionAt(this.request.revision);
     if (rejection !== undefined) throw rejection;
     const { revision } = store;

@@ -9,7 +9,7 @@ import { ReadBytes, type ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { byCompareResults, type Decide } from "./checkedCompares.ts";
 import { allHold } from "./compare.ts";
-import { keysToLookAt } from "./longRange.ts";
+import { keysToScan } from "./longRange.ts";
 import type { OpOutcome, RejectedResult, TxnOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
 import type { ReadBounds } from "./readBounds.ts";
@@ -23,7 +23,7 @@ interface Plan {
 }
 type Step = Exclude<RequestOp, { kind: "txn" }> | { readonly kind: "txn"; readonly plan: Plan };
 
-interface Wish {
+interface PlanOptions {
   /** Whether the results are needed. */
   readonly wanted: boolean;
   /**
@@ -40,7 +40,7 @@ interface Wish {
 /** As in etcd, headers of nested txns are empty. */
 const noRevision = Revision(0);
 
-/** @returns undefined if the outcome is not needed. A refused txn has changed nothing. */
+/** @returns undefined if the outcome is not needed. A rejected txn has changed nothing. */
 export function txn(
   store: Store,
   request: TxnRequest,
@@ -60,7 +60,7 @@ export function txn(
 
 /**
  * Executes a txn without writes on the present state.
- * @throws {EtcdError} for a compacted or future revision, or if the answer becomes too large.
+ * @throws {EtcdError} for a compacted or future revision, or if the response becomes too large.
  */
 export function readTxn(store: Store, request: TxnRequest, answer: ResponseBytes): TxnOutcome {
   const plan = planOf(store, request);
@@ -116,39 +116,39 @@ export function revisionRejection(
 }
 
 /** @returns one result per step, or fewer if they are not needed. */
-function execute(store: Store, plan: Plan, wish: Wish): readonly OpOutcome[] {
+function execute(store: Store, plan: Plan, options: PlanOptions): readonly OpOutcome[] {
   const results: OpOutcome[] = [];
   for (const step of plan.steps) {
-    const result = executeStep(store, step, wish);
+    const result = executeStep(store, step, options);
     if (result !== undefined) results.push(result);
   }
   return results;
 }
 
-function executeStep(store: Store, step: Step, wish: Wish): OpOutcome | undefined {
-  const { wanted, allowance } = wish;
+function executeStep(store: Store, step: Step, options: PlanOptions): OpOutcome | undefined {
+  const { wanted, allowance } = options;
   switch (step.kind) {
     case "range":
-      return wanted ? rangeWithin(store, step.request, wish) : undefined;
+      return wanted ? rangeWithin(store, step.request, options) : undefined;
     case "put":
       if (allowance && step.request.prevKv) return putWithPrevious(store, step.request, allowance);
       return put(store, step.request, wanted);
     case "deleteRange":
       return deleteRange(store, step.request, allowance);
     case "txn": {
-      const results = execute(store, step.plan, wish);
+      const results = execute(store, step.plan, options);
       return { kind: "txn", revision: noRevision, succeeded: step.plan.succeeded, results };
     }
     case "none":
-      // The listeners refuse an empty operation. In the log it carries findings, and does nothing.
+      // The listeners reject an empty operation. In the log it carries findings, and does nothing.
       return undefined;
   }
 }
 
-function rangeWithin(store: Store, request: RangeRequest, wish: Wish): OpOutcome {
-  const { answer, bounds, allowance } = wish;
+function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions): OpOutcome {
+  const { answer, bounds, allowance } = options;
   if (bounds === undefined || allowance === undefined) return range(store, request, answer);
-  if (allowance.takeKeys(keysToLookAt(store, request))) {
+  if (allowance.takeKeys(keysToScan(store, request))) {
     const isOneKey = request.rangeEnd.length === 0;
     const read = new ReadBytes(isOneKey ? Number.POSITIVE_INFINITY : allowance.bytes);
     try {

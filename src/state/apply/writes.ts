@@ -14,13 +14,13 @@ import type { DeleteRangeOutcome, PutOutcome } from "./outcome.ts";
 
 const noRows: readonly Uint8Array[] = [];
 
-/** Refuses a put with a lease that does not exist. */
+/** Rejects a put with a lease that does not exist. */
 export function leaseRejection(store: Store, request: PutRequest): EtcdError | undefined {
   if (request.lease === noLease || store.leases.exists(request.lease)) return undefined;
   return errLeaseNotFound;
 }
 
-/** Refuses a put that keeps the value or lease of a key that does not exist. */
+/** Rejects a put that keeps the value or lease of a key that does not exist. */
 export function keyRejection(store: Store, request: PutRequest): EtcdError | undefined {
   if (!request.ignoreValue && !request.ignoreLease) return undefined;
   return store.read.version(request.key) === undefined ? errKeyNotFound : undefined;

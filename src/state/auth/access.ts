@@ -68,7 +68,7 @@ export class Access {
     return this.isOpen ? undefined : (this.#caller.rejection ?? this.#revocation());
   }
 
-  /** Refuses users without the role root. */
+  /** Rejects users without the role root. */
   root(): EtcdError | undefined {
     if (this.isOpen) return undefined;
     if (this.#caller.user === "") return this.#caller.rejection ?? errUserEmpty;
@@ -76,13 +76,13 @@ export class Access {
     return rights?.isRoot ? this.#revocation() : errPermissionDenied;
   }
 
-  /** Refuses callers who are not logged in. */
+  /** Rejects callers who are not logged in. */
   anyUser(): EtcdError | undefined {
     if (this.isOpen) return undefined;
     return this.#caller.user === "" ? (this.#caller.rejection ?? errUserEmpty) : this.#revocation();
   }
 
-  /** Also refuses a user who was deleted after the login. */
+  /** Also rejects a user who was deleted after the login. */
   existingUser(): EtcdError | undefined {
     if (this.isOpen || this.#state().users.has(this.#caller.user)) return this.rejection;
     return this.anyUser() ?? errInvalidAuthToken;
@@ -132,7 +132,7 @@ export class Access {
     return this.write(request) ?? (request.prevKv ? this.read(request) : undefined);
   }
 
-  /** Checks both branches and all comparisons, since the answer reveals their result. */
+  /** Checks both branches and all comparisons, since the response reveals their result. */
   txn({ compare, success, failure }: TxnRequest): EtcdError | undefined {
     return (
       first(compare, (one) => this.read(one)) ??
@@ -201,7 +201,7 @@ export class Access {
   }
 
   /**
-   * Refuses callers who are not identified, or whose token was issued for older users and roles.
+   * Rejects callers who are not identified, or whose token was issued for older users and roles.
    */
   #credentialError(): EtcdError | undefined {
     const { user, authRevision, rejection = errUserEmpty } = this.#caller;

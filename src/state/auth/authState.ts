@@ -130,7 +130,7 @@ export class AuthState implements AuthTables {
     return editOf(this, change);
   }
 
-  /** @returns the error if the change is refused. */
+  /** @returns the error if the change is rejected. */
   apply(change: AuthChange, stage: StageAuthRow): EtcdError | undefined {
     const edit = editOf(this, change);
     if (edit instanceof EtcdError) return edit;

@@ -82,7 +82,7 @@ export function editOf(tables: AuthTables, change: AuthChange): Edit | EtcdError
       return revokePermission(tables, change.request);
     case "logIn":
     case "renew":
-      return keepToken(tables, change);
+      return storeToken(tables, change);
   }
 }
 
@@ -186,7 +186,7 @@ function revokePermission({ roles }: AuthTables, revoked: RevokeRequest): Edit |
   return { roles: [[role.name, { name: role.name, permissions }]] };
 }
 
-function keepToken({ isEnabled, users, revision }: AuthTables, change: TokenChange) {
+function storeToken({ isEnabled, users, revision }: AuthTables, change: TokenChange) {
   if (!isEnabled) return errAuthNotEnabled;
   if (!users.has(change.token.user)) return errUserNotFound;
   // The password may have changed since it was checked.

@@ -26,7 +26,7 @@ export class Deadlines {
     return this.#slots.get(id)?.endMs;
   }
 
-  /** Sets the end of a known or new lease. A reported one stays out of the heap until `putBack`. */
+  /** Sets the end of a known or new lease. A reported one stays out of the heap until `reinsert`. */
   set(id: LeaseId, endMs: number): void {
     const slot = this.#slots.get(id);
     if (slot === undefined) {
@@ -45,12 +45,12 @@ export class Deadlines {
     const slot = this.#slots.get(id);
     if (slot === undefined) return;
     this.#slots.delete(id);
-    if (slot.place !== taken) this.#takeOut(slot);
+    if (slot.place !== taken) this.#removeFromHeap(slot);
   }
 
   /**
    * Removes leases from the heap whose end has come, and returns them, earliest first. Each is
-   * reported once, until `putBack`.
+   * reported once, until `reinsert`.
    * @param countMax further leases stay for the next call.
    */
   takeDue(nowMs: number, countMax: number): LeaseId[] {
@@ -61,7 +61,7 @@ export class Deadlines {
         first.heapMs = first.endMs;
         this.#sink(first);
       } else {
-        this.#takeOut(first);
+        this.#removeFromHeap(first);
         due.push(first.id);
       }
     }
@@ -72,7 +72,7 @@ export class Deadlines {
    * Allows a reported lease that did not end to be reported again. Does nothing for an unknown
    * lease.
    */
-  putBack(id: LeaseId): void {
+  reinsert(id: LeaseId): void {
     const slot = this.#slots.get(id);
     if (slot === undefined || slot.place !== taken) return;
     slot.heapMs = slot.endMs;
@@ -85,7 +85,7 @@ export class Deadlines {
     this.#rise(slot);
   }
 
-  #takeOut(slot: Slot): void {
+  #removeFromHeap(slot: Slot): void {
     const { place } = slot;
     slot.place = taken;
     const last = this.#heap.pop();

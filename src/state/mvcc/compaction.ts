@@ -40,7 +40,7 @@ export class Compaction {
     return undefined;
   }
 
-  /** Raises the floor; reads below it fail from now on. `refusal` must have returned undefined. */
+  /** Raises the floor; reads below it fail from now on. `rejection` must have returned undefined. */
   start(revision: number): void {
     this.#state.compacted = revision;
     this.#state.dirty = true;
@@ -78,7 +78,7 @@ export class Compaction {
 
   /**
    * Returns undefined if all rows that could be removed are still being read. A hold that starts
-   * later cannot affect a pass under way, since its revision is not lower.
+   * later cannot affect a pass in progress, since its revision is not lower.
    */
   #begin(): number | undefined {
     const revision = Math.min(this.#state.compacted, this.#state.holds.lowest);
@@ -107,8 +107,8 @@ export class Compaction {
   /** Turns dead rows into deletions, up to the limit of waiting ones. */
   #deleteDead(max: number): void {
     const { rows, deletions, counters } = this.#state;
-    const room = deletionsMax - deletions.length / 2;
-    counters.compactedRows += this.#dead.take(Math.min(max, room), (main, sub) => {
+    const capacity = deletionsMax - deletions.length / 2;
+    counters.compactedRows += this.#dead.take(Math.min(max, capacity), (main, sub) => {
       if (!rows.recent.drop(main, sub)) deletions.push(main, sub);
     });
   }
@@ -119,7 +119,7 @@ export class Compaction {
    */
   #visitKeys(max: number, revision: number): number {
     const { index } = this.#state;
-    const gone: number[] = [];
+    const emptySlots: number[] = [];
     let dropped = 0;
     const drop = (pairs: Float64Array): void => {
       this.#dropped.push({ pairs, next: 0 });
@@ -131,11 +131,11 @@ export class Compaction {
       if (visited + dropped >= max) return false;
       visited++;
       last = slot;
-      if (index.hasHistory(slot) && index.compact(slot, revision, drop)) gone.push(slot);
+      if (index.hasHistory(slot) && index.compact(slot, revision, drop)) emptySlots.push(slot);
       return true;
     });
     if (last !== noKey) this.#cursor = behind(index.key(last));
-    for (const slot of gone) index.remove(slot);
+    for (const slot of emptySlots) index.remove(slot);
     return visited;
   }
 }

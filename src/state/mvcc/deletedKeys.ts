@@ -1,5 +1,5 @@
 // The keys of one long deletion, in ascending order. At first the deletion only knows how many keys
-// it ends in each chunk of sorted keys. It lists and marks the keys of a chunk when somebody needs
+// it ends in each chunk of sorted keys. It lists and marks the keys of a chunk when a reader needs
 // them, so that millions of keys die at the cost of some thousand chunks.
 
 /** Slots by their position. */
@@ -19,7 +19,7 @@ export interface DeletedChunk {
 
 export interface Marks {
   /** Whether a key exists, apart from deletions that have not marked it. */
-  seemsAlive(slot: number): boolean;
+  existsUnlessMarked(slot: number): boolean;
   mark(slots: Uint32Array, position: number): void;
 }
 
@@ -78,7 +78,7 @@ export class DeletedKeys implements SlotList {
     let to = endingFrom;
     for (let i = 0; i < count; i++) {
       const slot = slots[i] ?? 0;
-      if (this.#marks.seemsAlive(slot)) this.#slots[to++] = slot;
+      if (this.#marks.existsUnlessMarked(slot)) this.#slots[to++] = slot;
     }
     this.#marks.mark(this.#slots.subarray(endingFrom, to), endingFrom);
   }

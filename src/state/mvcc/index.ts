@@ -37,14 +37,18 @@ export class Index {
    * Long deletions that are not entered completely. The table still contains the previous state of
    * their slots.
    */
-  readonly #owed: LongDeletes;
+  readonly #pendingDeletes: LongDeletes;
 
   /** @param seed for the hashes; it has no visible effect. */
   constructor(seed: HashSeed = noSeed, chunkKeys?: number) {
     this.#table = new KeyTable(seed);
     this.#histories = new KeyHistories(this.#table, this.#runs);
-    this.#sorted = new SortedKeys(this.#table, (slot) => this.#owed.seemsAlive(slot), chunkKeys);
-    this.#owed = new LongDeletes(this.#table, this.#sorted);
+    this.#sorted = new SortedKeys(
+      this.#table,
+      (slot) => this.#pendingDeletes.existsUnlessMarked(slot),
+      chunkKeys,
+    );
+    this.#pendingDeletes = new LongDeletes(this.#table, this.#sorted);
   }
 
   /** Number of keys, including deleted ones with history. */
@@ -75,7 +79,7 @@ export class Index {
     const version = table.version(found);
     if (version === 0) {
       this.#sorted.noteDead(found, -1);
-      table.setLife(found, main, 1);
+      table.setGeneration(found, main, 1);
     } else table.setVersion(found, version + 1);
     table.setChange(found, main, sub);
     return found;
@@ -84,7 +88,7 @@ export class Index {
   /** Records the deletion of a living key. */
   tombstone(slot: number, main: number, sub: number): void {
     assert(this.isAlive(slot), "only a living key can be deleted");
-    this.#endLife(slot, main, sub);
+    this.#endGeneration(slot, main, sub);
     this.#sorted.noteDead(slot, 1);
   }
 
@@ -96,30 +100,30 @@ export class Index {
    * @param count `countAlive` of the range.
    */
   endAll(range: KeyBounds, first: RevisionOf, count: number): SlotList {
-    const ended = this.#owed.begin(count, first);
+    const ended = this.#pendingDeletes.begin(count, first);
     this.#sorted.endAll(range, ended);
     return ended;
   }
 
   /** The same for the keys in these slots, which may be in any order. The call may sort them. */
-  endMany(slots: Uint32Array, first: RevisionOf): SlotList {
-    const ended = this.#owed.begin(slots.length, first);
+  deleteMany(slots: Uint32Array, first: RevisionOf): SlotList {
+    const ended = this.#pendingDeletes.begin(slots.length, first);
     if (slots.length * visitsPerSearch < this.size) {
       this.sort(slots);
       for (const slot of slots) this.#sorted.noteDead(slot, 1);
       ended.set(slots, 0);
-    } else ended.set(this.#sorted.endMany(slots, this.#table.slotEnd), 0);
+    } else ended.set(this.#sorted.deleteMany(slots, this.#table.slotEnd), 0);
     return ended;
   }
 
   /** Whether all deletions are entered completely. */
   get isSettled(): boolean {
-    return this.#owed.isEmpty;
+    return this.#pendingDeletes.isEmpty;
   }
 
   /** Main revision of the oldest deletion that is not entered completely; Infinity if there is none. */
   get firstUnsettled(): number {
-    return this.#owed.firstMain;
+    return this.#pendingDeletes.firstMain;
   }
 
   /**
@@ -127,9 +131,9 @@ export class Index {
    * @returns their slots. Some of these keys may exist again.
    */
   settleNext(slotsMax: number): Uint32Array {
-    const slots = this.#owed.next(slotsMax);
+    const slots = this.#pendingDeletes.next(slotsMax);
     for (const slot of slots) this.#settle(slot);
-    this.#owed.advance(slots.length);
+    this.#pendingDeletes.advance(slots.length);
     return slots;
   }
 
@@ -166,7 +170,9 @@ export class Index {
 
   /** Main revision of the last change; for a deleted key that of the tombstone. */
   main(slot: number): number {
-    return this.#owed.has(slot) ? this.#owed.tombstone(slot).main : this.#table.main(slot);
+    return this.#pendingDeletes.has(slot)
+      ? this.#pendingDeletes.tombstone(slot).main
+      : this.#table.main(slot);
   }
 
   /** Sub-revision of an existing key. */
@@ -179,13 +185,13 @@ export class Index {
     return this.#table.created(slot);
   }
 
-  /** Number of puts in the current life; 0 for a deleted key. */
+  /** Number of puts in the current generation; 0 for a deleted key. */
   version(slot: number): number {
-    return this.#owed.has(slot) ? 0 : this.#table.version(slot);
+    return this.#pendingDeletes.has(slot) ? 0 : this.#table.version(slot);
   }
 
   isAlive(slot: number): boolean {
-    return this.#table.version(slot) > 0 && !this.#owed.has(slot);
+    return this.#table.version(slot) > 0 && !this.#pendingDeletes.has(slot);
   }
 
   /** Position of the key's bytes, valid until the key is removed. */
@@ -235,8 +241,8 @@ export class Index {
   }
 
   /**
-   * Drops what is no longer visible from `revision` on: in each life the puts before the last one
-   * at or below `revision`, and lives that ended before it. A tombstone exactly at `revision`
+   * Drops what is no longer visible from `revision` on: in each generation the puts before the last one
+   * at or below `revision`, and generations that ended before it. A tombstone exactly at `revision`
    * stays, for a watch that starts there (src/docs/reference/semantics.md, Compaction).
    *
    * @param drop receives the dropped revisions.
@@ -272,17 +278,17 @@ export class Index {
     if (this.isAlive(slot) !== isPut) this.#sorted.noteDead(slot, isPut ? -1 : 1);
   }
 
-  /** Records a put from its row; earlier puts of the same life may have been compacted. */
+  /** Records a put from its row; earlier puts of the same generation may have been compacted. */
   restorePut(slot: number, { main, sub, created, version }: Put): void {
     const table = this.#table;
     if (table.main(slot) > 0) this.#histories.remember(slot, "put");
     table.setChange(slot, main, sub);
-    table.setLife(slot, created, version);
+    table.setGeneration(slot, created, version);
   }
 
   /** Records a tombstone; the puts before it may have been compacted. */
   restoreTombstone(slot: number, main: number, sub: number): void {
-    this.#endLife(slot, main, sub);
+    this.#endGeneration(slot, main, sub);
   }
 
   /** Sorts the restored keys. */
@@ -299,23 +305,23 @@ export class Index {
   #create(key: ByteSpan, main: number, sub: number): number {
     const slot = this.#table.add(key);
     this.#table.setChange(slot, main, sub);
-    this.#table.setLife(slot, main, 1);
+    this.#table.setGeneration(slot, main, 1);
     this.#sorted.add(slot);
     return slot;
   }
 
   /** Enters the missing tombstone of the key, if there is one. */
   #settle(slot: number): void {
-    if (!this.#owed.has(slot)) return;
-    const { main, sub } = this.#owed.tombstone(slot);
-    this.#owed.settled(slot);
-    this.#endLife(slot, main, sub);
+    if (!this.#pendingDeletes.has(slot)) return;
+    const { main, sub } = this.#pendingDeletes.tombstone(slot);
+    this.#pendingDeletes.settled(slot);
+    this.#endGeneration(slot, main, sub);
   }
 
-  #endLife(slot: number, main: number, sub: number): void {
+  #endGeneration(slot: number, main: number, sub: number): void {
     // At boot, a tombstone may be the first change of its key.
     if (this.#table.main(slot) > 0) this.#histories.remember(slot, "tombstone");
     this.#table.setChange(slot, main, sub);
-    this.#table.setLife(slot, 0, 0);
+    this.#table.setGeneration(slot, 0, 0);
   }
 }

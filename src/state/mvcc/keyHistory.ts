@@ -1,8 +1,8 @@
-// The changes of each key, in the order of revisions. A life starts with the put that creates the
+// The changes of each key, in the order of revisions. A generation starts with the put that creates the
 // key and ends with its tombstone (etcd calls it a generation):
 //
 //   put 2.0  put 4.0  delete 6.0   put 8.0
-//   |------- a past life ------|   |-- the current life: created 8, version 1
+//   |------- a past generation |   |-- the current one:  created 8, version 1
 //
 // The last change is in the key's record; most keys have no other. The earlier ones are a run of
 // plain numbers, so millions of deleted keys give the garbage collector nothing to do:
@@ -19,7 +19,7 @@ export interface KeyVersion {
   readonly modified: Revision;
   /** Sub revision of `modified`. */
   readonly sub: number;
-  /** Number of puts in this life so far, from 1. */
+  /** Number of puts in this generation so far, from 1. */
   readonly version: number;
 }
 
@@ -28,11 +28,11 @@ export type Drop = (pairs: Float64Array) => void;
 
 /** A run is as narrow as its changes allow. */
 const Width = {
-  /** Puts of the current life, each with sub revision 0. */
+  /** Puts of the current generation, each with sub revision 0. */
   mains: 1,
-  /** Puts of the current life. */
+  /** Puts of the current generation. */
   subs: 2,
-  lives: 4,
+  generations: 4,
 } as const;
 const Head = { count: 0, width: 1 } as const;
 const headPlaces = 2;
@@ -61,9 +61,9 @@ export class KeyHistories {
     const table = this.#table;
     this.#open(slot);
     const count = this.#count;
-    const isOneLife = next === "put" && table.version(slot) > 0;
+    const isOneGeneration = next === "put" && table.version(slot) > 0;
     const narrow = table.sub(slot) === 0 ? Width.mains : Width.subs;
-    const width = Math.max(this.#width, isOneLife ? narrow : Width.lives);
+    const width = Math.max(this.#width, isOneGeneration ? narrow : Width.generations);
     if (count === 0 || width > this.#width || bitsOf(count + 1, width) > bitsOf(count, width)) {
       this.#move({ from: 0, to: count + 1, width });
       return;
@@ -125,10 +125,10 @@ export class KeyHistories {
     return kept;
   }
 
-  /** A run becomes narrower when its past lives are compacted. */
+  /** A run becomes narrower when its past generations are compacted. */
   #widthFrom(position: number): number {
-    const isOneLife = this.#table.version(this.#slot) > this.#count - position;
-    return isOneLife ? Math.min(this.#width, Width.subs) : this.#width;
+    const isOneGeneration = this.#table.version(this.#slot) > this.#count - position;
+    return isOneGeneration ? Math.min(this.#width, Width.subs) : this.#width;
   }
 
   #open(slot: number): void {
@@ -211,17 +211,17 @@ export class KeyHistories {
   }
 
   #created(position: number): number {
-    if (this.#hasLife(position)) return this.#field(position, Field.created);
+    if (this.#hasGeneration(position)) return this.#field(position, Field.created);
     return this.#table.created(this.#slot);
   }
 
   #version(position: number): number {
-    if (this.#hasLife(position)) return this.#field(position, Field.version);
+    if (this.#hasGeneration(position)) return this.#field(position, Field.version);
     return this.#table.version(this.#slot) - (this.#count - position);
   }
 
-  #hasLife(position: number): boolean {
-    return this.#width === Width.lives && position < this.#count;
+  #hasGeneration(position: number): boolean {
+    return this.#width === Width.generations && position < this.#count;
   }
 
   #field(position: number, field: number): number {

@@ -238,7 +238,7 @@ export class KeyTable {
     this.#setWord(slot, Word.sub, sub);
   }
 
-  setLife(slot: number, created: number, version: number): void {
+  setGeneration(slot: number, created: number, version: number): void {
     this.#setDouble(slot, Double.created, created);
     this.#setDouble(slot, Double.version, version);
   }

@@ -1,5 +1,5 @@
 // Long deletions whose tombstones are not yet in the histories of their keys. A deletion takes
-// effect at once, by a note on each chunk of keys (endedKeys.ts). Later each key gets a mark, and
+// effect at once, by a note on each chunk of keys (deletedKeys.ts). Later each key gets a mark, and
 // then its tombstone: in steps, or when the key is needed.
 import { assert } from "../../base/assert.ts";
 import { DeletedKeys } from "./deletedKeys.ts";
@@ -7,7 +7,7 @@ import type { KeyTable } from "./keyTable.ts";
 import type { SortedKeys } from "./sortedKeys.ts";
 
 /** Revision of a tombstone. */
-export interface OwedTombstone {
+export interface PendingTombstone {
   readonly main: number;
   readonly sub: number;
 }
@@ -56,17 +56,17 @@ export class LongDeletes {
   }
 
   /** Begins a deletion of this many existing keys. The caller adds them to the result. */
-  begin(count: number, first: OwedTombstone): DeletedKeys {
+  begin(count: number, first: PendingTombstone): DeletedKeys {
     const { slotEnd } = this.#table;
     if (slotEnd > this.#places.length) {
-      // Leave room, or each new key would make the next deletion copy all places.
+      // Leave spare capacity, or each new key would make the next deletion copy all places.
       const places = new Uint32Array(slotEnd + (slotEnd >>> 3));
       places.set(this.#places);
       this.#places = places;
     }
     const before = this.#placeCount;
     const keys = new DeletedKeys(count, {
-      seemsAlive: (slot) => this.seemsAlive(slot),
+      existsUnlessMarked: (slot) => this.existsUnlessMarked(slot),
       mark: (slots, position) => numberSlots(slots, this.#places, before + position + 1),
     });
     this.#placeCount += count;
@@ -77,16 +77,17 @@ export class LongDeletes {
 
   has(slot: number): boolean {
     if (this.#deletes.length === 0) return false;
-    if (this.#unmarked.some(isUnmarked) && this.seemsAlive(slot)) this.#sorted.markAround(slot);
+    if (this.#unmarked.some(isUnmarked) && this.existsUnlessMarked(slot))
+      this.#sorted.markAround(slot);
     return (this.#places[slot] ?? 0) !== 0;
   }
 
   /** The missing tombstone of a key for which `has` is true. */
-  tombstone(slot: number): OwedTombstone {
+  tombstone(slot: number): PendingTombstone {
     const place = (this.#places[slot] ?? 0) - 1;
-    const owed = this.#deletes.findLast(({ before }) => before <= place);
-    assert(place >= 0 && owed !== undefined, "a tombstone is owed");
-    return { main: owed.main, sub: owed.sub + place - owed.before };
+    const pendingDeletes = this.#deletes.findLast(({ before }) => before <= place);
+    assert(place >= 0 && pendingDeletes !== undefined, "a tombstone is owed");
+    return { main: pendingDeletes.main, sub: pendingDeletes.sub + place - pendingDeletes.before };
   }
 
   /** Called when the tombstone was entered into the history of the key. */
@@ -118,7 +119,7 @@ export class LongDeletes {
   }
 
   /** See `Marks.seemsAlive`. */
-  seemsAlive(slot: number): boolean {
+  existsUnlessMarked(slot: number): boolean {
     return (this.#places[slot] ?? 0) === 0 && this.#table.version(slot) > 0;
   }
 }

@@ -35,7 +35,7 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyBounds {
 
 const isOpenEnd = (rangeEnd: Uint8Array): boolean => rangeEnd.length === 1 && rangeEnd[0] === 0;
 
-/** Whether the answer contains all keys of the range in ascending order. */
+/** Whether the response contains all keys of the range in ascending order. */
 export function isByKey(query: RangeQuery): boolean {
   const { sortOrder, sortTarget } = query;
   return sortTarget === Target.key && sortOrder !== Order.descend && !hasFilter(query);

@@ -6,7 +6,7 @@ import { rowValue, withoutValue } from "../../protocol/proto/row.ts";
 import type { KeyVersion } from "./keyHistory.ts";
 import { hasFilter, keyRange, Order, passes, type RangeQuery, Target } from "./rangeQuery.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
-import { Find, rankOf } from "./sortedRuns.ts";
+import { Match, rankOf } from "./sortedRuns.ts";
 import type { StoreState } from "./state.ts";
 import { TopResults } from "./topResults.ts";
 
@@ -28,7 +28,7 @@ export class RangeSteps {
   readonly #range: KeyBounds;
   readonly #rowsMax: number;
   readonly #hasFilter: boolean;
-  /** Undefined if the answer is in the order of keys. */
+  /** Undefined if the response is in the order of keys. */
   readonly #best: TopResults | undefined;
   /** Number of matching keys after which only counting is left. */
   readonly #matchedMax: number;
@@ -36,7 +36,7 @@ export class RangeSteps {
   readonly #isCounted: boolean;
   #count: number;
   #matched = 0;
-  #told = 0;
+  #returnedCount = 0;
   /** Key at which the next step continues; undefined if nothing relevant is left. */
   #next: Uint8Array | undefined;
   /** Counted within a step. */
@@ -79,8 +79,8 @@ export class RangeSteps {
 
   /** Bytes of rows that were read for sorting and will all be returned. */
   get waitingBytes(): number {
-    const tellsAll = !this.#query.keysOnly && this.#matched <= this.#rowsMax;
-    return tellsAll ? (this.#best?.bytes ?? 0) : 0;
+    const returnsAll = !this.#query.keysOnly && this.#matched <= this.#rowsMax;
+    return returnsAll ? (this.#best?.bytes ?? 0) : 0;
   }
 
   /**
@@ -91,15 +91,15 @@ export class RangeSteps {
     this.#rowsRead = 0;
     this.#bytesRead = 0;
     const best = this.#best;
-    if (best?.isCrowded === true) best.pick(bounds.rows);
-    else if (this.#next !== undefined) this.#look(this.#next, bounds, rows);
+    if (best?.needsPruning === true) best.pick(bounds.rows);
+    else if (this.#next !== undefined) this.#scan(this.#next, bounds, rows);
     else if (best !== undefined) return this.#tell(best, bounds, rows);
     return this.#next !== undefined || best !== undefined;
   }
 
-  #look(from: Uint8Array, bounds: StepBounds, rows: Uint8Array[]): void {
+  #scan(from: Uint8Array, bounds: StepBounds, rows: Uint8Array[]): void {
     const { index } = this.#state;
-    const finds: Find[] = [];
+    const matches: Match[] = [];
     let seen = 0;
     this.#next = undefined;
     index.visit({ from, to: this.#range.to }, (slot) => {
@@ -113,55 +113,55 @@ export class RangeSteps {
         this.#subEnd === undefined
           ? index.at(slot, this.#revision)
           : index.before(slot, { main: this.#revision, sub: this.#subEnd });
-      if (version !== undefined) this.#take(version, rows, finds);
+      if (version !== undefined) this.#take(version, rows, matches);
       return true;
     });
-    this.#best?.add(finds);
+    this.#best?.add(matches);
   }
 
   #isFull({ rows, bytes }: StepBounds): boolean {
     return this.#rowsRead >= rows || this.#bytesRead >= bytes;
   }
 
-  #take(version: KeyVersion, rows: Uint8Array[], finds: Find[]): void {
+  #take(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
     if (!this.#isCounted) this.#count++;
     if (this.#matched >= this.#matchedMax) return;
     if (this.#hasFilter && !passes(this.#query, version)) return;
     this.#matched++;
-    if (this.#best !== undefined) finds.push(this.#findOf(version));
+    if (this.#best !== undefined) matches.push(this.#matchOf(version));
     else if (this.#matched <= this.#rowsMax)
       rows.push(this.#responseRow(this.#read(version.modified, version.sub)));
   }
 
-  #findOf(version: KeyVersion): Find {
+  #matchOf(version: KeyVersion): Match {
     const { modified: main, sub } = version;
     const place = this.#matched;
     switch (this.#query.sortTarget) {
       case Target.version:
-        return new Find(version.version, place, version);
+        return new Match(version.version, place, version);
       case Target.create:
-        return new Find(version.created, place, version);
+        return new Match(version.created, place, version);
       case Target.mod:
-        return new Find(main, place, version);
+        return new Match(main, place, version);
       case Target.value: {
         const row = this.#read(main, sub);
-        return new Find(rankOf(rowValue(row)), place, version, row);
+        return new Match(rankOf(rowValue(row)), place, version, row);
       }
       default:
-        return new Find(place, place, version);
+        return new Match(place, place, version);
     }
   }
 
   /** @returns false if all rows were returned. */
   #tell(best: TopResults, bounds: StepBounds, rows: Uint8Array[]): boolean {
-    while (this.#told < this.#rowsMax && !this.#isFull(bounds)) {
+    while (this.#returnedCount < this.#rowsMax && !this.#isFull(bounds)) {
       const find = best.take();
       if (find === undefined) return false;
-      this.#told++;
-      const row = find.row.length > 0 ? this.#noted(find.row) : this.#read(find.main, find.sub);
+      this.#returnedCount++;
+      const row = find.row.length > 0 ? this.#countRow(find.row) : this.#read(find.main, find.sub);
       rows.push(this.#responseRow(row));
     }
-    return this.#told < this.#rowsMax;
+    return this.#returnedCount < this.#rowsMax;
   }
 
   #responseRow(row: Uint8Array): Uint8Array {
@@ -169,10 +169,10 @@ export class RangeSteps {
   }
 
   #read(main: number, sub: number): Uint8Array {
-    return this.#noted(this.#state.rows.readInBulk(main, sub));
+    return this.#countRow(this.#state.rows.readInBulk(main, sub));
   }
 
-  #noted(row: Uint8Array): Uint8Array {
+  #countRow(row: Uint8Array): Uint8Array {
     this.#rowsRead++;
     this.#bytesRead += row.length;
     return row;

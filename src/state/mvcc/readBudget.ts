@@ -1,4 +1,4 @@
-// What a write may still read at once for its answer, over all its operations. The member that
+// What a write may still read at once for its response, over all its operations. The member that
 // answers reads the rest in steps after the write.
 export class ReadBudget {
   #keys: number;

@@ -45,8 +45,8 @@ export class ReadView {
   }
 
   /**
-   * @param answer the answer that the rows belong to; undefined: no size limit.
-   * @throws {EtcdError} for a compacted or future revision, or if the answer becomes too large.
+   * @param respond the response that the rows belong to; undefined: no size limit.
+   * @throws {EtcdError} for a compacted or future revision, or if the response becomes too large.
    */
   range(query: RangeQuery, answer?: ResponseBytes): RangeRows {
     const current = this.#state.revision;
@@ -104,7 +104,7 @@ export class ReadView {
     const { index } = this.#state;
     let passed: boolean | undefined;
     index.visit(range, (slot) => {
-      this.#state.worked();
+      this.#state.countWork();
       const version = index.current(slot);
       if (version !== undefined) passed = test(version);
       return passed !== false;
@@ -178,7 +178,7 @@ export class ReadView {
   }
 
   rowOf(version: KeyVersion): Uint8Array {
-    this.#state.worked();
+    this.#state.countWork();
     return this.#state.rows.read(version.modified, version.sub);
   }
 
@@ -218,7 +218,7 @@ export class ReadView {
       if (!index.isAlive(slot)) return true;
       more = rows.length === rowsMax;
       if (more) return false;
-      this.#state.worked();
+      this.#state.countWork();
       const row = source.read(index.main(slot), index.sub(slot));
       answer?.add(row);
       rows.push(row);
@@ -282,12 +282,12 @@ export class ReadView {
       case Target.mod:
         return sortedBy(found, down, (a, b) => a.modified - b.modified);
       case Target.value:
-        // All values are read for sorting, but their size only counts if the answer returns all of
+        // All values are read for sorting, but their size only counts if the response returns all of
         // them.
         return this.#sortedByValue(
           found,
           down,
-          tellsAll(query, found) ? answer?.fork() : undefined,
+          returnsAll(query, found) ? answer?.fork() : undefined,
         );
       default:
         return found;
@@ -323,6 +323,6 @@ function sortedBy<T>(items: readonly T[], down: boolean, order: (a: T, b: T) => 
   return items.toSorted(down ? (a, b) => order(b, a) : order);
 }
 
-function tellsAll({ keysOnly, limit }: RangeQuery, found: readonly KeyVersion[]): boolean {
+function returnsAll({ keysOnly, limit }: RangeQuery, found: readonly KeyVersion[]): boolean {
   return !keysOnly && (limit <= 0 || found.length <= limit);
 }

@@ -2,7 +2,7 @@
 // written ones as a budget allows, so that most reads need no engine.
 //
 //   main    | first ......... written .......... taken ......... next
-//           |  kept copies   | batch under way  |  waiting rows |
+//           |  kept copies   | batch in progress  |  waiting rows |
 //   #starts |  one slot per main revision: number of its first row
 //   rows    |  one slot per row in #slabs, #froms, #lengths: where its bytes lie
 //
@@ -41,7 +41,7 @@ export class RecentRows {
   readonly #budgetBytes: number;
   #starts = new Float64Array(slotsMin);
   #slabs: Buffer[] = new Array<Buffer>(slotsMin).fill(noSlab);
-  #froms = new Uint32Array(slotsMin);
+  #startOffsets = new Uint32Array(slotsMin);
   #lengths = new Uint32Array(slotsMin);
   #first: number;
   #written: number;
@@ -100,7 +100,7 @@ export class RecentRows {
     const slot = row & (this.#slabs.length - 1);
     const length = place.to - place.from;
     this.#slabs[slot] = place.slab;
-    this.#froms[slot] = place.from;
+    this.#startOffsets[slot] = place.from;
     this.#lengths[slot] = length;
     this.#pendingRows++;
     this.#pendingBytes += length + rowOverheadBytes;
@@ -140,7 +140,7 @@ export class RecentRows {
     const slot = this.#slotOf(main, sub);
     if (slot === undefined) return undefined;
     const slab = this.#slabs[slot] ?? noSlab;
-    const from = slab.byteOffset + (this.#froms[slot] ?? 0);
+    const from = slab.byteOffset + (this.#startOffsets[slot] ?? 0);
     return new Uint8Array(slab.buffer, from, this.#lengths[slot]);
   }
 
@@ -268,7 +268,7 @@ export class RecentRows {
       const length = this.#lengths[slot] ?? dropped;
       if (length === dropped) continue;
       const slab = this.#slabs[slot] ?? noSlab;
-      const flagAt = slab.byteOffset + (this.#froms[slot] ?? 1) - 1;
+      const flagAt = slab.byteOffset + (this.#startOffsets[slot] ?? 1) - 1;
       const stored = new Uint8Array(slab.buffer, flagAt, 1 + length);
       if (!visit(main, subOfRow0 + at, stored, length + rowOverheadBytes)) return false;
     }
@@ -308,16 +308,16 @@ export class RecentRows {
     const mask = this.#slabs.length - 1;
     const slots = 2 * this.#slabs.length;
     const slabs = new Array<Buffer>(slots).fill(noSlab);
-    const froms = new Uint32Array(slots);
+    const startOffsets = new Uint32Array(slots);
     const lengths = new Uint32Array(slots);
     for (let row = this.#firstRow; row < this.#nextRow - 1; row++) {
       const to = row & (slots - 1);
       slabs[to] = this.#slabs[row & mask] ?? noSlab;
-      froms[to] = this.#froms[row & mask] ?? 0;
+      startOffsets[to] = this.#startOffsets[row & mask] ?? 0;
       lengths[to] = this.#lengths[row & mask] ?? dropped;
     }
     this.#slabs = slabs;
-    this.#froms = froms;
+    this.#startOffsets = startOffsets;
     this.#lengths = lengths;
   }
 }

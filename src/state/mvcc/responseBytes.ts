@@ -1,11 +1,11 @@
-// Measures an answer while its rows are read, so that one above the limit is not read completely.
+// Measures a response while its rows are read, so that one above the limit is not read completely.
 import { errResponseTooLarge } from "../../base/errors.ts";
 
 export class ResponseBytes {
   readonly #max: number;
   #read: number;
 
-  /** @param max bytes of all rows in the answer, over all its ranges. */
+  /** @param max bytes of all rows in the response, over all its ranges. */
   constructor(max: number, read = 0) {
     this.#max = max;
     this.#read = read;
@@ -23,25 +23,25 @@ export class ResponseBytes {
   /**
    * Counts a row.
    * @param _read the same row as it was read, with its value.
-   * @throws {EtcdError} if the answer becomes too large.
+   * @throws {EtcdError} if the response becomes too large.
    */
   add(row: Uint8Array, _read?: Uint8Array): void {
     this.#read += row.length;
     this.expect(0);
   }
 
-  /** @throws {EtcdError} if the answer would be too large with this many more bytes. */
+  /** @throws {EtcdError} if the response would be too large with this many more bytes. */
   expect(bytes: number): void {
     if (this.#read + bytes > this.#max) throw errResponseTooLarge(this.#read + bytes, this.#max);
   }
 
-  /** A copy, for rows that are read before they become a part of the answer. */
+  /** A copy, for rows that are read before they become a part of the response. */
   fork(): ResponseBytes {
     return new ResponseBytes(this.#max, this.#read);
   }
 }
 
-/** Limits the work of a read: values count even if the answer leaves them out. */
+/** Limits the work of a read: values count even if the response leaves them out. */
 export class ReadBytes extends ResponseBytes {
   override add(row: Uint8Array, read = row): void {
     super.add(read);

@@ -1,5 +1,5 @@
 // Revisions that are being read in steps. Everything visible at a held revision stays, even if it
-// is compacted meanwhile; new reads below the compacted revision are refused all the same.
+// is compacted meanwhile; new reads below the compacted revision are rejected all the same.
 
 export class RevisionHolds {
   /** Number of holds for each revision. */

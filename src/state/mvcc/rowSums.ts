@@ -30,18 +30,18 @@ export class PeerSum implements RowSum {
 /** Whether a row is the value of its key at the hashed revision. */
 type IsPresent = (main: number, sub: number, stored: Uint8Array) => boolean;
 
-const ofBucketName = crc32c(utf8Bytes("key"));
+const bucketNameChecksum = crc32c(utf8Bytes("key"));
 
 /**
- * What etcd answers to HashKV. A row at or below the compacted revision only counts if it is
+ * What etcd responds to HashKV. A row at or below the compacted revision only counts if it is
  * present, unless no row is. So there are two sums until the first present row.
  */
 export class EtcdSum implements RowSum {
   readonly #compacted: number;
   readonly #isPresent: IsPresent;
   readonly #keys = new EtcdKeyWriter();
-  #sum = ofBucketName;
-  #sumIfNonePresent: number | undefined = ofBucketName;
+  #sum = bucketNameChecksum;
+  #sumIfNonePresent: number | undefined = bucketNameChecksum;
 
   constructor(compacted: number, isPresent: IsPresent) {
     this.#compacted = compacted;

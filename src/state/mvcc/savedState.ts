@@ -5,7 +5,7 @@
 //   | u8     | applied  | term  | revision | compacted | swept | digest |    safe integers as f64 BE
 //
 // Every release can read version 1. Version 2 is used once users or roles were changed, so that a
-// release without authentication refuses the store instead of serving it to everybody. While the rows
+// release without authentication rejects the store instead of serving it to all clients. While the rows
 // of a long change are written, the version is 3, or 4 with users: then the rows after the revision do
 // not belong to this state and are removed when the store is opened.
 import { assert } from "../../base/assert.ts";

@@ -101,7 +101,7 @@ class KeySort {
     for (let byte = low, start = from; byte <= high; byte++) {
       const end = from + (places[byte] ?? 0);
       places[byte] = 0;
-      if (end - start < groupMin) this.#sortFew(start, end, skip);
+      if (end - start < groupMin) this.#sortSmallGroup(start, end, skip);
       else this.#unsorted.push({ from: start, to: end, skip, digit: digit + 1 });
       start = end;
     }
@@ -136,7 +136,7 @@ class KeySort {
   }
 
   /** An insertion sort. */
-  #sortFew(from: number, to: number, skip: number): void {
+  #sortSmallGroup(from: number, to: number, skip: number): void {
     const table = this.#table;
     const items = this.#items;
     const held = this.#spare;

@@ -97,7 +97,7 @@ export class SortedKeys {
    *
    * @returns the slots in ascending order of keys.
    */
-  endMany(slots: Uint32Array, slotEnd: number): Uint32Array {
+  deleteMany(slots: Uint32Array, slotEnd: number): Uint32Array {
     const marks = bitsOf(slots, slotEnd);
     const found = new Uint32Array(slots.length);
     const start = this.#chunkAt(this.#table.span(slots[0] ?? noKey));

@@ -6,7 +6,7 @@ import { MergedRuns, type Run } from "../../base/mergedRuns.ts";
 import { rowValue } from "../../protocol/proto/row.ts";
 
 /** A class, since V8 allocates literals slowly once a field has held both kinds of number. */
-export class Find {
+export class Match {
   /** Sort key; for values, a number made from their first bytes. */
   readonly rank: number;
   /** Order of finds that are otherwise equal, ascending. */
@@ -40,13 +40,13 @@ export function rankOf(value: Uint8Array): number {
 }
 
 export class SortedRuns {
-  readonly #isDown: boolean;
-  readonly #runs = new MergedRuns<Find>((a, b) => this.compare(a, b));
+  readonly #isDescending: boolean;
+  readonly #runs = new MergedRuns<Match>((a, b) => this.compare(a, b));
   #count = 0;
   #bytes = 0;
 
-  constructor(isDown: boolean) {
-    this.#isDown = isDown;
+  constructor(isDescending: boolean) {
+    this.#isDescending = isDescending;
   }
 
   /** Number of finds that were not taken yet. */
@@ -60,16 +60,16 @@ export class SortedRuns {
   }
 
   /** Adds the finds of one step, a few hundred or thousand, and sorts the array in place. */
-  add(finds: Find[]): void {
-    if (finds.length === 0) return;
-    finds.sort((a, b) => this.compare(a, b));
-    this.#count += finds.length;
-    for (const { row } of finds) this.#bytes += row.length;
-    this.#runs.add(new PackedRun(finds));
+  add(matches: Match[]): void {
+    if (matches.length === 0) return;
+    matches.sort((a, b) => this.compare(a, b));
+    this.#count += matches.length;
+    for (const { row } of matches) this.#bytes += row.length;
+    this.#runs.add(new PackedRun(matches));
   }
 
   /** The next find in order; undefined if all were taken. */
-  take(): Find | undefined {
+  take(): Match | undefined {
     const next = this.#runs.take();
     if (next === undefined) return undefined;
     this.#count--;
@@ -78,9 +78,9 @@ export class SortedRuns {
   }
 
   /** Negative if `a` comes first. */
-  compare(a: Find, b: Find): number {
+  compare(a: Match, b: Match): number {
     const up = a.rank - b.rank || compareRows(a.row, b.row);
-    return (this.#isDown ? -up : up) || a.place - b.place;
+    return (this.#isDescending ? -up : up) || a.place - b.place;
   }
 }
 
@@ -91,21 +91,21 @@ function compareRows(a: Uint8Array, b: Uint8Array): number {
 /** Numbers stored for each find. */
 const fields = 5;
 
-class PackedRun implements Run<Find> {
+class PackedRun implements Run<Match> {
   /** For each find: rank, place, main, sub, and the end of its row. */
   readonly #numbers: Float64Array;
   readonly #rows: ArrayBuffer;
   #at = 0;
-  next: Find;
+  next: Match;
 
-  /** @param finds sorted, not empty. */
-  constructor(finds: readonly Find[]) {
-    this.#numbers = new Float64Array(fields * finds.length);
-    const bytes = totalBytes(finds.map(({ row }) => row));
+  /** @param matches sorted, not empty. */
+  constructor(matches: readonly Match[]) {
+    this.#numbers = new Float64Array(fields * matches.length);
+    const bytes = totalBytes(matches.map(({ row }) => row));
     this.#rows = new ArrayBuffer(bytes);
     const rows = new Uint8Array(this.#rows);
     let end = 0;
-    for (const [at, { rank, place, main, sub, row }] of finds.entries()) {
+    for (const [at, { rank, place, main, sub, row }] of matches.entries()) {
       if (row.length > 0) rows.set(row, end);
       end += row.length;
       this.#numbers.set([rank, place, main, sub, end], fields * at);
@@ -121,12 +121,12 @@ class PackedRun implements Run<Find> {
     return true;
   }
 
-  #find(): Find {
+  #find(): Match {
     const from = fields * this.#at;
     const rowFrom = this.#at === 0 ? 0 : this.#number(from - 1);
     const at = { modified: this.#number(from + 2), sub: this.#number(from + 3) };
     const row = new Uint8Array(this.#rows, rowFrom, this.#number(from + 4) - rowFrom);
-    return new Find(this.#number(from), this.#number(from + 1), at, row);
+    return new Match(this.#number(from), this.#number(from + 1), at, row);
   }
 
   #number(at: number): number {

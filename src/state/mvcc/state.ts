@@ -21,7 +21,7 @@ export interface Change {
 
 /**
  * Receives every transaction that changed something, in the order of revisions, before the caller
- * gets its answer.
+ * gets its response.
  */
 export interface ChangeSink {
   onChanges(revision: Revision, changes: readonly Change[]): void;
@@ -61,7 +61,7 @@ const sampledHeadBytes = 32;
 const sampledTailBytes = 16;
 
 /** Keys between two calls of `onWork`. */
-const toldKeys = 64;
+const keysPerWorkCallback = 64;
 
 export class StoreState {
   readonly engine: Engine;
@@ -136,8 +136,8 @@ export class StoreState {
   }
 
   /** Counts a key of work that cannot be cut into steps. */
-  worked(): void {
-    this.#workedKeys = (this.#workedKeys + 1) % toldKeys;
+  countWork(): void {
+    this.#workedKeys = (this.#workedKeys + 1) % keysPerWorkCallback;
     if (this.#workedKeys === 0) this.onWork();
   }
 

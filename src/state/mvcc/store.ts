@@ -77,7 +77,7 @@ export class Store {
    * deleted before anything is written.
    */
   #leftovers: number[];
-  /** `swept` in the engine, and in the batch under way. */
+  /** `swept` in the engine, and in the batch in progress. */
   #sweptWritten: number;
   #sweptTaken: number;
   /**
@@ -256,8 +256,8 @@ export class Store {
     return this.#state.index.isSettled;
   }
 
-  /** Sets who is called again and again within a command that works through many keys. */
-  whileWorking(onWork: () => void): void {
+  /** Sets the listener that is called repeatedly during a command that processes many keys. */
+  setWorkListener(onWork: () => void): void {
     this.#state.onWork = onWork;
   }
 

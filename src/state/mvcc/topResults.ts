@@ -1,9 +1,9 @@
 // Keeps the first finds in sort order, up to a limit, while further ones arrive, with little memory
 // for those that will not be returned.
-import { type Find, SortedRuns } from "./sortedRuns.ts";
+import { type Match, SortedRuns } from "./sortedRuns.ts";
 
 /** Finds and bytes beyond twice the needed ones, before a clean-up pays off. */
-const spareFinds = 8_192;
+const spareMatches = 8_192;
 const spareBytes = 16 << 20;
 
 export class TopResults {
@@ -15,7 +15,7 @@ export class TopResults {
   /** Size of the rows after the last clean-up. */
   #pickedBytes = 0;
   /** The last find that can still be returned: enough better ones are known. */
-  #worst: Find | undefined;
+  #worst: Match | undefined;
 
   /** @param parts.limit number of finds to return; may be infinite. */
   constructor({ isDown, limit }: { readonly isDown: boolean; readonly limit: number }) {
@@ -30,25 +30,25 @@ export class TopResults {
   }
 
   /** Whether `pick` must be called before more finds are added. */
-  get isCrowded(): boolean {
+  get needsPruning(): boolean {
     if (this.#picked !== undefined) return true;
     const { count, bytes } = this.#runs;
     if (count <= this.#limit) return false;
-    return count >= 2 * this.#limit + spareFinds || bytes >= 2 * this.#pickedBytes + spareBytes;
+    return count >= 2 * this.#limit + spareMatches || bytes >= 2 * this.#pickedBytes + spareBytes;
   }
 
   /** Takes ownership of the array. */
-  add(finds: Find[]): void {
+  add(matches: Match[]): void {
     const worst = this.#worst;
-    const isGood = (find: Find): boolean =>
+    const isGood = (find: Match): boolean =>
       worst === undefined || this.#runs.compare(find, worst) < 0;
-    this.#runs.add(worst === undefined ? finds : finds.filter(isGood));
+    this.#runs.add(worst === undefined ? matches : matches.filter(isGood));
   }
 
   /** One step of reducing the finds to the limit. */
   pick(max: number): void {
     this.#picked ??= new SortedRuns(this.#isDown);
-    const best: Find[] = [];
+    const best: Match[] = [];
     const wanted = Math.min(max, this.#limit - this.#picked.count);
     while (best.length < wanted) {
       const find = this.#runs.take();
@@ -65,7 +65,7 @@ export class TopResults {
   }
 
   /** The next find in order, after all were added; undefined at the end. */
-  take(): Find | undefined {
+  take(): Match | undefined {
     return this.#runs.take();
   }
 }

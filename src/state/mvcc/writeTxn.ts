@@ -67,7 +67,7 @@ export class WriteTxn {
     const { key, value } = pair;
     const main = this.#before + 1;
     const sub = this.#sub++;
-    state.worked();
+    state.countWork();
     state.counters.puts++;
     state.counters.putBytes += key.to - key.from + value.to - value.from;
     const slot = index.put(key, main, sub);
@@ -124,7 +124,7 @@ export class WriteTxn {
     counters.deletes += slots.length;
     if (slots.length >= longDeletes.keysMin) {
       const first = { main: this.#before + 1, sub: this.#sub };
-      this.#deleteLong(index.endMany(slots, first), undefined);
+      this.#deleteLong(index.deleteMany(slots, first), undefined);
       return;
     }
     index.sort(slots);
@@ -193,7 +193,7 @@ export class WriteTxn {
     const main = this.#before + 1;
     const sub = this.#sub++;
     deleted?.add(state, slot, { main, sub });
-    state.worked();
+    state.countWork();
     index.tombstone(slot, main, sub);
     const place = state.writer.tombstone(index.key(slot), main);
     state.revision = main;

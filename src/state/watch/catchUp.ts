@@ -18,7 +18,7 @@ const longRoundRowsMax = 256;
 /** A revision with more bytes, previous pairs included, is long as well. */
 export const bytesAtOnceMax = 4 << 20;
 /** Limit of events in a round, each counted once for every span that contains its key. */
-const roundFindsMax = 65_536;
+const roundMatchesMax = 65_536;
 /** Most bytes that a round sends to streams; the remaining watchers wait for the next one. */
 const roundSentBytesMax = 16 << 20;
 
@@ -38,7 +38,7 @@ export interface CatchUpHost {
 }
 
 /** A part of the history: the revisions from `from` to `last`. */
-class Piece {
+class HistoryChunk {
   readonly store: Store;
   readonly from: number;
   /** Ends the hold that keeps these revisions from being compacted. */
@@ -55,7 +55,7 @@ class Piece {
   revisions = 0;
   rows = 0;
   bytes = 0;
-  finds = 0;
+  matches = 0;
   /** Watchers that were added after the piece was started. They get none of it. */
   readonly late = new Set<Watcher>();
 
@@ -68,7 +68,7 @@ class Piece {
   }
 
   /** Leaves out a revision that turned out to be long; the piece consists of it if it is the first. */
-  meetLong(main: number): void {
+  onLongRevision(main: number): void {
     for (const { found } of this.spans) {
       while (found?.events.at(-1)?.revision === main) found.events.pop();
     }
@@ -82,7 +82,7 @@ class Piece {
       this.revisions === messageRevisionsMax ||
       this.rows >= rowsMax ||
       this.bytes >= roundBytesMax ||
-      this.finds >= roundFindsMax
+      this.matches >= roundMatchesMax
     );
   }
 }
@@ -92,19 +92,19 @@ export class CatchUp {
   /** The longest-waiting watcher is first. */
   readonly #queue = new Set<Watcher>();
   /** The piece that is partly read. */
-  #piece: Piece | undefined;
+  #chunk: HistoryChunk | undefined;
 
   constructor(host: CatchUpHost) {
     this.#host = host;
   }
 
   get hasWork(): boolean {
-    return this.#queue.size > 0 || this.#piece !== undefined;
+    return this.#queue.size > 0 || this.#chunk !== undefined;
   }
 
   add(watcher: Watcher): void {
     this.#queue.add(watcher);
-    this.#piece?.late.add(watcher);
+    this.#chunk?.late.add(watcher);
   }
 
   delete(watcher: Watcher): void {
@@ -116,33 +116,33 @@ export class CatchUp {
    * @returns true if another round has work to do now.
    */
   round(store: Store): boolean {
-    if (this.#piece !== undefined && this.#piece.store !== store) this.#drop(this.#piece);
+    if (this.#chunk !== undefined && this.#chunk.store !== store) this.#drop(this.#chunk);
     if (this.#queue.size === 0) {
-      if (this.#piece !== undefined) this.#drop(this.#piece);
+      if (this.#chunk !== undefined) this.#drop(this.#chunk);
       return false;
     }
-    const piece = this.#piece ?? this.#begin(store);
-    if (piece === undefined) return false;
-    this.#piece = piece;
-    if (!piece.isRead) piece.isRead = piece.isLong ? this.#readLong(piece) : this.#read(piece);
-    if (!piece.isRead) return true;
-    const isServed = this.#distribute(piece, store.revision);
+    const chunk = this.#chunk ?? this.#begin(store);
+    if (chunk === undefined) return false;
+    this.#chunk = chunk;
+    if (!chunk.isRead) chunk.isRead = chunk.isLong ? this.#readLong(chunk) : this.#read(chunk);
+    if (!chunk.isRead) return true;
+    const isServed = this.#distribute(chunk, store.revision);
     // Keep a long piece for the remaining watchers, since reading it again takes many rounds.
-    if (isServed || !piece.isLong) this.#drop(piece);
+    if (isServed || !chunk.isLong) this.#drop(chunk);
     this.#host.onDistributed();
     return this.#queue.size > 0;
   }
 
-  #begin(store: Store): Piece | undefined {
+  #begin(store: Store): HistoryChunk | undefined {
     this.#cancelBelow(store.compactedRevision);
     const [longest] = this.#queue;
-    return longest && new Piece(store, longest.next);
+    return longest && new HistoryChunk(store, longest.next);
   }
 
-  #drop(piece: Piece): void {
-    piece.end();
-    for (const span of piece.spans) span.found = undefined;
-    this.#piece = undefined;
+  #drop(chunk: HistoryChunk): void {
+    chunk.end();
+    for (const span of chunk.spans) span.found = undefined;
+    this.#chunk = undefined;
   }
 
   /** Cancels watchers that need compacted revisions; they get no further events. */
@@ -157,44 +157,44 @@ export class CatchUp {
   }
 
   /** @returns false if the piece starts with a long revision. */
-  #read(piece: Piece): boolean {
-    if (piece.from > piece.last) return true;
+  #read(chunk: HistoryChunk): boolean {
+    if (chunk.from > chunk.last) return true;
     let current = 0;
-    piece.store.history(piece.position, (main, sub, stored) => {
+    chunk.store.history(chunk.position, (main, sub, stored) => {
       if (main !== current) {
-        if (piece.isFull(this.#host.roundRowsMax)) {
-          piece.last = main - 1;
+        if (chunk.isFull(this.#host.roundRowsMax)) {
+          chunk.last = main - 1;
           return false;
         }
         current = main;
-        piece.revisions++;
+        chunk.revisions++;
       }
-      if (sub >= this.#longRowsMax || piece.bytes >= bytesAtOnceMax) {
-        piece.meetLong(main);
+      if (sub >= this.#longRowsMax || chunk.bytes >= bytesAtOnceMax) {
+        chunk.onLongRevision(main);
         return false;
       }
-      this.#find(piece, main, stored);
+      this.#find(chunk, main, stored);
       return true;
     });
-    return !piece.isLong;
+    return !chunk.isLong;
   }
 
   /** @returns false if the next round must continue. */
-  #readLong(piece: Piece): boolean {
-    let isWhole = true;
-    piece.rows = piece.bytes = 0;
-    piece.store.history(piece.position, (main, sub, stored) => {
-      if (main > piece.last) return false;
-      isWhole = piece.rows < this.#longRowsMax && piece.bytes < roundBytesMax;
-      if (isWhole) this.#find(piece, main, stored);
-      else piece.position = { main, sub };
-      return isWhole;
+  #readLong(chunk: HistoryChunk): boolean {
+    let isComplete = true;
+    chunk.rows = chunk.bytes = 0;
+    chunk.store.history(chunk.position, (main, sub, stored) => {
+      if (main > chunk.last) return false;
+      isComplete = chunk.rows < this.#longRowsMax && chunk.bytes < roundBytesMax;
+      if (isComplete) this.#find(chunk, main, stored);
+      else chunk.position = { main, sub };
+      return isComplete;
     });
-    return isWhole;
+    return isComplete;
   }
 
   /** Gives the event of a row to the spans that contain its key. */
-  #find(piece: Piece, revision: number, stored: Uint8Array): void {
+  #find(chunk: HistoryChunk, revision: number, stored: Uint8Array): void {
     const { coding } = this.#host;
     const borrowed = rowOfStored(stored);
     const key = rowKeyText(borrowed);
@@ -202,28 +202,28 @@ export class CatchUp {
     let event: KeyEvent | undefined;
     this.#host.tree.visit(key, (span) => {
       if (span.behind.length === 0) return;
-      if (event === undefined) piece.bytes += stored.length;
+      if (event === undefined) chunk.bytes += stored.length;
       event ??= new KeyEvent({ revision, kind, key, row: Buffer.from(borrowed) });
       if (span.found !== undefined) span.found.events.push(event);
       else {
         span.found = new Backlog([event]);
-        piece.spans.push(span);
-        if (span.behind.some(wantsPrevious)) piece.withPrevious.add(span);
+        chunk.spans.push(span);
+        if (span.behind.some(wantsPrevious)) chunk.withPrevious.add(span);
       }
-      piece.finds++;
+      chunk.matches++;
       // Encode now, since the previous pair counts for the size of the round.
-      const withPrevious = piece.withPrevious.has(span);
-      if (withPrevious || piece.isLong)
-        piece.bytes += event.encoded(withPrevious, coding).length - event.row.length;
-      if (!piece.isLong) return;
-      const isFull = span.found.events.length >= this.#longRowsMax || piece.bytes >= roundBytesMax;
+      const withPrevious = chunk.withPrevious.has(span);
+      if (withPrevious || chunk.isLong)
+        chunk.bytes += event.encoded(withPrevious, coding).length - event.row.length;
+      if (!chunk.isLong) return;
+      const isFull = span.found.events.length >= this.#longRowsMax || chunk.bytes >= roundBytesMax;
       if (isFull) span.found.pack(span.behind, coding);
     });
-    piece.rows++;
+    chunk.rows++;
   }
 
   /** @returns false if some watchers have to wait for the next round. */
-  #distribute({ from, last, late }: Piece, revision: number): boolean {
+  #distribute({ from, last, late }: HistoryChunk, revision: number): boolean {
     const ready: Watcher[] = [];
     for (const watcher of this.#queue) {
       const { next } = watcher;

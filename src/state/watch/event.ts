@@ -1,7 +1,7 @@
 // A change of one key, encoded at most twice: with and without the previous pair.
 import { rowCreateRevision } from "../../protocol/proto/row.ts";
 
-/** Encodes an event as in an answer, including the tag of its field. */
+/** Encodes an event as in a response, including the tag of its field. */
 export type EncodeEvent = (
   kind: "put" | "delete",
   row: Uint8Array,
@@ -14,7 +14,7 @@ export type ReadRow = (key: string, revision: number) => Uint8Array | undefined;
 export interface EventCoding {
   readonly encode: EncodeEvent;
   readonly readRow: ReadRow;
-  /** Longer answers are fragmented for watchers that allow it. */
+  /** Longer responses are fragmented for watchers that allow it. */
   readonly fragmentBytesMax: number;
 }
 

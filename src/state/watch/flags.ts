@@ -5,7 +5,7 @@ export interface WatchFlags {
   readonly prevKv: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  /** The client can join fragments of long answers. */
+  /** The client can join fragments of long responses. */
   readonly fragment: boolean;
   /** Send progress messages while nothing changes. */
   readonly progress: boolean;

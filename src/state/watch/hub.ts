@@ -88,7 +88,7 @@ export class WatchHub implements WatchStreamHost {
   #keyBytes = 0;
   /** Spans with changes of this turn, and the revision of the last change. */
   #fresh: WatchedRange[] = [];
-  #heard = 0;
+  #lastChangeRevision = 0;
   /** Live watchers have received everything up to this revision. */
   #delivered = 0;
   /** Size of the previous pairs that were read for this delivery. */
@@ -208,7 +208,7 @@ export class WatchHub implements WatchStreamHost {
 
   /**
    * Call it after users or roles changed: removes watchers that may no longer see their keys, and
-   * tells their clients.
+   * notifies their clients.
    */
   reauthorize(): void {
     for (const stream of [...this.#streams]) {
@@ -221,7 +221,7 @@ export class WatchHub implements WatchStreamHost {
     }
   }
 
-  /** Ends all streams and tells their clients. */
+  /** Ends all streams and notifies their clients. */
   stop(): void {
     for (const stream of [...this.#streams]) {
       this.close(stream);
@@ -328,7 +328,7 @@ export class WatchHub implements WatchStreamHost {
 
   #listenIfNeeded(): void {
     if (this.#watcherCount === 0 || this.#stopListening !== undefined) return;
-    this.#delivered = this.#heard = this.#store.revision;
+    this.#delivered = this.#lastChangeRevision = this.#store.revision;
     this.#stopListening = this.#store.listen({
       onChanges: (revision, changes) => this.#onChanges(revision, changes),
       onLongChange: (revision, change) => this.#onLongChange(revision, change),
@@ -336,7 +336,7 @@ export class WatchHub implements WatchStreamHost {
   }
 
   #onChanges(revision: number, changes: readonly Change[]): void {
-    this.#heard = revision;
+    this.#lastChangeRevision = revision;
     for (const { kind, key, row } of changes) {
       let event: KeyEvent | undefined;
       this.#tree.visit(key, (span) => {
@@ -360,7 +360,7 @@ export class WatchHub implements WatchStreamHost {
     for (const keys of deleted) this.#tree.visitWithin(keys, (span) => spans.add(span));
     for (const { key } of changes) this.#tree.visit(key, (span) => spans.add(span));
     for (const { live } of spans) for (const watcher of [...live]) this.#defer(watcher, revision);
-    this.#heard = this.#delivered = revision;
+    this.#lastChangeRevision = this.#delivered = revision;
   }
 
   /** Sends the changes of this turn to the live watchers. */
@@ -371,7 +371,7 @@ export class WatchHub implements WatchStreamHost {
       this.#previousBytes = 0;
       for (const span of spans) this.#deliverTo(span);
     }
-    this.#delivered = this.#heard;
+    this.#delivered = this.#lastChangeRevision;
   }
 
   #deliverTo(span: WatchedRange): void {
@@ -394,8 +394,9 @@ export class WatchHub implements WatchStreamHost {
   #sendLive(watcher: Watcher, messages: readonly EventMessage[]): void {
     const { stream } = watcher;
     const bytes = this.#send(watcher, messages);
-    stream.burstBytes = bytes + (stream.burstRevision === this.#heard ? stream.burstBytes : 0);
-    stream.burstRevision = this.#heard;
+    stream.burstBytes =
+      bytes + (stream.burstRevision === this.#lastChangeRevision ? stream.burstBytes : 0);
+    stream.burstRevision = this.#lastChangeRevision;
     if (!stream.stalled) return;
     if (stream.burstBytes < (this.#options.bytesAtOnceMax ?? burstBytesMin)) return;
     this.#deferrals.begin(stream);
@@ -418,7 +419,7 @@ export class WatchHub implements WatchStreamHost {
       this.#eventCount += message.count;
       if (!stream.sink.onEvents(watcher.id, message)) stream.stalled = true;
       if (stream.stalled) stream.waitingEvents += message.count;
-      watcher.spoke = true;
+      watcher.hasSentEvent = true;
       within = message.fragment;
       bytes += message.bytes;
     }
@@ -492,8 +493,8 @@ export class WatchHub implements WatchStreamHost {
     const { revision } = this.#store;
     for (const watcher of stream.notified) {
       if (stream.stalled) return;
-      const idle = !watcher.spoke;
-      watcher.spoke = false;
+      const idle = !watcher.hasSentEvent;
+      watcher.hasSentEvent = false;
       if (!idle || watcher.pace !== Pace.live || watcher.next > revision + 1) continue;
       if (!stream.sink.onProgress(watcher.id, revision)) stream.stalled = true;
     }

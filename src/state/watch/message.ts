@@ -12,11 +12,11 @@ export const messageRevisionsMax = 1000;
 const eventMessageBytesMax = 1 << 20;
 
 /**
- * One answer for one or more watchers. Receivers can compare messages by identity to encode each
+ * One response for one or more watchers. Receivers can compare messages by identity to encode each
  * only once.
  */
 export interface EventMessage extends MessageBody {
-  /** Revision for the answer's header. */
+  /** Revision for the response's header. */
   readonly revision: number;
   /** Revisions of its first and last event. */
   readonly first: number;
@@ -25,7 +25,7 @@ export interface EventMessage extends MessageBody {
   readonly fragment: boolean;
 }
 
-export interface Wishes {
+export interface MessageOptions {
   /** Bits of Want. */
   readonly wants: number;
   /** First revision that the watcher needs. */
@@ -46,9 +46,9 @@ export class Backlog {
   /**
    * Encodes the events so far and forgets them. All events must belong to one revision.
    *
-   * @param watchers in the first call, everybody who may ask for the messages.
+   * @param watchers in the first call, all watchers that may request the messages.
    */
-  pack(watchers: readonly Wishes[], coding: EventCoding): void {
+  pack(watchers: readonly MessageOptions[], coding: EventCoding): void {
     const events = this.events.splice(0);
     const [first] = events;
     if (first === undefined) return;
@@ -63,7 +63,7 @@ export class Backlog {
    * Encodes the events with their previous pairs, while `mayRead` returns true.
    * @returns false if some are left.
    */
-  readPrevious({ wants }: Wishes, coding: EventCoding, mayRead: () => boolean): boolean {
+  readPrevious({ wants }: MessageOptions, coding: EventCoding, mayRead: () => boolean): boolean {
     // Another watcher with the same options has its messages already.
     if (this.#shared.has(wants & sharedWants)) return true;
     for (const event of wanted(this.events, { wants, next: 0 })) {
@@ -75,7 +75,7 @@ export class Backlog {
 
   /** @param revision for the headers; undefined: the last revision of each message. */
   messages(
-    wishes: Wishes,
+    wishes: MessageOptions,
     coding: EventCoding,
     revision: number | undefined,
   ): readonly EventMessage[] {
@@ -100,7 +100,7 @@ export class Backlog {
   }
 }
 
-function wanted(events: readonly KeyEvent[], { wants, next }: Wishes): readonly KeyEvent[] {
+function wanted(events: readonly KeyEvent[], { wants, next }: MessageOptions): readonly KeyEvent[] {
   const noPut = (wants & Want.noPut) !== 0;
   const noDelete = (wants & Want.noDelete) !== 0;
   return events.filter(
@@ -174,7 +174,7 @@ function messagesOf(
 }
 
 function longMessagesFor(
-  watchers: readonly Wishes[],
+  watchers: readonly MessageOptions[],
   coding: EventCoding,
 ): Map<number, LongMessage> {
   const byWants = new Map<number, LongMessage>();

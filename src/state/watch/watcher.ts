@@ -29,7 +29,7 @@ export class Watcher {
   /** Index in `span.live` or `span.behind`. */
   slot = 0;
   /** Whether it got an event since the last time for a progress message. */
-  spoke = false;
+  hasSentEvent = false;
 
   constructor(parts: {
     readonly id: WatcherId;

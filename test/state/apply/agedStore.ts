@@ -12,7 +12,7 @@ export const small: ReadBounds = {
   step: { keys: 16, rows: 5, bytes: 400 },
 };
 
-/** Keys with several lives and versions, values that tie and values that differ late. */
+/** Keys with several generations and versions, values that tie and values that differ late. */
 export function aged(random: Prng): StoreHarness {
   const harness = new StoreHarness({ recentBytesMax: 4_000 });
   for (let i = 0; i < 600; i++) change(harness, random, i);

@@ -1,4 +1,4 @@
-// Alarms: what they stand before, and what a restart keeps. Expected answers were observed at etcd 3.5.30.
+// Alarms: what they stand before, and what a restart keeps. Expected responses were observed at etcd 3.5.30.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, Term } from "../../../src/base/brand.ts";
@@ -18,7 +18,7 @@ function ask(machine: Machine, one: Command): string {
 const text = (alarms: readonly AlarmRecord[]): string =>
   alarms.map(({ memberId, kind }) => `${memberId}:${kind}`).join(" ");
 
-test("raised, asked for by kind, and taken away by member and kind", () => {
+test("alarms are raised, listed by type, and cleared by member and type", () => {
   const machine = new Machine();
   const rows = [
     { one: alarm(activate, noSpace), want: "5:1" },
@@ -67,7 +67,7 @@ for (const [name, kind, wanted] of [
   ["NOSPACE", noSpace, 2],
   ["CORRUPT", corrupt, 3],
 ] as const) {
-  test(`${name} stands before commands until the last of it is gone, over restarts too`, () => {
+  test(`${name} blocks commands until its last alarm is cleared, also across restarts`, () => {
     const machine = new Machine();
     machine.apply(command.put("a"), command.grant(8n, 10), command.put("l", "", { lease: 8n }));
     machine.apply(alarm(activate, kind), alarm(activate, kind, 6));
@@ -85,7 +85,7 @@ for (const [name, kind, wanted] of [
   });
 }
 
-test("with both, what is corrupt comes first; each goes by itself", () => {
+test("CORRUPT takes precedence over NOSPACE, and each is cleared separately", () => {
   const machine = new Machine();
   machine.apply(alarm(activate, noSpace), alarm(activate, corrupt));
   assert.equal(show(machine.do(command.put("a"))), broken);
@@ -95,7 +95,7 @@ test("with both, what is corrupt comes first; each goes by itself", () => {
   assert.equal(show(machine.do(command.put("a"))), "@2 put");
 });
 
-test("leases outlive a corrupt cluster, and end behind it", () => {
+test("leases do not expire during a CORRUPT alarm, but do after it is cleared", () => {
   const machine = new Machine();
   machine.apply(command.grant(8n, 10), command.put("l", "", { lease: 8n }));
   const expiry = (): Command =>
@@ -109,7 +109,7 @@ test("leases outlive a corrupt cluster, and end behind it", () => {
   assert.equal(machine.applier.lessor.exists(LeaseId(8n)), false);
 });
 
-test("there is room for so many", () => {
+test("the number of alarms is limited", () => {
   const machine = new Machine();
   machine.apply(...Array.from({ length: alarmsMax }, (_, i) => alarm(activate, noSpace, i)));
   const rejection = "rejected 8 etcdserver: too many alarms";

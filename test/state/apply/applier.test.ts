@@ -1,4 +1,4 @@
-// The applier, command by command: outcomes, revisions, repeats, refusals, what a batch holds.
+// The applier, command by command: outcomes, revisions, repeats, rejections, what a batch holds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AssertionFailure } from "../../../src/base/assert.ts";
@@ -22,7 +22,7 @@ import {
 const all = (machine: Machine): string =>
   machine.applier.range(rangeOf("\0", "\0")).rows.map(showRow).join(", ");
 
-test("each successful changing command is one revision", () => {
+test("each successful command that changes keys creates one revision", () => {
   const machine = new Machine();
   const outcomes = machine.apply(
     command.put("a", "1"),
@@ -47,7 +47,7 @@ test("each successful changing command is one revision", () => {
   assert.equal(all(machine), "d=1 6/6/1");
 });
 
-test("puts: previous pair, flags that keep, leases", () => {
+test("a put returns the previous key-value and can keep the existing value or lease", () => {
   const machine = new Machine({ leases: leasesOf(7n, -8n) });
   const rows: readonly (readonly [Command, string, string])[] = [
     [command.put("a", "1", { prevKv: true }), "@2 put", "no pair before"],
@@ -89,7 +89,7 @@ test("puts: previous pair, flags that keep, leases", () => {
   assert.equal(all(machine), "a=6 2/8/7");
 });
 
-test("deletes: count and previous pairs in key order", () => {
+test("a delete returns the count and the previous key-values in key order", () => {
   const machine = new Machine();
   for (const key of ["b", "a", "c"]) machine.do(command.put(key, key));
   const rows: readonly (readonly [Command, string])[] = [
@@ -101,7 +101,7 @@ test("deletes: count and previous pairs in key order", () => {
   for (const [one, want] of rows) assert.equal(show(machine.do(one)), want);
 });
 
-test("what cannot be decoded is refused alike on every member, and the rest of the batch goes on", () => {
+test("a malformed command is rejected deterministically, and the rest of its batch is applied", () => {
   const broken = Buffer.from([0x0a, 0x7f, 0x01]);
   for (const kind of [1, 2, 3, 4] as const) {
     const machine = new Machine();
@@ -150,7 +150,7 @@ test("a batch is applied once, however often it is proposed", () => {
   }
 });
 
-test("origins that were not written are learnt again from the log", () => {
+test("batch origins that were not flushed are recovered from the log", () => {
   const machine = new Machine();
   const data = batchOf([command.put("a")], { member: MemberId(9n), incarnation: 4, sequence: 7 });
   machine.applyEntry(data);
@@ -160,7 +160,7 @@ test("origins that were not written are learnt again from the log", () => {
   assert.equal(machine.applier.revision, 2);
 });
 
-test("entries that were applied are ignored, gaps are a mistake", () => {
+test("already applied entries are ignored, and a gap is an internal error", () => {
   const machine = new Machine();
   machine.do(command.put("a"));
   const [entry] = machine.log;
@@ -182,22 +182,22 @@ test("entries that are not commands only move the applied index", () => {
   assert.deepEqual([applier.applied, applier.appliedTerm, applier.revision], [2, 4, 1]);
 });
 
-test("without a caller nothing is answered, and the state is the same", () => {
+test("a command without a waiting caller produces no outcome, but the same state", () => {
   const commands = [
     command.put("a", "1", { prevKv: true }),
     command.txn([], [op.put("b", "2", { prevKv: true }), op.range("a"), op.delete("a", "", true)]),
     command.delete("b", "", true),
     command.put("a", "3"),
   ];
-  const [asked, unasked] = [new Machine(), new Machine()];
+  const [requested, unasked] = [new Machine(), new Machine()];
   const data = batchOf(commands, { member: MemberId(1n), incarnation: 1, sequence: 1 });
-  assert.equal(asked.applyEntry(data, true)?.length, 4);
+  assert.equal(requested.applyEntry(data, true)?.length, 4);
   assert.equal(unasked.applyEntry(data, false), undefined);
-  assert.equal(all(unasked), all(asked));
-  assert.equal(unasked.applier.store.stateHash(), asked.applier.store.stateHash());
+  assert.equal(all(unasked), all(requested));
+  assert.equal(unasked.applier.store.stateHash(), requested.applier.store.stateHash());
 });
 
-test("a command that is refused changes nothing", () => {
+test("a rejected command changes nothing", () => {
   const machine = new Machine();
   machine.do(command.put("a"));
   const hash = machine.applier.store.stateHash();
@@ -212,11 +212,11 @@ test("a command that is refused changes nothing", () => {
   assert.equal(machine.applier.store.stateHash(), hash);
 });
 
-test("gates judge in order, before everything else", () => {
-  const asked: string[] = [];
+test("gates are checked in order, before any other validation", () => {
+  const requested: string[] = [];
   const gate = (name: string, error?: typeof errNoSpace): Gate => ({
     rejection: ({ kind }) => {
-      asked.push(`${name} ${kind}`);
+      requested.push(`${name} ${kind}`);
       return error;
     },
   });
@@ -229,10 +229,10 @@ test("gates judge in order, before everything else", () => {
   });
   const outcome = machine.do(command.put("a", "", { lease: 404n }));
   assert.deepEqual(outcome, { kind: "rejected", error: errNoSpace });
-  assert.deepEqual(asked.splice(0), ["corrupt put", "quota put"]);
+  assert.deepEqual(requested.splice(0), ["corrupt put", "quota put"]);
   machine.apply(command.delete("a"), command.txn([], []), command.compact(0));
   assert.deepEqual(
-    asked.filter((line) => line.startsWith("quota")),
+    requested.filter((line) => line.startsWith("quota")),
     ["quota deleteRange", "quota txn", "quota compact"],
   );
   assert.equal(machine.applier.revision, 1);

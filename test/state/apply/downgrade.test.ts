@@ -1,4 +1,4 @@
-// One downgrade at a time, over restarts too. Expected answers were observed at etcd 3.5.30.
+// One downgrade at a time, over restarts too. Expected responses were observed at etcd 3.5.30.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";
@@ -8,7 +8,7 @@ import { command, Machine, show } from "./support.ts";
 
 const { validate, enable, cancel } = DowngradeAction;
 
-test("asked for, begun, refused while it is under way, ended", () => {
+test("a downgrade is validated, enabled, rejected while in progress, and cancelled", () => {
   const machine = new Machine();
   const rows = [
     [validate, "@1 downgrade"],
@@ -26,7 +26,7 @@ test("asked for, begun, refused while it is under way, ended", () => {
   }
 });
 
-test("members of releases that do not know it read the batch", () => {
+test("a batch with a downgrade command is readable by releases without that command", () => {
   const batch = new BatchBuilder();
   batch.add(CommandKind.downgrade, new Uint8Array(0));
   const origin = { member: MemberId(1n), incarnation: 1, sequence: 1 };

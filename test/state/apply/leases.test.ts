@@ -17,7 +17,7 @@ const keysOf = (machine: Machine, id: bigint): string =>
 const ids = (...list: bigint[]): LeaseId[] => list.map(LeaseId);
 const duty = (machine: Machine, term = 1) => ({ term: Term(term), seen: machine.applier.applied });
 
-test("grants: any id but 0, the TTL bound before the id", () => {
+test("a grant accepts any ID except 0, and checks the TTL before the ID", () => {
   const machine = new Machine();
   const rows = [
     { id: 7n, ttl: 10, want: "@1 granted 7 for 10" },
@@ -54,13 +54,13 @@ test("a revoke deletes the keys in byte order at one revision", () => {
   );
 });
 
-test("a revoke without keys is no revision", () => {
+test("revoking a lease without keys creates no revision", () => {
   const machine = new Machine();
   assert.equal(show(machine.do(command.grant(7n, 10))), "@1 granted 7 for 10");
   assert.equal(show(machine.do(command.revoke(7n))), "@1 leaseRevoke");
 });
 
-test("a key hangs on the lease that was put last", () => {
+test("a key is attached to the lease of its latest put", () => {
   const machine = new Machine();
   machine.apply(command.grant(7n, 10), command.grant(8n, 10));
   machine.apply(command.put("a", "1", { lease: 7n }), command.put("b", "1", { lease: 7n }));
@@ -76,10 +76,10 @@ test("a key hangs on the lease that was put last", () => {
   assert.equal(all(machine), "a=2 2/4/2 lease 8, b=3 3/6/3");
   const unknown = machine.do(command.txn([], [op.put("d", "1"), op.put("e", "1", { lease: 7n })]));
   assert.equal(show(unknown), "rejected 5 etcdserver: requested lease not found");
-  assert.equal(all(machine), "a=2 2/4/2 lease 8, b=3 3/6/3", "the refused txn left nothing");
+  assert.equal(all(machine), "a=2 2/4/2 lease 8, b=3 3/6/3", "the rejected txn left nothing");
 });
 
-test("an expiry revokes each lease at a revision of its own", () => {
+test("an expiry revokes each lease at a separate revision", () => {
   const machine = new Machine();
   for (const id of [7n, 8n, 9n]) {
     machine.apply(command.grant(id, 10), command.put(`k${id}`, "1", { lease: id }));
@@ -105,7 +105,7 @@ test("trap: a deposed leader revokes leases (etcd #15247)", () => {
   assert.equal(all(machine), "a=1 2/2/1 lease 7");
 });
 
-test("an expiry passes over a lease that was granted anew since it was proposed", () => {
+test("an expiry skips a lease that was granted again after the expiry was proposed", () => {
   const machine = new Machine();
   machine.apply(command.grant(7n, 10));
   const late = command.expire({ ...duty(machine), ids: ids(7n) });
@@ -115,7 +115,7 @@ test("an expiry passes over a lease that was granted anew since it was proposed"
   assert.equal(leasesOf(machine), "7:60/0");
 });
 
-test("a note that was overtaken by its clearing does nothing", () => {
+test("a lease checkpoint proposed before the checkpoint was cleared has no effect", () => {
   const machine = new Machine();
   machine.apply(command.grant(7n, 1000));
   const note = { ...duty(machine), checkpoints: [{ id: LeaseId(7n), remainingSec: 400 }] };
@@ -129,7 +129,7 @@ test("a note that was overtaken by its clearing does nothing", () => {
   assert.equal(leasesOf(machine), "7:1000/0");
 });
 
-test("a restart finds leases, remainders and attachments as they were", () => {
+test("a restart restores leases, remaining TTLs and attached keys", () => {
   for (const flushed of [0, 1, 2, 3, 4]) {
     const machine = new Machine();
     const steps = [
@@ -160,7 +160,7 @@ test("a restart finds leases, remainders and attachments as they were", () => {
   }
 });
 
-test("duties: what was encoded is decoded, and nothing else", () => {
+test("expiry and checkpoint commands round-trip, and malformed ones are rejected", () => {
   const head = { term: Term(2 ** 40 + 3), seen: LogIndex(2 ** 45 + 9) };
   const expiry = { ...head, ids: ids(1n, -1n, -(2n ** 63n)) };
   assert.deepEqual(decodeExpiry(command.expire(expiry).body), expiry);

@@ -58,13 +58,13 @@ const write = fc.oneof(
   fc.tuple(key, end).map((range) => op.delete(...range)),
 );
 const writes = fc.array(write, { maxLength: 3 }).map((ops) => command.txn([], ops));
-const refill = value.map((v) =>
+const repair = value.map((v) =>
   command.txn(
     [],
     keys.slice(0, 10).map((k) => op.put(k, v)),
   ),
 );
-const act = fc.oneof(writes, writes, refill, fc.constantFrom("compact", "flush", "restart"));
+const act = fc.oneof(writes, writes, repair, fc.constantFrom("compact", "flush", "restart"));
 
 function perform(machine: Machine, what: Command | "compact" | "flush" | "restart"): void {
   if (what === "flush") machine.flush();
@@ -79,7 +79,7 @@ function perform(machine: Machine, what: Command | "compact" | "flush" | "restar
   }
 }
 
-test("findings never change the result of a txn", () => {
+test("precomputed compare results never change the result of a txn", () => {
   const acts = fc.array(act, { maxLength: 8 });
   const property = fc.property(txn, acts, acts, (request, during, after) => {
     const longDeletes = { keysMin: 2, stepKeys: 2, batchRowsMax: 3 };
@@ -164,13 +164,13 @@ test("a short compare is proposed at once and unchanged, unless its values are l
   assert.deepEqual([member.proposed, call.responses], [[], [errCanceled]]);
 });
 
-test("a client cannot send findings", () => {
+test("a client cannot supply precomputed compare results", () => {
   const compares = [{ failed: [], isComplete: true }];
   const { member, call } = called(new Machine(), checked(guardedPut, { revision: 1, compares }));
   assert.deepEqual([member.proposed, call.responses], [[], [errKeyNotFound]]);
 });
 
-test("a finding that is too long is left out", () => {
+test("an oversized precomputed compare result is omitted", () => {
   const long = "k".repeat(compareResultsBytesMax);
   const machine = fill(new Machine(), long, 1, "2");
   const compares = [{ failed: [bytes(`${long}0`)], isComplete: true }];

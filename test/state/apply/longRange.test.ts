@@ -27,7 +27,7 @@ const ask = (fields: Partial<RangeRequest> = {}): RangeRequest => ({
   ...fields,
 });
 
-function begun(
+function started(
   harness: StoreHarness,
   request: RangeRequest,
   { bytesMax = unbounded, bounds = small } = {},
@@ -56,8 +56,8 @@ function read(
 const writer = new Writer();
 const header = { ids: encodeHeaderIds(1n, 2n), revision: 3, raftTerm: 4 };
 
-/** The bytes of both answers are the same. */
-function assertTells(result: LongRangeOutcome, want: ReturnType<typeof range>, what = ""): void {
+/** The bytes of both responses are the same. */
+function assertReturns(result: LongRangeOutcome, want: ReturnType<typeof range>, what = ""): void {
   const expected = Buffer.from(encodeRangeResponse(writer, header, want));
   const got = Buffer.concat(encodeRangeParts(writer, header, result));
   assert.ok(got.equals(expected), `${got.length} bytes, not ${expected.length}: ${what}`);
@@ -87,7 +87,7 @@ function anyRequest(random: Prng, harness: StoreHarness): RangeRequest {
   });
 }
 
-test("whatever is asked, steps tell its revision, however much is written and compacted between them", (t) => {
+test("an incremental range returns the state at its revision despite writes and compactions between steps", (t) => {
   t.diagnostic(`seed ${seed}`);
   const random = new Prng(seed);
   const harness = aged(random);
@@ -109,7 +109,7 @@ test("whatever is asked, steps tell its revision, however much is written and co
     }
     const { result, steps } = read(long, harness, disturb);
     stepsMax = Math.max(stepsMax, steps);
-    assertTells(result, want, JSON.stringify(request));
+    assertReturns(result, want, JSON.stringify(request));
   }
   assert.ok(stepsMax > 30, `${stepsMax} steps`);
   harness.store.compact(harness.store.revision);
@@ -118,18 +118,18 @@ test("whatever is asked, steps tell its revision, however much is written and co
   assert.ok(harness.store.compactionSettled, "nobody holds anything any more");
 });
 
-test("what is compacted while it is read goes when it is read, or when that is broken off", () => {
-  for (const isWhole of [true, false]) {
+test("rows compacted during a range are removed when the range completes or is cancelled", () => {
+  for (const isComplete of [true, false]) {
     const harness = aged(new Prng(seed));
     const revision = harness.store.revision - 50;
-    const long = begun(harness, ask({ revision }));
+    const long = started(harness, ask({ revision }));
     assert.equal(long.step(harness.store), undefined);
     harness.store.compact(harness.store.revision);
     harness.sweepAll();
     harness.flush();
     assert.equal(harness.store.compactionSettled, false);
     assert.throws(() => range(harness.store, ask({ revision })), errCompacted);
-    if (isWhole) read(long, harness);
+    if (isComplete) read(long, harness);
     else long.end();
     harness.sweepAll();
     harness.flush();
@@ -137,17 +137,17 @@ test("what is compacted while it is read goes when it is read, or when that is b
   }
 });
 
-test("a revision that is compacted before the first step, or to come, is refused", () => {
+test("an incremental range at a compacted or future revision is rejected", () => {
   const harness = aged(new Prng(seed));
   const { revision } = harness.store;
-  const long = begun(harness, ask({ revision: revision - 9 }));
+  const long = started(harness, ask({ revision: revision - 9 }));
   harness.store.compact(revision);
   assert.throws(() => long.step(harness.store), errCompacted);
-  assert.throws(() => begun(harness, ask({ revision: revision - 1 })), errCompacted);
-  assert.throws(() => begun(harness, ask({ revision: revision + 1 })), errFutureRevision);
+  assert.throws(() => started(harness, ask({ revision: revision - 1 })), errCompacted);
+  assert.throws(() => started(harness, ask({ revision: revision + 1 })), errFutureRevision);
 });
 
-test("a range is refused in the step that passes the bound", () => {
+test("a range is rejected in the step that exceeds the size limit", () => {
   const harness = new StoreHarness();
   const value = "v".repeat(100);
   for (let i = 0; i < 100; i++) harness.put(keyOf(i), value);
@@ -157,7 +157,7 @@ test("a range is refused in the step that passes the bound", () => {
   };
   const bytesMax = 50 * value.length;
   for (const fields of [{}, { sortTarget: 4, sortOrder: 2 }, { limit: 60 }]) {
-    const long = begun(harness, ask(fields), { bytesMax });
+    const long = started(harness, ask(fields), { bytesMax });
     let steps = 0;
     assert.throws(() => {
       for (; steps < 100; steps++) long.step(harness.store);
@@ -167,19 +167,19 @@ test("a range is refused in the step that passes the bound", () => {
   }
   const few = [{ keysOnly: true }, { limit: 20 }, { sortTarget: 4, sortOrder: 2, limit: 20 }];
   for (const fields of few) {
-    const { result } = read(begun(harness, ask(fields), { bytesMax }), harness);
-    assertTells(result, range(harness.store, ask(fields)));
+    const { result } = read(started(harness, ask(fields), { bytesMax }), harness);
+    assertReturns(result, range(harness.store, ask(fields)));
   }
 });
 
-test("a range goes on in the store that took the place of its own", () => {
+test("an incremental range continues after the store is replaced", () => {
   const [harness, other] = [aged(new Prng(seed)), aged(new Prng(seed + 1))];
-  const long = begun(harness, ask());
+  const long = started(harness, ask());
   assert.equal(long.step(harness.store), undefined);
-  assertTells(read(long, other).result, range(other.store, ask()));
+  assertReturns(read(long, other).result, range(other.store, ask()));
 });
 
-test("reads that look at few keys and short rows are done at once", () => {
+test("reads of few keys and small rows complete in one step", () => {
   const harness = new StoreHarness();
   const { keysAtOnce, bytesAtOnce } = defaultReadBounds;
   for (let i = 0; i < 2 * keysAtOnce; i++) harness.put(keyOf(i), `${i}`);

@@ -64,7 +64,7 @@ function finish(
   }
 }
 
-test("a txn in steps tells what one look tells, however much is written and compacted meanwhile", (t) => {
+test("an incremental txn returns the same result as an atomic one despite writes and compactions", (t) => {
   t.diagnostic(`seed ${seed}`);
   const random = new Prng(seed);
   const harness = aged(random);
@@ -85,12 +85,12 @@ test("a txn in steps tells what one look tells, however much is written and comp
       failure: many(4, someRange),
     };
     const want = readTxn(harness.store, request, new ResponseBytes(unbounded));
-    const begun = beginTxn(harness.store, request, { bytesMax: unbounded, bounds: small });
-    if (!(begun instanceof ReadTask)) {
-      assert.deepEqual(begun, want);
+    const started = beginTxn(harness.store, request, { bytesMax: unbounded, bounds: small });
+    if (!(started instanceof ReadTask)) {
+      assert.deepEqual(started, want);
       continue;
     }
-    const { result, steps } = finish(begun, harness, disturb);
+    const { result, steps } = finish(started, harness, disturb);
     const expected = Buffer.from(encodeTxnResponse(writer, header, want));
     const got = Buffer.concat(encodeTxnParts(writer, header, result));
     assert.ok(got.equals(expected), `round ${round}: ${got.length}, not ${expected.length} bytes`);
@@ -104,7 +104,7 @@ test("a txn in steps tells what one look tells, however much is written and comp
   assert.ok(harness.store.compactionSettled, "nobody holds anything any more");
 });
 
-test("its ranges are refused together, and by the floor of its first step", () => {
+test("the ranges of an incremental txn share one size limit and the compacted revision of its first step", () => {
   const harness = aged(new Prng(seed));
   const { revision } = harness.store;
   const range = (of: number): RequestOp => ({
@@ -117,9 +117,9 @@ test("its ranges are refused together, and by the floor of its first step", () =
     failure: [],
   };
   const begin = (bytesMax = unbounded): LongTxn => {
-    const begun = beginTxn(harness.store, request, { bytesMax, bounds: small });
-    assert.ok(begun instanceof ReadTask);
-    return begun;
+    const started = beginTxn(harness.store, request, { bytesMax, bounds: small });
+    assert.ok(started instanceof ReadTask);
+    return started;
   };
   const one = readTxn(harness.store, { ...request, success: [range(0)] }, new ResponseBytes(1e9));
   const [first] = one.results;
@@ -127,10 +127,10 @@ test("its ranges are refused together, and by the floor of its first step", () =
   const bytesOfOne = first.rows.reduce((sum, row) => sum + row.length + 3, 0);
   const rejected = { code: 8, message: /^grpc: trying to send message larger than max / };
   assert.throws(() => finish(begin(bytesOfOne), harness, () => {}), rejected);
-  const begun = begin();
-  assert.equal(begun.step(harness.store), undefined);
+  const started = begin();
+  assert.equal(started.step(harness.store), undefined);
   const late = begin();
   harness.store.compact(revision);
-  finish(begun, harness, () => {});
+  finish(started, harness, () => {});
   assert.throws(() => late.step(harness.store), errCompacted);
 });

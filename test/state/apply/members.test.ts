@@ -25,7 +25,7 @@ const of = (voters: number[], learners: number[] = []): Membership => ({
   outgoing: [],
   learners: learners.map(id),
 });
-const told = (value: number, ...peerUrls: string[]): MemberAttributes => ({
+const attributes = (value: number, ...peerUrls: string[]): MemberAttributes => ({
   id: id(value),
   logId: 0,
   name: "",
@@ -80,17 +80,17 @@ class Table {
   }
 }
 
-test("members come, tell their names, move and go, and all of it survives a restart", () => {
+test("added, published, updated and removed members survive a restart", () => {
   const table = new Table();
   assert.equal(table.members.known, false);
-  table.change(of([1, 2]), { members: [told(1, "http://a:1"), told(2, "http://b:1")] });
+  table.change(of([1, 2]), { members: [attributes(1, "http://a:1"), attributes(2, "http://b:1")] });
   assert.equal(table.members.known, true);
-  assert.deepEqual(table.publish({ ...told(2), name: "two", logId: 7 }), {
+  assert.deepEqual(table.publish({ ...attributes(2), name: "two", logId: 7 }), {
     kind: "memberPublished",
     revision: 1,
   });
-  table.change(of([1, 2], [3]), { members: [told(3, "http://c:1")], by: [1, 1] });
-  table.change(of([1, 2], [3]), { members: [told(2, "http://b:2")], by: [2, 5] });
+  table.change(of([1, 2], [3]), { members: [attributes(3, "http://c:1")], by: [1, 1] });
+  table.change(of([1, 2], [3]), { members: [attributes(2, "http://b:2")], by: [2, 5] });
   const want = [
     [1, "", "http://a:1"],
     [2, "two", "http://b:2"],
@@ -111,26 +111,26 @@ test("members come, tell their names, move and go, and all of it survives a rest
   assert.equal(table.members.lastChange(id(2)), undefined);
 });
 
-test("what was not written is taken back by a crash, together with the applied index", () => {
+test("a crash reverts unflushed membership changes together with the applied index", () => {
   const table = new Table();
-  table.change(of([1]), { members: [told(1, "http://a:1")] });
+  table.change(of([1]), { members: [attributes(1, "http://a:1")] });
   table.reopen({ written: true });
-  table.change(of([1, 2]), { members: [told(2, "http://b:1")], by: [1, 1] });
+  table.change(of([1, 2]), { members: [attributes(2, "http://b:1")], by: [1, 1] });
   table.reopen({ written: false });
   assert.equal(table.applier.applied, 1);
   assert.deepEqual(table.rows(), [[1, "", "http://a:1"]]);
   assert.equal(table.members.lastChange(id(1)), undefined);
 });
 
-test("a name of nobody is refused", () => {
+test("publishing attributes for an unknown member is rejected", () => {
   const table = new Table();
   table.change(of([1]));
-  const outcome = table.publish({ ...told(9), name: "nine" });
+  const outcome = table.publish({ ...attributes(9), name: "nine" });
   assert.match(JSON.stringify(outcome), /rejected/);
   assert.equal(table.members.get(id(9)), undefined);
 });
 
-test("removed ids and memberships of the past have bounds, after a restart as well", () => {
+test("removed IDs and past configurations are limited, also after a restart", () => {
   const table = new Table();
   const count = removedIdsMax + 10;
   for (let i = 0; i < count; i++) {
@@ -165,7 +165,7 @@ const anyMember: fc.Arbitrary<MemberAttributes> = fc.record(
   plain,
 );
 
-test("records come back as they were, and nothing but records is one", () => {
+test("member records round-trip, and malformed ones are rejected", () => {
   const change = fc.record(
     {
       origin: fc.option(
@@ -201,13 +201,13 @@ test("records come back as they were, and nothing but records is one", () => {
   );
 });
 
-test("a record has bounds", () => {
+test("a member record has size limits", () => {
   const long = "x".repeat(memberTextBytesMax + 1);
   const many = Array.from({ length: memberUrlsMax + 1 }, () => "u");
-  assert.ok(fitsRecord({ ...told(1, "u"), name: "x".repeat(memberTextBytesMax) }));
-  assert.equal(fitsRecord({ ...told(1), name: long }), false);
-  assert.equal(fitsRecord({ ...told(1), name: "é".repeat(memberTextBytesMax) }), false);
-  assert.equal(fitsRecord(told(1, long)), false);
-  assert.equal(fitsRecord(told(1, ...many)), false);
-  assert.equal(fitsRecord({ ...told(1), clientUrls: many }), false);
+  assert.ok(fitsRecord({ ...attributes(1, "u"), name: "x".repeat(memberTextBytesMax) }));
+  assert.equal(fitsRecord({ ...attributes(1), name: long }), false);
+  assert.equal(fitsRecord({ ...attributes(1), name: "é".repeat(memberTextBytesMax) }), false);
+  assert.equal(fitsRecord(attributes(1, long)), false);
+  assert.equal(fitsRecord(attributes(1, ...many)), false);
+  assert.equal(fitsRecord({ ...attributes(1), clientUrls: many }), false);
 });

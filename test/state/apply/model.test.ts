@@ -130,7 +130,7 @@ const act: fc.Arbitrary<Act> = fc.oneof(
   },
 );
 
-test("any run of the applier answers as the model does", () => {
+test("the applier returns the same results as the model for random commands", () => {
   fc.assert(
     fc.property(
       fc.array(act, { maxLength: 80, size: "max" }),

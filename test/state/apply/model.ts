@@ -1,5 +1,5 @@
 // The state machine at its most naive: a copy of the whole state for each revision, etcd's rules in
-// the order in which the reference tells them, and no thought of speed.
+// the order in which the reference lists them, and no thought of speed.
 import { toLatin1 } from "../../../src/base/bytes.ts";
 import {
   type Compare,
@@ -151,7 +151,7 @@ function flatOps(path: Path): readonly RequestOp[] {
   return path.steps.flatMap((step) => ("kind" in step ? [step] : flatOps(step)));
 }
 
-/** The changes of one revision under way. */
+/** The changes of one revision in progress. */
 class Work {
   readonly state: Map<string, ModelPair>;
   readonly #before: number;

@@ -6,17 +6,22 @@ import { CommandKind } from "../../../src/state/apply/command.ts";
 import type { RangeOutcome } from "../../../src/state/apply/outcome.ts";
 import { responseTextOf } from "../../../src/state/apply/slowCommand.ts";
 
-test("the size of a very long answer is that of its rows", () => {
+test("the logged size of a very large response is the size of its rows", () => {
   const row = new Uint8Array(1_000_000);
   const revision = Revision(2);
-  const told: RangeOutcome = {
+  const reported: RangeOutcome = {
     kind: "range",
     revision,
     rows: [row, row],
     more: false,
     count: 2,
   };
-  const outcome = { kind: "txn", revision, succeeded: true, results: [told, told] } as const;
+  const outcome = {
+    kind: "txn",
+    revision,
+    succeeded: true,
+    results: [reported, reported],
+  } as const;
   const slow = { kind: CommandKind.txn, body: new Uint8Array(0), tookMs: 200, outcome };
   assert.equal(responseTextOf(slow), "size:4000000");
 });

@@ -111,12 +111,12 @@ const guards: readonly (readonly [Compare, boolean, string])[] = [
   [compareOf("x", { end: "z", target: value, result: notEqual }), false, "empty range: no value"],
 ];
 
-test("guards on attributes", () => {
+test("txn compares evaluate the attributes of a key", () => {
   const machine = filled();
   for (const [guard, want, reason] of guards) assert.equal(holds(machine, [guard]), want, reason);
 });
 
-test("guards are ANDed; none hold", () => {
+test("a txn succeeds only if all compares hold, or if it has none", () => {
   const machine = filled();
   const yes = compareOf("a", { target: version, result: greater });
   const no = compareOf("a", { target: version, result: equal });
@@ -128,7 +128,7 @@ test("guards are ANDed; none hold", () => {
 
 const absent = (key: string) => compareOf(key, { target: version, result: equal });
 
-test("the taken branch, its headers and what it sees", () => {
+test("a txn runs the selected branch with the correct headers and sees its own writes", () => {
   const rows = [
     {
       txn: command.txn([], [op.range("a"), op.put("a", "9"), op.range("a"), op.delete("x")]),
@@ -176,7 +176,7 @@ test("the taken branch, its headers and what it sees", () => {
   for (const { txn, want, reason } of rows) assert.equal(show(filled().do(txn)), want, reason);
 });
 
-test("what would fail on the taken path fails the whole txn before any write", () => {
+test("an error in the selected branch fails the entire txn before any write", () => {
   const lost = "rejected 5 etcdserver: requested lease not found";
   const missing = "rejected 3 etcdserver: key not found";
   const future = `rejected 11 ${errFutureRevision.message}`;
@@ -240,7 +240,7 @@ test("what would fail on the taken path fails the whole txn before any write", (
   }
 });
 
-test("a txn that slipped past the checks at the door stops nobody", () => {
+test("an invalid txn that bypassed request validation does not stop the applier", () => {
   const rows = [
     {
       txn: command.txn(
@@ -270,7 +270,7 @@ test("a txn that slipped past the checks at the door stops nobody", () => {
   }
 });
 
-test("a read-only txn is answered from the state at hand", () => {
+test("a read-only txn is served from the current state", () => {
   const machine = filled();
   const result = read(
     machine,
@@ -284,7 +284,7 @@ test("a read-only txn is answered from the state at hand", () => {
   );
 });
 
-test("the ranges of a read-only txn are refused together when their answers are too large", () => {
+test("a read-only txn is rejected if its ranges together exceed the size limit", () => {
   const machine = filled();
   const rowBytes = machine.applier.range(rangeOf("a")).rows[0]?.length ?? 0;
   const txn = txnOf([], [op.range("a"), op.range("a"), op.range("a", "b", { revision: 4 })]);

@@ -1,4 +1,4 @@
-// Users and roles: etcd's refusals in etcd's order, and what the store keeps.
+// Users and roles: etcd's rejections in etcd's order, and what the store keeps.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EtcdError } from "../../../src/base/errors.ts";
@@ -32,7 +32,7 @@ const logIn = (user: string, letter: string, endsMs: number): TokenChange => ({
 });
 
 /** State, and what its store would hold. */
-class Scene {
+class Fixture {
   state = new AuthState();
   #puts: EngineBatch["puts"][number][] = [];
   #deletes: EngineBatch["deletes"][number][] = [];
@@ -58,8 +58,8 @@ class Scene {
   }
 }
 
-test("changes in etcd's order of refusals; only what changes something adds to the revision", () => {
-  const scene = new Scene();
+test("auth changes are validated in etcd's order, and only effective changes increase the revision", () => {
+  const fixture = new Fixture();
   const rows: readonly (readonly [AuthChange, string])[] = [
     [{ kind: "enable" }, "root user does not exist"],
     [userAdd(""), "user name is empty"],
@@ -90,15 +90,16 @@ test("changes in etcd's order of refusals; only what changes something adds to t
     [{ kind: "userDelete", name: "root" }, "revision 7"],
   ];
   for (const [change, want] of rows)
-    assert.equal(scene.apply(change), want, JSON.stringify(change));
+    assert.equal(fixture.apply(change), want, JSON.stringify(change));
 });
 
-test("a permission of the same keys replaces the one before, whatever lies beside it", () => {
-  const scene = new Scene();
-  for (const change of [roleAdd("a"), roleGrant("a", permission(0, "k", "l"))]) scene.apply(change);
-  scene.apply(roleGrant("a", permission(2, "k", "m")));
-  scene.apply(roleGrant("a", permission(0, "k", "m")));
-  const kinds = scene.state.roles
+test("a permission for the same key range replaces the previous one, regardless of other permissions", () => {
+  const fixture = new Fixture();
+  for (const change of [roleAdd("a"), roleGrant("a", permission(0, "k", "l"))])
+    fixture.apply(change);
+  fixture.apply(roleGrant("a", permission(2, "k", "m")));
+  fixture.apply(roleGrant("a", permission(0, "k", "m")));
+  const kinds = fixture.state.roles
     .get("a")
     ?.permissions.map(({ kind, rangeEnd }) => [kind, `${rangeEnd}`]);
   assert.deepEqual(kinds, [
@@ -107,61 +108,65 @@ test("a permission of the same keys replaces the one before, whatever lies besid
   ]);
 });
 
-test("all of it comes back from the store; a deleted role leaves its users", () => {
-  const scene = new Scene();
+test("auth state is restored from the store, and a deleted role is revoked from its users", () => {
+  const fixture = new Fixture();
   for (const change of [userAdd("root"), userGrant("root", "root"), userAdd("u"), roleAdd("a")])
-    scene.apply(change);
-  scene.apply(roleGrant("a", permission(2, "k")));
-  scene.apply(userGrant("u", "a"));
-  scene.apply({ kind: "enable" });
-  scene.apply({ ...logIn("u", "t", 900), authRevision: scene.state.revision });
-  scene.reopen();
-  const { state } = scene;
+    fixture.apply(change);
+  fixture.apply(roleGrant("a", permission(2, "k")));
+  fixture.apply(userGrant("u", "a"));
+  fixture.apply({ kind: "enable" });
+  fixture.apply({ ...logIn("u", "t", 900), authRevision: fixture.state.revision });
+  fixture.reopen();
+  const { state } = fixture;
   assert.deepEqual([state.isEnabled, state.revision], [true, 7]);
   assert.deepEqual(state.users.get("u")?.roles, ["a"]);
   assert.equal(state.tokens.get("t".repeat(32))?.endsMs, 900);
-  scene.apply({ kind: "roleDelete", name: "a" });
-  scene.reopen();
-  assert.deepEqual(scene.state.users.get("u")?.roles, []);
-  assert.deepEqual([...scene.state.roles.keys()], []);
+  fixture.apply({ kind: "roleDelete", name: "a" });
+  fixture.reopen();
+  assert.deepEqual(fixture.state.users.get("u")?.roles, []);
+  assert.deepEqual([...fixture.state.roles.keys()], []);
 });
 
-test("tokens end with their user, its password, and when users no longer count", () => {
+test("tokens are invalidated when their user is deleted, the password changes or auth is disabled", () => {
   const enders: readonly AuthChange[] = [
     { kind: "userDelete", name: "u" },
     { kind: "userPassword", name: "u", passwordHash: "other" },
     { kind: "disable" },
   ];
   for (const ender of enders) {
-    const scene = new Scene();
+    const fixture = new Fixture();
     for (const change of [userAdd("root"), userGrant("root", "root"), userAdd("u")])
-      scene.apply(change);
-    scene.apply({ kind: "enable" });
-    const { revision } = scene.state;
+      fixture.apply(change);
+    fixture.apply({ kind: "enable" });
+    const { revision } = fixture.state;
     const first = logIn("u", "t", 900);
-    assert.equal(scene.apply(first), "revision of auth store is old", "checked before a change");
-    scene.apply({ ...first, authRevision: revision });
+    assert.equal(fixture.apply(first), "revision of auth store is old", "checked before a change");
+    fixture.apply({ ...first, authRevision: revision });
     const renewal = { ...first, kind: "renew" } as const;
-    scene.apply(renewal);
-    assert.equal(scene.state.tokens.count, 1);
-    scene.apply(ender);
-    assert.equal(scene.state.tokens.count, 0, ender.kind);
-    const { rows } = scene;
-    scene.apply(renewal);
-    assert.deepEqual([scene.state.tokens.count, scene.rows], [0, rows], "what is gone stays so");
+    fixture.apply(renewal);
+    assert.equal(fixture.state.tokens.count, 1);
+    fixture.apply(ender);
+    assert.equal(fixture.state.tokens.count, 0, ender.kind);
+    const { rows } = fixture;
+    fixture.apply(renewal);
+    assert.deepEqual(
+      [fixture.state.tokens.count, fixture.rows],
+      [0, rows],
+      "what is gone stays so",
+    );
   }
 });
 
-test("GHSA-xg4h-6gfc-h4m8: the right to one key is none to all from it on", () => {
-  const scene = new Scene();
+test("GHSA-xg4h-6gfc-h4m8: permission for one key does not cover an open-ended range from that key", () => {
+  const fixture = new Fixture();
   for (const change of [userAdd("root"), userGrant("root", "root"), userAdd("u"), roleAdd("a")])
-    scene.apply(change);
-  scene.apply(roleGrant("a", permission(2, "k")));
-  scene.apply(userGrant("u", "a"));
-  scene.apply({ kind: "enable" });
+    fixture.apply(change);
+  fixture.apply(roleGrant("a", permission(2, "k")));
+  fixture.apply(userGrant("u", "a"));
+  fixture.apply({ kind: "enable" });
   const access = (user: string, authRevision?: number): Access =>
     new Access(
-      () => scene.state,
+      () => fixture.state,
       { user, authRevision },
       () => true,
     );
@@ -172,7 +177,7 @@ test("GHSA-xg4h-6gfc-h4m8: the right to one key is none to all from it on", () =
   assert.match(textOf(access("u", 1).read(one)), /revision of auth store is old/);
   assert.match(textOf(access("gone").read(one)), /permission denied/);
   const nobody = new Access(
-    () => scene.state,
+    () => fixture.state,
     anonymous,
     () => true,
   );

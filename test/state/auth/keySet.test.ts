@@ -9,7 +9,7 @@ const span = (key: string, rangeEnd = ""): KeySpan => ({
   rangeEnd: Buffer.from(rangeEnd),
 });
 
-test("a range is covered by the union of permissions, without a gap", () => {
+test("a range is covered only if the union of the permissions has no gap in it", () => {
   const set = KeySet.of([
     span("m", "p"),
     span("a", "c"),
@@ -36,6 +36,6 @@ test("a range is covered by the union of permissions, without a gap", () => {
   for (const { of, want, reason } of rows) assert.equal(set.covers(intervalOf(of)), want, reason);
 });
 
-test("no permission covers nothing", () => {
+test("an empty permission set covers no key", () => {
   assert.equal(KeySet.of([]).covers(intervalOf(span("a"))), false);
 });

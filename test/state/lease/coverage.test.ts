@@ -1,18 +1,18 @@
-// Whether a set contains all keys of a lease: always the true answer, without reading them again.
+// Whether a set contains all keys of a lease: always the true response, without reading them again.
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";
 import { coveredKeysMin, filtersMax } from "../../../src/state/lease/coverage.ts";
 import { command, Machine } from "../apply/support.ts";
 
-test("a large lease is read once for a set, and every later key counts", () => {
+test("the keys of a large lease are scanned once per key set, and later keys are also checked", () => {
   const machine = new Machine({ longDeletes: { keysMin: 1, stepKeys: 1, batchRowsMax: 1 } });
   const put = (key: string) => machine.do(command.put(key, "", { lease: 7n }));
   machine.do(command.grant(7n, 60));
   for (let i = 0; i < coveredKeysMin; i++) put(`a${i}`);
   const filter = { has: mock.fn((key: string) => key.startsWith("a")) };
-  const isWithin = (asked: { has(key: string): boolean } = filter) =>
-    machine.applier.lessor.isWithin(LeaseId(7n), asked);
+  const isWithin = (requested: { has(key: string): boolean } = filter) =>
+    machine.applier.lessor.isWithin(LeaseId(7n), requested);
   assert.ok(isWithin());
   put("a");
   assert.ok(isWithin());

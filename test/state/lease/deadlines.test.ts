@@ -7,19 +7,19 @@ import { Deadlines } from "../../../src/state/lease/deadlines.ts";
 
 const id = (n: number): LeaseId => LeaseId(BigInt(n));
 
-test("due leases come in the order of their ends, each once", () => {
+test("due leases are returned once each, in deadline order", () => {
   const deadlines = new Deadlines();
   for (const [n, endMs] of [30, 10, 20].entries()) deadlines.set(id(n), endMs);
   assert.deepEqual(deadlines.takeDue(9, 9), []);
   assert.deepEqual(deadlines.takeDue(20, 1), [id(1)], "no more than asked for");
   assert.deepEqual(deadlines.takeDue(20, 9), [id(2)], "the end itself is due");
   assert.deepEqual(deadlines.takeDue(20, 9), [], "reported once");
-  deadlines.putBack(id(1));
-  deadlines.putBack(id(1));
+  deadlines.reinsert(id(1));
+  deadlines.reinsert(id(1));
   assert.deepEqual(deadlines.takeDue(20, 9), [id(1)], "until put back");
 });
 
-test("a renewed lease is not due at its old end", () => {
+test("a renewed lease is not due at its old deadline", () => {
   const deadlines = new Deadlines();
   deadlines.set(id(1), 10);
   deadlines.set(id(1), 50);
@@ -27,20 +27,20 @@ test("a renewed lease is not due at its old end", () => {
   assert.deepEqual(deadlines.takeDue(50, 9), [id(1)]);
 });
 
-test("one that is gone, or granted anew while it is out, is as a new one", () => {
+test("a lease that is removed, or granted again while expiring, is treated as new", () => {
   const deadlines = new Deadlines();
   deadlines.set(id(1), 10);
   deadlines.takeDue(10, 9);
   deadlines.remove(id(1));
-  deadlines.putBack(id(1));
+  deadlines.reinsert(id(1));
   assert.equal(deadlines.count, 0);
   deadlines.set(id(1), 90);
-  deadlines.putBack(id(1));
+  deadlines.reinsert(id(1));
   assert.deepEqual(deadlines.takeDue(89, 9), []);
   assert.equal(deadlines.endMs(id(1)), 90);
 });
 
-test("random changes agree with a list", () => {
+test("lease deadlines match a reference list under random changes", () => {
   const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
   const random = new Prng(seed);
   const deadlines = new Deadlines();
@@ -58,7 +58,7 @@ test("random changes agree with a list", () => {
       deadlines.remove(lease);
       ends.delete(lease);
     } else if (choice === 7) {
-      deadlines.putBack(lease);
+      deadlines.reinsert(lease);
       if (known !== undefined) known.isSelfRemoved = false;
     } else {
       nowMs += random.integer(20);

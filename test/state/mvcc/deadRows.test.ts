@@ -5,7 +5,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { DeadRows } from "../../../src/state/mvcc/deadRows.ts";
 
 // Model test, seed 340820386: a key that was put and deleted at one revision came back after a crash.
-test("dead rows are given out once, ascending by revision", () => {
+test("dead rows are returned once, in ascending revision order", () => {
   const seed = Date.now() % 1_000_000;
   const random = new Prng(seed);
   const dead = new DeadRows();
@@ -36,7 +36,7 @@ test("dead rows are given out once, ascending by revision", () => {
 });
 
 // Simulator, seed 1584 of 9922366: the second compaction never ended, and its member worked on it for ever.
-test("rows that come when the last ones have just gone are given out, wherever they lie", () => {
+test("dead rows added just after the set was drained are returned, at any revision", () => {
   const dead = new DeadRows();
   const got: string[] = [];
   const give = (main: number, sub: number): void => void got.push(`${main}.${sub}`);

@@ -22,7 +22,7 @@ function fill(harness: StoreHarness): StoreHarness {
   return harness;
 }
 
-test("members agree, flushed or not, cached or not, restarted or not, in steps of any length", () => {
+test("the hash does not depend on flushes, caching, restarts or step size", () => {
   const inMemory = fill(new StoreHarness());
   const onDisk = fill(new StoreHarness({ recentBytesMax: 0 }));
   onDisk.flush();
@@ -67,7 +67,7 @@ test("the hash does not depend on the progress of a compaction", () => {
   }
 });
 
-test("of two puts in one revision the floor keeps the last, swept or not", () => {
+test("of two puts in one revision, the hash covers the last after a compaction, swept or not", () => {
   const [unswept, swept] = [new StoreHarness(), new StoreHarness()];
   for (const harness of [unswept, swept]) {
     harness.txn("a=1", "a=2", "b=3");
@@ -103,7 +103,7 @@ test("one changed byte, revision or kind changes the hash", () => {
   assert.notEqual(finish(x.store.hash(0)).hash, finish(y.store.hash(0)).hash);
 });
 
-test("writes and batches between steps do not disturb it", () => {
+test("writes and flushes between steps do not affect the hash", () => {
   const want = finish(fill(new StoreHarness()).store.hash(0));
   const busy = fill(new StoreHarness({ recentBytesMax: 0 }));
   const run = busy.store.hash(0);
@@ -117,7 +117,7 @@ test("writes and batches between steps do not disturb it", () => {
   assert.deepEqual(result, want);
 });
 
-test("a compaction between steps changes nothing, and its rows go when the hash is done", () => {
+test("a compaction between steps does not affect the hash, and its rows are removed afterwards", () => {
   const twin = fill(new StoreHarness());
   const harness = fill(new StoreHarness());
   const revisions = [0, 20];
@@ -138,7 +138,7 @@ test("a compaction between steps changes nothing, and its rows go when the hash 
   assert.deepEqual(finish(harness.store.hash(0)), finish(twin.store.hash(0)));
 });
 
-test("revisions that cannot be hashed are refused", () => {
+test("hashing a compacted or future revision is rejected", () => {
   const harness = fill(new StoreHarness());
   harness.store.compact(10);
   const rejected = (revision: number) => () => harness.store.hash(revision);
@@ -150,7 +150,7 @@ test("revisions that cannot be hashed are refused", () => {
   assert.equal(finish(harness.store.hash(10)).hashRevision, 10);
 });
 
-test("hashes are the numbers that etcd 3.5.30 answered for the same writes", () => {
+test("hashes equal those of etcd 3.5.30 for the same writes", () => {
   const harness = new StoreHarness();
   const hash = (): number => finish(harness.store.hash(0)).hash;
   assert.equal(hash(), 1084519789);
@@ -166,13 +166,13 @@ test("hashes are the numbers that etcd 3.5.30 answered for the same writes", () 
   assert.equal(hash(), 3584256279);
 });
 
-test("members compare the number that earlier releases compute", () => {
+test("the hash that members compare equals that of earlier releases", () => {
   const { store } = fill(new StoreHarness());
   store.compact(23);
   assert.equal(finish(store.hash(0, "peer")).hash, 3902007862);
 });
 
-test("long values end a step", () => {
+test("a hash step ends early after large values", () => {
   const harness = new StoreHarness();
   for (const key of ["a", "b"]) harness.put(key, "v".repeat(hashStepBytesMax));
   const run = harness.store.hash(0);

@@ -27,7 +27,7 @@ function keysIn(index: Index, from: string, to: string | undefined): string[] {
   return keys;
 }
 
-test("keys come in byte order, whatever the order of the puts", () => {
+test("the index returns keys in byte order, regardless of insertion order", () => {
   const count = 5 * chunkSlotsMax;
   const orders = {
     ascending: Array.from({ length: count }, (_, i) => i),
@@ -44,7 +44,7 @@ test("keys come in byte order, whatever the order of the puts", () => {
   }
 });
 
-test("puts, deletes and removals agree with a plain sorted list", () => {
+test("the index matches a sorted list under puts, deletes and removals", () => {
   const seed = Date.now() % 1_000_000;
   const random = new Prng(seed);
   const index = new Index({ low: seed, high: 7 });
@@ -98,7 +98,7 @@ function check(index: Index, state: Map<string, boolean>, random: Prng, where: s
   }
 }
 
-test("a restored index equals the one that grew", () => {
+test("a restored index equals the original", () => {
   const grown = new Index();
   const restored = new Index();
   for (let i = 0; i < 1000; i++) {
@@ -118,7 +118,7 @@ test("a restored index equals the one that grew", () => {
   assert.equal(restored.countAlive(all), grown.countAlive(all));
 });
 
-test("an iteration stops when it is told to", () => {
+test("an index iteration stops when the visitor requests it", () => {
   const index = new Index();
   for (let i = 0; i < 10; i++) index.put(span(String(i)), i + 2, 0);
   let visits = 0;
@@ -126,7 +126,7 @@ test("an iteration stops when it is told to", () => {
   assert.equal(visits, 3);
 });
 
-test("sortByKey sorts as comparing does", () => {
+test("sortByKey produces the same order as a comparison sort", () => {
   const text = fc.string({
     unit: fc.constantFrom("\0", "a", "b", "\x7f", "\xff"),
     minLength: 1,
@@ -146,7 +146,7 @@ test("sortByKey sorts as comparing does", () => {
   );
 });
 
-test("sortByKey gets on with keys that differ in their lengths only", () => {
+test("sortByKey handles keys that differ only in length", () => {
   const keys = Array.from({ length: 300 }, (_, i) => `p${"\0".repeat((i * 7) % 300)}`);
   sorted(keys).forEach((key, i) => {
     assert.equal(key.length, i + 1);
@@ -159,7 +159,7 @@ test("sortByKey sorts large groups with long prefixes", () => {
   assert.deepEqual(sorted(keys), keys.toSorted());
 });
 
-test("sortByKey sorts keys of which some stretches came late", () => {
+test("sortByKey sorts nearly sorted keys with some runs out of order", () => {
   const moves = fc.array(fc.tuple(fc.nat(2_000), fc.nat(300), fc.nat(2_000)), { maxLength: 12 });
   const ascending = Array.from({ length: 2_000 }, (_, i) => `k${i}`).sort();
   const sorts = fc.property(moves, (some) => {
@@ -178,7 +178,7 @@ function sorted(keys: readonly string[]): string[] {
   return Array.from(slots, (slot) => table.text(slot));
 }
 
-test("a hash depends on every byte, on the length and on the seed", () => {
+test("a key hash depends on every byte, the length and the seed", () => {
   const of = (text: string, low = 1, high = 2) => {
     const padded = bytes(`..${text}..`);
     return keyHash({ low, high }, padded, 2, padded.length - 2);
@@ -190,7 +190,7 @@ test("a hash depends on every byte, on the length and on the seed", () => {
   assert.equal(of("key"), of("key"));
 });
 
-test("slots that end together come in the order of their keys, wherever the first one lies", () => {
+test("slots deleted together are returned in key order, wherever the first one is", () => {
   for (const first of [0, 300, 666]) {
     const index = new Index();
     const all = Array.from({ length: 2_000 }, (_, i) =>
@@ -198,20 +198,20 @@ test("slots that end together come in the order of their keys, wherever the firs
     );
     const some = all.filter((_, i) => i % 3 === 0);
     const slots = Uint32Array.of(...some.slice(first), ...some.slice(0, first));
-    assert.deepEqual(listed(index.endMany(slots, { main: 3, sub: 0 })), some);
+    assert.deepEqual(listed(index.deleteMany(slots, { main: 3, sub: 0 })), some);
     assert.equal(index.countAlive({ from: bytes("0"), to: undefined }), all.length - some.length);
   }
 });
 
-test("a few slots of a large index end in the order of their keys, too", () => {
+test("a few slots deleted from a large index are returned in key order", () => {
   const index = new Index();
   for (let i = 0; i < 10_000; i++) index.put(span(`${10_000 + i}`), 2, i);
-  const ended = index.endMany(Uint32Array.of(9_000, 7, 4_000), { main: 3, sub: 0 });
+  const ended = index.deleteMany(Uint32Array.of(9_000, 7, 4_000), { main: 3, sub: 0 });
   assert.deepEqual(listed(ended), [7, 4_000, 9_000]);
   assert.deepEqual([index.countAlive(all), index.isAlive(7)], [9_997, false]);
 });
 
-test("deletions of whole chunks equal those of single keys, whatever comes between their steps", () => {
+test("deleting entire chunks is equivalent to deleting single keys, with any operations between steps", () => {
   const keyCount = 12 * chunkSlotsMax;
   for (let seed = 1; seed <= 40; seed++) {
     const random = new Prng(seed);
@@ -237,7 +237,7 @@ test("deletions of whole chunks equal those of single keys, whatever comes betwe
       const first = { main: main + 1, sub: 0 };
       for (const [sub, slot] of doomed.entries()) single.tombstone(slot, first.main, sub);
       const ended = isOfLease
-        ? long.endMany(Uint32Array.from(doomed), first)
+        ? long.deleteMany(Uint32Array.from(doomed), first)
         : long.endAll(range(from, to), first, doomed.length);
       lists.push([ended, doomed]);
       const position = random.integer(doomed.length);

@@ -1,4 +1,4 @@
-// The lives of one key, row by row.
+// The generations of one key, row by row.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -24,9 +24,9 @@ class KeyIndex {
     this.#index.tombstone(this.#slot, main, sub);
   }
 
-  restorePut(main: number, sub: number, life: { created: number; version: number }): void {
+  restorePut(main: number, sub: number, generation: { created: number; version: number }): void {
     this.#slot = restoredSlot(this.#index, this.#key);
-    this.#index.restorePut(this.#slot, { main, sub, ...life });
+    this.#index.restorePut(this.#slot, { main, sub, ...generation });
   }
 
   restoreTombstone(main: number, sub: number): void {
@@ -69,8 +69,8 @@ const seen = (index: KeyIndex, revision: number) => {
   return found && [found.created, found.modified, found.sub, found.version];
 };
 
-test("a look at a revision finds the version visible at a revision", () => {
-  // put 2, put 4, delete 6, put 8: two lives of one key, dead at 6 and 7.
+test("a lookup at a revision finds the version visible at that revision", () => {
+  // put 2, put 4, delete 6, put 8: two generations of one key, dead at 6 and 7.
   const index = keyIndexOf(put(2), put(4), tombstone(6), put(8));
   const rows = [
     { at: 1, want: undefined, reason: "before the first put" },
@@ -79,14 +79,14 @@ test("a look at a revision finds the version visible at a revision", () => {
     { at: 5, want: [2, 4, 0, 2], reason: "newest at or below" },
     { at: 6, want: undefined, reason: "a tombstone hides the key at its own revision" },
     { at: 7, want: undefined, reason: "and until the next put" },
-    { at: 8, want: [8, 8, 0, 1], reason: "a new life restarts the version" },
+    { at: 8, want: [8, 8, 0, 1], reason: "a new generation restarts the version" },
     { at: 9, want: [8, 8, 0, 1], reason: "nothing newer" },
   ];
   for (const { at, want, reason } of rows)
     assert.deepEqual(seen(index, at), want, `at ${at}: ${reason}`);
 });
 
-test("several changes in one revision: the last one is what the revision shows", () => {
+test("a revision with several changes to a key shows the last one", () => {
   const rows = [
     { steps: [put(5, 0), tombstone(5, 3)], at5: undefined, reason: "put, then deleted" },
     { steps: [put(2), tombstone(5, 0), put(5, 1)], at5: [5, 5, 1, 1], reason: "deleted, then put" },
@@ -101,39 +101,39 @@ test("several changes in one revision: the last one is what the revision shows",
 });
 
 test("a compaction keeps what is visible from its revision on", () => {
-  const lives = [put(2), put(4), tombstone(6), put(8), put(10)];
+  const generations = [put(2), put(4), tombstone(6), put(8), put(10)];
   const rows = [
     { at: 1, drops: "", reason: "nothing is older" },
     { at: 2, drops: "", reason: "the newest at the floor stays" },
     { at: 3, drops: "", reason: "visible at 3" },
     { at: 4, drops: "2.0", reason: "2 is hidden by 4" },
     { at: 6, drops: "2.0 4.0", reason: "a tombstone exactly there stays" },
-    { at: 7, drops: "2.0 4.0 6.0", reason: "a life that ended before goes" },
+    { at: 7, drops: "2.0 4.0 6.0", reason: "an earlier generation is dropped" },
     { at: 9, drops: "2.0 4.0 6.0", reason: "visible at 9" },
     { at: 10, drops: "2.0 4.0 6.0 8.0", reason: "the newest put always stays" },
     { at: 99, drops: "2.0 4.0 6.0 8.0", reason: "however high the floor" },
   ];
   for (const { at, drops, reason } of rows) {
-    const index = keyIndexOf(...lives);
+    const index = keyIndexOf(...generations);
     assert.deepEqual(index.compact(at), { drops, gone: false }, `${at}: ${reason}`);
     assert.deepEqual(index.compact(at), { drops: "", gone: false }, `${at} again`);
   }
 });
 
-test("a dead key leaves the index with its last tombstone", () => {
+test("a deleted key is removed from the index with its last tombstone", () => {
   const index = keyIndexOf(put(2), tombstone(3));
   assert.deepEqual(index.compact(3), { drops: "2.0", gone: false });
   assert.deepEqual(index.compact(4), { drops: "3.0", gone: true });
 });
 
-test("a life of which only the tombstone is left still hides the key", () => {
+test("a generation compacted down to its tombstone still hides the key", () => {
   const index = keyIndexOf(put(2), tombstone(6), put(8));
   index.compact(6);
   assert.equal(seen(index, 6), undefined);
   assert.deepEqual(seen(index, 8), [8, 8, 0, 1]);
 });
 
-test("rows read at boot give the index that wrote them", () => {
+test("the index rebuilt from rows at boot equals the original", () => {
   const index = new KeyIndex();
   // What a compaction at 5 left of: put 2, put 4, put 5, delete 7, put 9.
   index.restorePut(5, 1, { created: 2, version: 3 });
@@ -148,7 +148,7 @@ test("rows read at boot give the index that wrote them", () => {
   assert.deepEqual(orphan.compact(8), { drops: "7.0", gone: true });
 });
 
-test("any history, compacted anywhere, answers as a list of all states does", () => {
+test("a random history compacted at any revision matches a list of all states", () => {
   const steps = fc.array(fc.tuple(fc.boolean(), fc.boolean()), { minLength: 1, maxLength: 40 });
   fc.assert(
     fc.property(steps, fc.array(fc.nat(45), { maxLength: 4 }), (changes, floors) => {
@@ -173,7 +173,7 @@ test("any history, compacted anywhere, answers as a list of all states does", ()
   );
 });
 
-test("a long history keeps its versions when it gets sub revisions, ends, and is compacted", () => {
+test("a long history keeps its versions through sub revisions, deletion and compaction", () => {
   const first = 2 ** 32;
   const index = new KeyIndex();
   for (let i = 0; i < 20_000; i++) index.put(first + i, i === 15_000 ? 3 : 0);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LargeRows, largeRowsBytesMax } from "../../../src/state/mvcc/largeRows.ts";
 
-test("the least recently used row leaves when the bound is passed", () => {
+test("the least recently used row is evicted when the cache exceeds its limit", () => {
   const rows = new LargeRows();
   const half = new Uint8Array(largeRowsBytesMax / 2);
   rows.add(1, 11, half);
@@ -14,7 +14,7 @@ test("the least recently used row leaves when the bound is passed", () => {
   assert.equal(rows.get(1, 11), half);
 });
 
-test("a row above the bound displaces nothing", () => {
+test("a row larger than the cache limit evicts nothing", () => {
   const rows = new LargeRows();
   rows.add(1, 0, new Uint8Array(5));
   rows.add(2, 0, new Uint8Array(largeRowsBytesMax + 1));

@@ -1,4 +1,4 @@
-// Deletions of many keys: whole at once for everybody who asks, while index and engine take their time.
+// Large deletions are atomic to readers, while the index and the engine are updated in steps.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, LogIndex } from "../../../src/base/brand.ts";
@@ -41,7 +41,7 @@ function hashOf(store: Store, revision = 0): number {
   }
 }
 
-test("whoever asks sees all of a long deletion, before, between and after its steps", () => {
+test("a large deletion is atomic to readers before, between and after its steps", () => {
   const harness = filled();
   const { store } = harness;
   const short = filled({ longDeletes: { ...longDeletes, keysMin: 100 } });
@@ -61,7 +61,7 @@ test("whoever asks sees all of a long deletion, before, between and after its st
   }
 });
 
-test("keys of a long deletion live again at once, and keep their past", () => {
+test("keys of a large deletion can be recreated immediately and keep their history", () => {
   const harness = filled();
   const { store } = harness;
   deleteMost(harness);
@@ -79,21 +79,21 @@ test("keys of a long deletion live again at once, and keep their past", () => {
   assert.deepEqual([keys(harness.store, 8), keys(harness.store, 9)], ["a b c d e f g", "a g"]);
 });
 
-test("a crash before all rows of a long deletion are written is one before it", () => {
+test("a crash before all rows of a large deletion are written reverts the entire deletion", () => {
   for (let flushes = 0; flushes < 6; flushes++) {
     const harness = filled();
     const { index } = harness.store.savedApplied;
     harness.applied++;
     deleteMost(harness);
     for (let i = 0; i < flushes; i++) harness.flush();
-    const isWhole = flushes >= 3;
-    assert.equal(harness.store.isAhead, flushes > 0 && !isWhole, `${flushes} batches`);
+    const isComplete = flushes >= 3;
+    assert.equal(harness.store.isAhead, flushes > 0 && !isComplete, `${flushes} batches`);
     harness.reopen();
     const { store } = harness;
-    assert.equal(store.savedApplied.index, isWhole ? index + 1 : index);
-    assert.deepEqual([store.revision, keys(store)], isWhole ? [9, "a g"] : [8, "a b c d e f g"]);
+    assert.equal(store.savedApplied.index, isComplete ? index + 1 : index);
+    assert.deepEqual([store.revision, keys(store)], isComplete ? [9, "a g"] : [8, "a b c d e f g"]);
     // Another log may follow: nothing of the deletion may come back.
-    if (isWhole) continue;
+    if (isComplete) continue;
     harness.txn("x=1", "y=1");
     for (let i = 0; i < 20; i++) harness.flush();
     assert.equal(harness.store.isAhead, false);
@@ -103,7 +103,7 @@ test("a crash before all rows of a long deletion are written is one before it", 
   }
 });
 
-test("compacted history stays until a long deletion is complete, and then goes", () => {
+test("compacted history is removed only after a large deletion completes", () => {
   const harness = filled();
   const { store } = harness;
   deleteMost(harness);
@@ -120,7 +120,7 @@ test("compacted history stays until a long deletion is complete, and then goes",
   assert.equal(harness.disk.rowCount(Table.key), 3);
 });
 
-test("steady long deletions do not hold up a compaction", () => {
+test("continuous large deletions do not block a compaction", () => {
   const harness = filled();
   const { store } = harness;
   deleteMost(harness);
@@ -138,7 +138,7 @@ test("steady long deletions do not hold up a compaction", () => {
   assert.equal(keys(store), "a g");
 });
 
-test("a compaction joins chunks whose keys a later deletion has yet to mark", () => {
+test("a compaction merges chunks whose keys a later deletion has not marked yet", () => {
   const [long, short] = [3, 10_000].map((keysMin) => {
     const harness = new StoreHarness({ longDeletes: { ...longDeletes, keysMin } });
     const { store } = harness;
@@ -163,7 +163,7 @@ test("a compaction joins chunks whose keys a later deletion has yet to mark", ()
   assert.deepEqual(long, short);
 });
 
-test("what a long deletion ended is read in steps, whatever happens to its keys", () => {
+test("the previous values of a large deletion are read incrementally despite later changes to the keys", () => {
   const harness = filled();
   const { store } = harness;
   harness.put("b", "second");
@@ -183,12 +183,12 @@ test("what a long deletion ended is read in steps, whatever happens to its keys"
   assert.equal(deleted.rows.length, 3, "bounded by rows, and by bytes");
   while (!deleted.isRead) deleted.read(2, 1_000);
   assert.equal(keysOf(deleted.rows), "b c d e f");
-  const told = deleted.rows.map((row) => Buffer.from(row).toString("latin1"));
-  assert.ok(told[0]?.includes("second") && told[2]?.includes("of its own txn"));
+  const reported = deleted.rows.map((row) => Buffer.from(row).toString("latin1"));
+  assert.ok(reported[0]?.includes("second") && reported[2]?.includes("of its own txn"));
   assert.equal(store.sweep(1), true, "history may go");
 });
 
-test("a lease ends with very many keys, and one of them may hang on another at once", () => {
+test("a key of a revoked large lease can be attached to another lease immediately", () => {
   const lessor = new Lessor();
   const harness = new StoreHarness({ longDeletes, leases: lessor });
   const [first, second] = [LeaseId(1n), LeaseId(2n)];
@@ -216,7 +216,7 @@ test("a lease ends with very many keys, and one of them may hang on another at o
   assert.equal(lessor.attachedCount, 3);
 });
 
-test("the state of a store that was replaced is not read on", () => {
+test("reading from a store stops once the store is replaced", () => {
   const harness = filled();
   const deleted = new PreviousRows();
   deleteMost(harness, deleted);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { NumberRuns, placeOf } from "../../../src/state/mvcc/numberRuns.ts";
 
-test("each run keeps its numbers while others come and go", () => {
+test("each run keeps its numbers while other runs are allocated and freed", () => {
   const random = new Prng(1);
   const runs = new NumberRuns();
   const taken: { address: number; bits: number; mark: number }[] = [];

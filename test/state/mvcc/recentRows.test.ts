@@ -53,7 +53,7 @@ class Rows {
   }
 }
 
-test("rows are found by main and sub, and visited in order from anywhere", () => {
+test("recent rows are found by revision and visited in order from any position", () => {
   const rows = new Rows(1e6);
   for (const [main, subs] of [
     [2, 1],
@@ -72,7 +72,7 @@ test("rows are found by main and sub, and visited in order from anywhere", () =>
   assert.equal(rows.value(1), undefined);
 });
 
-test("rings grow without losing a row", () => {
+test("the ring buffers grow without losing a row", () => {
   const rows = new Rows(1e9);
   for (let main = 2; main < 6000; main++) {
     rows.add(main);
@@ -82,7 +82,7 @@ test("rings grow without losing a row", () => {
   assert.equal(rows.value(5997, 1), "5997.1");
 });
 
-test("written rows are evicted, oldest first, down to the budget; waiting ones never", () => {
+test("written rows are evicted oldest first down to the budget, and unwritten rows are kept", () => {
   const budgetBytes = 1000;
   const rows = new Rows(budgetBytes);
   for (let main = 2; main < 3000; main++) rows.add(main);
@@ -99,7 +99,7 @@ test("written rows are evicted, oldest first, down to the budget; waiting ones n
   assert.equal(rows.recent.waitingRows, 1);
 });
 
-test("rings wrap around for ever", () => {
+test("the ring buffers wrap around repeatedly", () => {
   const rows = new Rows(500, 2 ** 31 - 2000);
   for (let main = 2 ** 31 - 2000; main < 2 ** 31 + 2000; main++) {
     rows.add(main);
@@ -109,7 +109,7 @@ test("rings wrap around for ever", () => {
   assert.ok(rows.recent.bytes < 2000);
 });
 
-test("a compacted row is forgotten while it waits; once taken it is the engine's to delete", () => {
+test("a compacted row is dropped while pending, but must be deleted from the engine once in a batch", () => {
   const rows = new Rows(1e6);
   rows.add(2);
   rows.take();
@@ -128,7 +128,7 @@ test("a compacted row is forgotten while it waits; once taken it is the engine's
   assert.equal(rows.recent.drop(3, 1), false);
 });
 
-test("one batch at a time, and no gaps", () => {
+test("recent rows allow one batch at a time and no revision gaps", () => {
   const rows = new Rows(1e6);
   rows.add(2);
   rows.take();

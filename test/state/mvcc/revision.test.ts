@@ -24,7 +24,7 @@ const ascending: readonly RevisionPair[] = [
   { main: Revision(Number.MAX_SAFE_INTEGER), sub: 0 },
 ];
 
-test("a revision survives its key, which sorts as the revision does", () => {
+test("a revision round-trips through its key, and keys sort in revision order", () => {
   for (const [i, a] of ascending.entries()) {
     const key = revisionKey(a);
     assert.equal(key.length, revisionKeyBytes);

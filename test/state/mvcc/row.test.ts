@@ -47,7 +47,7 @@ const samples: readonly Sample[] = [
   { reason: "a revision above 32 bits", main: 2 ** 40 + 5, version: 2 ** 33 },
 ];
 
-test("a row is the protobuf encoding of its pair, and its fields are read back", () => {
+test("a row is the protobuf encoding of its key-value, and its fields can be read back", () => {
   const writer = new RowWriter(1024);
   for (const {
     reason,
@@ -87,7 +87,7 @@ test("a row is the protobuf encoding of its pair, and its fields are read back",
   }
 });
 
-test("a tombstone's row is the kv of its event: key and mod revision", () => {
+test("a tombstone row contains only the key and mod revision of its event", () => {
   const place = new RowWriter().tombstone(spanOf(bytes("key")), 70_000);
   assert.equal(isTombstone(storedAt(place)), true);
   const row = rowAt(place);
@@ -99,7 +99,7 @@ test("a tombstone's row is the kv of its event: key and mod revision", () => {
   );
 });
 
-test("later rows never touch earlier ones", () => {
+test("writing a row never modifies earlier rows", () => {
   const writer = new RowWriter(512);
   const rows = Array.from({ length: 300 }, (_, i) => {
     const head = { created: i, main: i, version: 1 };
@@ -111,7 +111,7 @@ test("later rows never touch earlier ones", () => {
   });
 });
 
-test("a row does not hold on to the bytes that its value came in", () => {
+test("a row does not retain the buffer that contained its value", () => {
   const entry = new Uint8Array(4_000_000);
   const head = { created: 2, main: 2, version: 1 };
   const row = rowAt(

@@ -26,7 +26,7 @@ test("an empty store is at revision 1 and was never compacted", () => {
   assert.deepEqual(store.savedApplied, { index: 0, term: 0 });
 });
 
-test("a transaction is one revision, whatever it changes; one without changes is none", () => {
+test("a transaction with changes creates one revision, and one without creates none", () => {
   const { store } = new StoreHarness();
   store.write.begin();
   assert.equal(store.write.deleteKey(bytes("a")), 0);
@@ -41,7 +41,7 @@ test("a transaction is one revision, whatever it changes; one without changes is
   assert.equal(store.write.end(), 2);
 });
 
-test("rows are readable while they wait, while they are written and behind the cache", () => {
+test("rows are readable while pending, while being written and after eviction from the cache", () => {
   const harness = new StoreHarness({ recentBytesMax: 0 });
   harness.put("a", "1");
   assert.equal(value(harness.store, "a"), "1", "waiting");
@@ -54,7 +54,7 @@ test("rows are readable while they wait, while they are written and behind the c
   assert.equal(value(harness.store, "a"), "2");
 });
 
-test("what waits is counted for back pressure", () => {
+test("unflushed rows are counted for back pressure", () => {
   const harness = new StoreHarness();
   assert.equal(harness.submit(), false, "nothing to write");
   harness.put("a", "v".repeat(1000));
@@ -67,7 +67,7 @@ test("what waits is counted for back pressure", () => {
   assert.equal(harness.store.pendingBytes, 0);
 });
 
-test("a batch carries rows, applied index and rows of other tables; a crash loses all of it or nothing", () => {
+test("a batch writes rows, the applied index and other tables atomically", () => {
   const harness = new StoreHarness();
   harness.put("a");
   harness.store.stage(Table.meta, bytes("other"), bytes("1"));
@@ -86,7 +86,7 @@ test("a batch carries rows, applied index and rows of other tables; a crash lose
   assert.equal(harness.disk.engine.get(Table.meta, bytes("other")), undefined);
 });
 
-test("of several changes to a staged row the last counts, in any order of put and delete", () => {
+test("the last of several puts and deletes of a staged row takes effect", () => {
   const harness = new StoreHarness();
   const [a, b] = [bytes("a"), bytes("b")];
   const read = (key: Uint8Array) => harness.disk.engine.get(Table.lease, key)?.length;
@@ -119,7 +119,7 @@ test("an entry without changes moves the applied index on disk", () => {
   assert.equal(harness.store.savedApplied.index, 5);
 });
 
-test("a reopened store holds the same history, lives and leases", () => {
+test("a reopened store has the same history, generations and leases", () => {
   const attached = new Map<string, bigint>();
   let nameOf = (_slot: number): string => "";
   const leases = {
@@ -167,7 +167,7 @@ test("a reopened store holds the same history, lives and leases", () => {
   assert.ok(row, "the life that began at 8 goes on");
 });
 
-test("Compact refuses what is below the floor or in the future", () => {
+test("compaction rejects an already compacted or future revision", () => {
   const harness = new StoreHarness();
   harness.put("a");
   const rows = [
@@ -184,7 +184,7 @@ test("Compact refuses what is below the floor or in the future", () => {
   assert.equal(harness.store.revision, 2, "the revision did not move");
 });
 
-test("compacted rows leave the engine, and their keys the index", () => {
+test("compacted rows are removed from the engine, and their keys from the index", () => {
   const harness = new StoreHarness();
   for (let i = 0; i < 10; i++) harness.put("a", `${i}`);
   harness.put("gone");
@@ -214,7 +214,7 @@ test("compacted rows leave the engine, and their keys the index", () => {
   assert.equal(harness.disk.rowCount(Table.key), 2);
 });
 
-test("a lone tombstone at the floor survives a restart and is swept later", () => {
+test("a lone tombstone at the compacted revision survives a restart and is swept later", () => {
   const harness = new StoreHarness();
   harness.put("a");
   harness.delete("a");
@@ -232,7 +232,7 @@ test("a lone tombstone at the floor survives a restart and is swept later", () =
   assert.equal(harness.disk.rowCount(Table.key), 1, "b");
 });
 
-test("rows of one revision that share a slot of the read cache are told apart", () => {
+test("rows of one revision that share a read cache slot are distinguished", () => {
   const harness = new StoreHarness({ recentBytesMax: 0 });
   harness.txn(...Array.from({ length: 4097 }, (_, i) => `k${i}=${i}`));
   harness.flush();
@@ -261,7 +261,7 @@ test("rows that are compacted while a batch writes them are deleted by the next"
   assert.equal(harness.disk.rowCount(Table.key), 1);
 });
 
-test("a sweep that a crash cut short goes on after the restart", () => {
+test("a sweep interrupted by a crash resumes after the restart", () => {
   const harness = new StoreHarness();
   for (let i = 0; i < 100; i++) harness.put(`k${i % 10}`, `${i}`);
   harness.store.compact(101);
@@ -281,7 +281,7 @@ test("a sweep that a crash cut short goes on after the restart", () => {
   assert.equal(harness.store.compactionSettled, true, "and is remembered as done");
 });
 
-test("a compaction during a sweep is swept by a pass of its own", () => {
+test("a compaction during a sweep is swept in a separate pass", () => {
   const harness = new StoreHarness();
   for (let i = 0; i < 100; i++) harness.put(`k${i % 10}`, `${i}`);
   harness.flush();
@@ -295,7 +295,7 @@ test("a compaction during a sweep is swept by a pass of its own", () => {
   assert.equal(harness.disk.rowCount(Table.key), 11);
 });
 
-test("a step stops at its bound, and for good when too many deletions wait for a batch", () => {
+test("a sweep step stops at its limit, and sweeping pauses while too many deletions are unflushed", () => {
   const harness = new StoreHarness();
   const count = deletionsMax + 500;
   for (let i = 0; i <= count; i++) harness.put("a");
@@ -313,10 +313,10 @@ test("a step stops at its bound, and for good when too many deletions wait for a
   assert.equal(harness.disk.rowCount(Table.key), 1);
 });
 
-test("every sink hears every change in order, until it stops", () => {
+test("every sink receives every change in order until it unsubscribes", () => {
   const harness = new StoreHarness();
   harness.put("a", "0");
-  const heard: string[] = [];
+  const received: string[] = [];
   const tell = (change: Change) => {
     return `${change.kind} ${change.key}=${textOf(rowValue(change.row))}`;
   };
@@ -324,25 +324,25 @@ test("every sink hears every change in order, until it stops", () => {
   const onLongChange = () => assert.fail("they are few");
   const stopOther = harness.store.listen({ onChanges: () => void others++, onLongChange });
   const stop = harness.store.listen({
-    onChanges: (revision, changes) => heard.push(`${revision}: ${changes.map(tell).join(", ")}`),
+    onChanges: (revision, changes) => received.push(`${revision}: ${changes.map(tell).join(", ")}`),
     onLongChange,
   });
   harness.txn("a=1", "b=2", "-a");
   harness.delete("missing");
   harness.delete("b");
-  assert.deepEqual(heard, ["3: put a=1, put b=2, delete a=", "4: delete b="]);
+  assert.deepEqual(received, ["3: put a=1, put b=2, delete a=", "4: delete b="]);
   stop();
   harness.put("c");
-  assert.deepEqual([heard.length, others], [2, 3]);
+  assert.deepEqual([received.length, others], [2, 3]);
   stopOther();
   stopOther();
   harness.put("d");
   assert.equal(others, 3);
 });
 
-test("history comes in order from the engine and from memory alike", () => {
+test("history is returned in order from both the engine and memory", () => {
   const harness = new StoreHarness({ recentBytesMax: 0 });
-  const told = (from: number): string => {
+  const reported = (from: number): string => {
     const found: string[] = [];
     harness.store.history({ main: from, sub: 0 }, (main, sub) => found.push(`${main}.${sub}`) > 0);
     return found.join(" ");
@@ -353,10 +353,10 @@ test("history comes in order from the engine and from memory alike", () => {
   harness.txn("c=1", "d=1");
   harness.submit();
   harness.put("e");
-  assert.equal(told(0), "2.0 3.0 3.1 3.2 4.0 4.1 5.0");
-  assert.equal(told(3), "3.0 3.1 3.2 4.0 4.1 5.0");
-  assert.equal(told(5), "5.0");
-  assert.equal(told(6), "");
+  assert.equal(reported(0), "2.0 3.0 3.1 3.2 4.0 4.1 5.0");
+  assert.equal(reported(3), "3.0 3.1 3.2 4.0 4.1 5.0");
+  assert.equal(reported(5), "5.0");
+  assert.equal(reported(6), "");
   const first: number[] = [];
   harness.store.history({ main: 2, sub: 0 }, (main) => first.push(main) < 2);
   assert.deepEqual(first, [2, 3], "and stops when told to");

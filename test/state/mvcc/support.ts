@@ -15,20 +15,20 @@ export const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 /** A memory engine and the completion it owes. */
 export class Disk {
   engine: MemoryEngine;
-  #owed: (() => void)[] = [];
+  #pendingDeletes: (() => void)[] = [];
 
   constructor() {
-    this.engine = new MemoryEngine({ defer: (run) => this.#owed.push(run) });
+    this.engine = new MemoryEngine({ defer: (run) => this.#pendingDeletes.push(run) });
   }
 
-  /** Completes the batch under way. */
+  /** Completes the batch in progress. */
   complete(): void {
-    for (const run of this.#owed.splice(0)) run();
+    for (const run of this.#pendingDeletes.splice(0)) run();
   }
 
-  /** The process dies: a batch under way is lost. */
+  /** The process dies: a batch in progress is lost. */
   crash(): void {
-    this.#owed = [];
+    this.#pendingDeletes = [];
     this.engine = this.engine.afterCrash();
   }
 
@@ -42,7 +42,7 @@ export class Disk {
   }
 }
 
-/** A store with its disk; entries are counted by themselves. */
+/** A store with its disk; entries are numbered automatically. */
 export class StoreHarness {
   readonly disk = new Disk();
   readonly #options: StoreOptions;

@@ -24,7 +24,7 @@ function afterLargeDeletion() {
   return { harness, sink, stream, writeAndCompact, isSwept };
 }
 
-test("a compaction takes neither events nor previous values from a deferred watcher", () => {
+test("a deferred watcher keeps its events and previous values across a compaction", () => {
   const { harness, sink, writeAndCompact, isSwept } = afterLargeDeletion();
   writeAndCompact();
   harness.settle();
@@ -38,7 +38,7 @@ test("a compaction takes neither events nor previous values from a deferred watc
 test("each progress request gets its response after the deferred events", () => {
   const { harness, sink, stream } = afterLargeDeletion();
   const eventsBefore: number[] = [];
-  sink.onProgressHeard = () => void eventsBefore.push(sink.events(0).length);
+  sink.onProgressReceived = () => void eventsBefore.push(sink.events(0).length);
   stream.requestProgress();
   stream.requestProgress();
   harness.settle();
@@ -87,7 +87,7 @@ test("events and progress requests behind one large delivery survive a compactio
     const harness = new WatchHarness();
     const { sink, stream } = harness.open();
     const eventsBefore: number[] = [];
-    sink.onProgressHeard = () => void eventsBefore.push(sink.events(0).length);
+    sink.onProgressReceived = () => void eventsBefore.push(sink.events(0).length);
     stream.create(spec("a.."));
     sink.open = false;
     harness.put("a", "v".repeat(bytes));

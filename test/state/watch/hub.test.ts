@@ -12,7 +12,7 @@ const texts = (events: readonly { kind: string; key: string; revision: number }[
     .map(({ kind, key, revision }) => `${revision}${kind === "put" ? "+" : "-"}${key}`)
     .join(" ");
 
-test("keys, ranges, prefixes and all from a key on; each event of a turn in one message", () => {
+test("watchers of keys, ranges and prefixes receive the events of a turn in one message", () => {
   const harness = new WatchHarness();
   const { sink, stream } = harness.open();
   for (const target of ["b", "a..c", "b..", "..", "bb"]) stream.create(spec(target));
@@ -32,7 +32,7 @@ test("keys, ranges, prefixes and all from a key on; each event of a turn in one 
   );
 });
 
-test("ids: the lowest free from 0, given ones as given, also negative and huge", () => {
+test("watch IDs are assigned from 0, and explicit IDs are kept, even negative or huge ones", () => {
   const { stream } = new WatchHarness().open();
   const huge = 2n ** 63n - 1n;
   assert.equal(stream.create(spec("a")), 0);
@@ -47,7 +47,7 @@ test("ids: the lowest free from 0, given ones as given, also negative and huge",
   assert.equal(stream.create(spec("a", { id: 1 })), 1);
 });
 
-test("an empty range is refused", () => {
+test("a watch on an empty range is rejected", () => {
   const { stream } = new WatchHarness().open();
   for (const target of ["b..a", "b..b"]) assert.equal(stream.create(spec(target)), "emptyRange");
 });
@@ -74,7 +74,7 @@ test("a watch from a future revision gets nothing older (#20221)", () => {
   assert.equal(texts(later.sink.events(0)), "", "nor after the state was replaced");
 });
 
-test("a start in the past replays history, then goes on live, without gap or repeat", () => {
+test("a watch from a past revision replays history and continues live without gaps or duplicates", () => {
   const harness = new WatchHarness();
   for (let i = 0; i < 2500; i++) harness.put(i % 2 === 0 ? "a" : "b", String(i));
   harness.flush();
@@ -101,7 +101,7 @@ test("a start in the past replays history, then goes on live, without gap or rep
   assert.equal(sink.events(1).length, harness.store.revision - 1199, "all of the range");
 });
 
-test("filters and previous pairs", () => {
+test("a watcher applies event filters and receives previous key-values on request", () => {
   const harness = new WatchHarness();
   harness.put("a", "1");
   const { sink, stream } = harness.open();
@@ -143,7 +143,7 @@ test("a watch is either complete or cancelled with the compacted revision (#1778
   assert.equal(stream.create(spec("a", { id: 1 })), 1);
 });
 
-test("a compaction between two rounds of reading cancels, it does not skip", () => {
+test("a compaction during catch-up cancels the watcher instead of skipping events", () => {
   const harness = new WatchHarness();
   for (let i = 0; i < 3000; i++) harness.put("a", String(i));
   const { sink, stream } = harness.open();
@@ -169,7 +169,7 @@ test("a delete at exactly the compacted revision is still seen (#19179)", () => 
   assert.equal(sink.record(0).compacted, undefined);
 });
 
-test("a stalled client holds up nobody, costs a revision and not a backlog (#17529, #15402, #16839)", () => {
+test("a stalled client blocks no other watcher and accumulates no backlog (#17529, #15402, #16839)", () => {
   const harness = new WatchHarness();
   const slow = harness.open();
   const fast = harness.open();
@@ -193,7 +193,7 @@ test("a stalled client holds up nobody, costs a revision and not a backlog (#175
   );
 });
 
-test("one far behind does not keep another waiting that is nearly there", () => {
+test("a watcher that is far behind does not delay one that has nearly caught up", () => {
   const harness = new WatchHarness();
   for (let i = 0; i < 20_000; i++) harness.put("a", String(i));
   const { sink, stream } = harness.open();
@@ -206,7 +206,7 @@ test("one far behind does not keep another waiting that is nearly there", () => 
   assert.ok(sink.events(0).length < 20_000, "the other is still reading");
 });
 
-test("progress: on request when all are live, by itself when idle, an event skips one", () => {
+test("progress is sent on request once all watchers are synced, and periodically to idle watchers", () => {
   const harness = new WatchHarness({ progressTicks: 10 });
   const { sink, stream } = harness.open();
   stream.requestProgress();
@@ -227,7 +227,7 @@ test("progress: on request when all are live, by itself when idle, an event skip
   assert.deepEqual(sink.record(1).progress, [], "it did not ask");
 });
 
-test("progress tells only what was written before it", () => {
+test("a progress notification reports only revisions whose events were already sent", () => {
   const harness = new WatchHarness();
   const { sink, stream } = harness.open();
   stream.create(spec("a"));
@@ -236,7 +236,7 @@ test("progress tells only what was written before it", () => {
   assert.deepEqual([sink.progress, sink.events(0).length], [[2], 1]);
 });
 
-test("a new state: everybody goes on from where they were", () => {
+test("all watchers resume from their revision after the state is replaced", () => {
   const harness = new WatchHarness();
   const { sink, stream } = harness.open();
   stream.create(spec("a"));
@@ -252,7 +252,7 @@ test("a new state: everybody goes on from where they were", () => {
   assert.equal(texts(sink.events(0)), "2+a 3+a 4+a 5+a");
 });
 
-test("a large revision is cut for who allows it, and for nobody else", () => {
+test("a large revision is fragmented only for watchers that allow it", () => {
   const harness = new WatchHarness();
   const { sink, stream } = harness.open();
   stream.create(spec("a..z", { wants: Want.fragment }));
@@ -265,7 +265,7 @@ test("a large revision is cut for who allows it, and for nobody else", () => {
   assert.equal(texts(sink.events(0)), texts(sink.events(1)));
 });
 
-test("a long deletion is one message of few parts, or fragments, by what each watcher wants", () => {
+test("a large deletion is sent as one message or as fragments, according to each watcher's options", () => {
   const harness = new WatchHarness({ fragmentBytesMax: 100_000 });
   const keys = Array.from({ length: 5_000 }, (_, i) => `k${10_000 + i}`);
   harness.txn(keys.map((put) => ({ put, value: put })));
@@ -288,7 +288,7 @@ test("a long deletion is one message of few parts, or fragments, by what each wa
   assert.ok(sink.partsMax <= 20, `${sink.partsMax} parts`);
 });
 
-test("fragments are as long as requests may be", () => {
+test("the fragment size follows the request size limit", () => {
   const harness = new WatchHarness({ fragmentBytesMax: 400 });
   const { sink, stream } = harness.open();
   stream.create(spec("a..z", { wants: Want.fragment }));
@@ -297,7 +297,7 @@ test("fragments are as long as requests may be", () => {
   assert.deepEqual(sink.record(0).fragments, [true, false]);
 });
 
-test("bounds: watchers of a stream, of the member, bytes of their keys", () => {
+test("watchers per stream, watchers per member and their key bytes are limited", () => {
   const limits = { watchersPerStreamMax: 2, watchersMax: 3, keyBytesMax: 1000 };
   const { hub } = new WatchHarness({ limits });
   const open = () => hub.open(new WatchHarness().open().sink);
@@ -316,7 +316,7 @@ test("bounds: watchers of a stream, of the member, bytes of their keys", () => {
   assert.equal(three.create(spec("k".repeat(400))), 1);
 });
 
-test("without watchers a store has no listener; streams that go take all with them", () => {
+test("closing a stream removes its watchers, and a hub without watchers does not listen to the store", () => {
   const harness = new WatchHarness();
   let listens = 0;
   const { store } = harness;
@@ -359,6 +359,6 @@ test("large previous values are read over several turns, and their revision arri
     assert.ok(reads.callCount() <= 8, `${reads.callCount()} in one turn`);
   }
   assert.equal(texts(sink.events(1)), texts(sink.events(0)));
-  const told = sink.record(1).messages.map(({ events }) => events.map(({ prev }) => prev?.[0]));
-  assert.deepEqual(told, [[undefined], keys, ["v"]]);
+  const reported = sink.record(1).messages.map(({ events }) => events.map(({ prev }) => prev?.[0]));
+  assert.deepEqual(reported, [[undefined], keys, ["v"]]);
 });

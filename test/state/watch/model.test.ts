@@ -169,7 +169,8 @@ class Model {
 
   #open(): { sink: TestSink; stream: WatchStream } {
     const opened = this.harness.open();
-    opened.sink.onProgressHeard = (id, revision) => this.#judgeProgress(opened.sink, id, revision);
+    opened.sink.onProgressReceived = (id, revision) =>
+      this.#checkProgress(opened.sink, id, revision);
     return opened;
   }
 
@@ -203,7 +204,7 @@ class Model {
     const opened = this.streams[index];
     if (opened === undefined) return;
     const { sink, stream } = opened;
-    const mine = this.watchers.filter((watcher) => watcher.stream === stream && !watcher.over);
+    const own = this.watchers.filter((watcher) => watcher.stream === stream && !watcher.over);
     if (kind === "progress") stream.requestProgress();
     else if (kind === "shut") sink.open = false;
     else if (kind === "drain") {
@@ -211,10 +212,10 @@ class Model {
       stream.drained();
     } else if (kind === "close") {
       stream.close();
-      for (const watcher of mine) watcher.over = true;
+      for (const watcher of own) watcher.over = true;
       this.streams[index] = this.#open();
     } else {
-      const [watcher] = mine;
+      const [watcher] = own;
       if (watcher === undefined) return;
       assert.ok(stream.cancel(watcher.id), "it was not cancelled before");
       watcher.over = true;
@@ -260,18 +261,18 @@ class Model {
     const next = all[sent.length];
     if (next !== undefined)
       assert.notEqual(next.revision, sent.at(-1)?.revision, "a revision is whole");
-    for (const [i, event] of sent.entries()) this.#judgePrev(event, expected[i], wants);
-    this.#judgeMessages(record.messages, record.fragments);
+    for (const [i, event] of sent.entries()) this.#checkPrevious(event, expected[i], wants);
+    this.#checkMessages(record.messages, record.fragments);
   }
 
-  #judgePrev(event: SentEvent, expected: SentEvent | undefined, wants: number): void {
+  #checkPrevious(event: SentEvent, expected: SentEvent | undefined, wants: number): void {
     if ((wants & Want.prevKv) === 0) assert.equal(event.prev, undefined, "nobody asked");
     else if (event.prev !== undefined || event.revision - 1 >= this.floor) {
       assert.equal(event.prev, expected?.prev, `the pair before ${event.key} at ${event.revision}`);
     }
   }
 
-  #judgeMessages(
+  #checkMessages(
     messages: readonly { revision: number; events: readonly SentEvent[] }[],
     fragments: readonly boolean[],
   ): void {
@@ -285,7 +286,7 @@ class Model {
     }
   }
 
-  #judgeProgress(sink: TestSink, id: WatcherId | undefined, revision: number): void {
+  #checkProgress(sink: TestSink, id: WatcherId | undefined, revision: number): void {
     for (const watcher of this.watchers) {
       if (watcher.sink !== sink || watcher.over || (id !== undefined && watcher.id !== id))
         continue;
@@ -300,7 +301,7 @@ class Model {
 const bare = ({ kind, key, value, revision }: SentEvent): string =>
   `${revision} ${kind} ${key} ${value}`;
 
-test("every watcher gets its events once, in order, complete, or the word that they are gone", () => {
+test("every watcher receives all its events once and in order, or a compaction error", () => {
   fc.assert(
     fc.property(fc.array(actArb, { minLength: 10, maxLength: 120 }), (acts) => {
       const model = new Model();

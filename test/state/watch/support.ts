@@ -57,7 +57,7 @@ export class TestSink implements WatchSink {
   stopped = false;
   open = true;
   partsMax = 0;
-  onProgressHeard: (id: WatcherId | undefined, revision: number) => void = () => {};
+  onProgressReceived: (id: WatcherId | undefined, revision: number) => void = () => {};
 
   record(id: WatcherId): Record {
     let record = this.records.get(id);
@@ -89,7 +89,7 @@ export class TestSink implements WatchSink {
   }
 
   onProgress(id: WatcherId | undefined, revision: number): boolean {
-    this.onProgressHeard(id, revision);
+    this.onProgressReceived(id, revision);
     if (id === undefined) this.progress.push(revision);
     else this.record(id).progress.push(revision);
     return this.open;
