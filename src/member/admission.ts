@@ -112,7 +112,7 @@ export class Admission {
     const { rejectsRequests } = this.stalls;
     if (rejectsRequests) this.#parts.store.backups.failWaiting(errNoLeader);
     this.leaderLoss.tick(this.#context.raft.leader !== noMember && !rejectsRequests);
-    this.#quorumLoss.judge(this.leaderLoss.isOver);
+    this.#quorumLoss.update(this.leaderLoss.isOver);
   }
 
   /** Rejects the waiting requests and all later ones. */
@@ -126,7 +126,7 @@ export class Admission {
   get #hasNoLeader(): boolean {
     const { raft } = this.#context;
     if (this.stalls.rejectsRequests || raft.isRepairing) return true;
-    return this.#quorumLoss.isOn && raft.leader === noMember;
+    return this.#quorumLoss.isQuorumLost && raft.leader === noMember;
   }
 
   #newStalls(): Stalls {

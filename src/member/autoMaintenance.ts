@@ -57,7 +57,7 @@ export class AutoMaintenance {
       isLeader: () => raft.role === "leader",
       compact: (revision, done) => {
         const body = encodeCompactionRequest(new Writer(), { revision, physical: false });
-        this.#proposeItself(CommandKind.compact, body, done);
+        this.#proposeInternal(CommandKind.compact, body, done);
       },
     });
   }
@@ -73,7 +73,7 @@ export class AutoMaintenance {
       storeBytes: () => backend.engine.size().inUseBytes,
       unflushedBytes: () => state.current.unflushedBytes,
       raised: () => state.current.alarms.list(kind).map(({ memberId }) => MemberId(memberId)),
-      isLeftBehind: (member) => raft.role === "leader" && state.current.members.isRemoved(member),
+      isOrphaned: (member) => raft.role === "leader" && state.current.members.isRemoved(member),
       setAlarm: ({ member, isOn }, done) => this.#setAlarm({ member, kind, isOn }, done),
     });
   }
@@ -105,11 +105,11 @@ export class AutoMaintenance {
   ): void {
     const action = isOn ? AlarmAction.activate : AlarmAction.deactivate;
     const body = encodeAlarmRequest(new Writer(), { action, memberId: member, alarm: kind });
-    this.#proposeItself(CommandKind.alarm, body, done);
+    this.#proposeInternal(CommandKind.alarm, body, done);
   }
 
   /** Proposes a command in the member's own name, which needs no permission. */
-  #proposeItself(
+  #proposeInternal(
     kind: CommandKind,
     body: Uint8Array,
     done: (error: EtcdError | undefined) => void,
@@ -122,10 +122,6 @@ export class AutoMaintenance {
     };
     if (!auth.isEnabled) propose(kind, body, completion);
     else
-      propose(
-        CommandKind.authenticated,
-        this.#commandWriter.write(kind, body, auth.revision),
-        completion,
-      );
+      propose(CommandKind.called, this.#commandWriter.write(kind, body, auth.revision), completion);
   }
 }

@@ -55,7 +55,7 @@ export function bootMember(
     ports.onState(state.current);
     state.onReplaced(ports.onState);
   }
-  meet(identity.id, ports.raftLog, state.current);
+  reconcileLogAndStore(identity.id, ports.raftLog, state.current);
   if (identity.forceAlone) forceAlone(identity.id, ports, bootRaft(config, ports, state.current));
   const raft = bootRaft(config, ports, state.current);
   // Campaign at once: no other member's vote or leadership could be disturbed.
@@ -101,7 +101,7 @@ function isAlone({ latestMembership: { voters, outgoing } }: RaftNode, id: Membe
  * @throws {LogFault} if there is no other voter to repair the log, or if the log lost its end
  * without noticing: then it may have acknowledged more than it holds.
  */
-function meet(id: MemberId, log: RaftLog, applier: Applier): void {
+function reconcileLogAndStore(id: MemberId, log: RaftLog, applier: Applier): void {
   const { applied: index, appliedTerm: term } = applier;
   const { repair, membership: oldest } = log.initialState();
   const membership = applier.members.configurations.at(-1)?.membership ?? oldest;

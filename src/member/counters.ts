@@ -35,7 +35,7 @@ export class MemberCounters {
   readonly batchCommands = new Histogram(batchBounds);
   readonly apply = new ApplyCounters();
   /**
-   * Duration by command kind, for applied and refused commands. The time for a group of entries is
+   * Duration by command kind, for applied and rejected commands. The time for a group of entries is
    * measured once and divided equally among its commands.
    */
   readonly applySec = new Map<number, { readonly done: Histogram; readonly rejected: Histogram }>();
@@ -53,7 +53,7 @@ export class MemberCounters {
   /** Time of the member's clock; negative if there was no compaction. */
   lastCompactionMs = -1;
   readonly snapshots = new SnapshotCounters();
-  /** Learners promoted while this member led, and refused promotions by error message. */
+  /** Learners promoted while this member led, and rejected promotions by error message. */
   promotions = 0;
   readonly promoteFailures = new Map<string, number>();
   /** Heartbeats sent more than two intervals after the previous ones. */
@@ -71,7 +71,7 @@ export class MemberCounters {
 
   /** Records the time for a group of entries. */
   onApplied(tookMs: number): void {
-    this.#shareOut(tookMs / 1000);
+    this.#apportionApplyTime(tookMs / 1000);
   }
 
   /** Seconds from passing a batch to the store until it is written. */
@@ -120,17 +120,19 @@ export class MemberCounters {
     log.warn("read index", message, { "retry-timeout": `${readRetryMs}ms` });
   }
 
-  #shareOut(tookSec: number): void {
+  #apportionApplyTime(tookSec: number): void {
     const { done, rejected } = this.apply;
     let commands = 0;
     for (let kind = 0; kind < done.length; kind++) {
-      commands += newOf(done, this.#seenDone, kind) + newOf(rejected, this.#seenRejected, kind);
+      commands +=
+        countSinceSeen(done, this.#seenDone, kind) +
+        countSinceSeen(rejected, this.#seenRejected, kind);
     }
     if (commands === 0) return;
     const shareSec = tookSec / commands;
     for (let kind = 0; kind < done.length; kind++) {
-      const doneNow = newOf(done, this.#seenDone, kind);
-      const rejectedNow = newOf(rejected, this.#seenRejected, kind);
+      const doneNow = countSinceSeen(done, this.#seenDone, kind);
+      const rejectedNow = countSinceSeen(rejected, this.#seenRejected, kind);
       if (doneNow + rejectedNow === 0) continue;
       const { done: well, rejected: badly } = this.#applySecOf(kind);
       if (doneNow > 0) well.observe(shareSec, doneNow);
@@ -153,6 +155,6 @@ export class MemberCounters {
 const lateHeartbeat =
   "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk";
 
-function newOf(counts: Float64Array, seen: Float64Array, kind: number): number {
+function countSinceSeen(counts: Float64Array, seen: Float64Array, kind: number): number {
   return (counts[kind] ?? 0) - (seen[kind] ?? 0);
 }

@@ -14,7 +14,7 @@ export type MemberEvent =
   | { readonly kind: "peerExited"; readonly peer: MemberId }
   /** Campaign now, without waiting for the election timeout; for the start of a whole cluster. */
   | { readonly kind: "campaign" }
-  /** Take no more steps and refuse all waiting and new requests. */
+  /** Take no more steps and reject all waiting and new requests. */
   | { readonly kind: "stop" };
 
 /** Times in ticks of `tickMs`. */

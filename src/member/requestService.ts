@@ -91,7 +91,7 @@ export class RequestService implements MemberService {
     if (rejection !== undefined) completion.onRejected(rejection);
     else {
       const command = this.#commandWriter.write(kind, body, auth.revision);
-      this.#proposeWithinQuota(CommandKind.authenticated, command, completion);
+      this.#proposeWithinQuota(CommandKind.called, command, completion);
     }
   }
 

@@ -70,7 +70,7 @@ export interface Placement {
 
 export interface ChangePolicy {
   /**
-   * Refuse changes that could leave the cluster without a quorum (etcd's strict-reconfig-check).
+   * Reject changes that could leave the cluster without a quorum (etcd's strict-reconfig-check).
    */
   readonly strict: boolean;
   readonly learnersMax: number;

@@ -30,7 +30,7 @@ export function guarded(now: () => StateReader, access: Access): StateReader {
       reject(access.rejection ?? access.txn(request));
       return now().beginTxn(request, bytesMax);
     },
-    // Read nothing for a caller without permission. Its txn is refused when it is applied.
+    // Read nothing for a caller without permission. Its txn is rejected when it is applied.
     hasLongCompares: (request) =>
       (access.rejection ?? access.txn(request)) === undefined && now().hasLongCompares(request),
   };

@@ -10,7 +10,7 @@ const minuteMs = 60_000;
 const hours = (count: number): number => 60 * count;
 
 /** A member with a write in each minute, and revision 1 at its start. */
-class Scene {
+class Fixture {
   isLeader = true;
   /** What the next compactions end with. */
   errors: (EtcdError | undefined)[] = [];
@@ -40,45 +40,45 @@ class Scene {
   }
 }
 
-test("a window under an hour: after each window what is older than one", () => {
-  const scene = new Scene({ mode: "periodic", periodMs: 10 * minuteMs });
-  scene.run(9);
-  assert.deepEqual(scene.compactions, []);
-  scene.run(26);
-  assert.deepEqual(scene.compactions, [
+test("periodic compaction with a retention under an hour runs once per retention period", () => {
+  const fixture = new Fixture({ mode: "periodic", periodMs: 10 * minuteMs });
+  fixture.run(9);
+  assert.deepEqual(fixture.compactions, []);
+  fixture.run(26);
+  assert.deepEqual(fixture.compactions, [
     [10, 1],
     [20, 10],
     [30, 20],
   ]);
 });
 
-test("a longer window: not before it has passed, then every hour", () => {
-  const scene = new Scene({ mode: "periodic", periodMs: hours(24) * minuteMs });
-  scene.run(hours(24) - 1);
-  assert.deepEqual(scene.compactions, []);
-  scene.run(hours(3));
-  assert.deepEqual(scene.compactions, [
+test("periodic compaction with a longer retention starts after that period and then runs hourly", () => {
+  const fixture = new Fixture({ mode: "periodic", periodMs: hours(24) * minuteMs });
+  fixture.run(hours(24) - 1);
+  assert.deepEqual(fixture.compactions, []);
+  fixture.run(hours(3));
+  assert.deepEqual(fixture.compactions, [
     [hours(24), 1],
     [hours(25), hours(1) - 5],
     [hours(26), hours(2) - 5],
   ]);
 });
 
-test("who begins to lead has noted the revisions, too", () => {
-  const scene = new Scene({ mode: "periodic", periodMs: 10 * minuteMs });
-  scene.isLeader = false;
-  scene.run(33);
-  assert.deepEqual(scene.compactions, []);
-  scene.isLeader = true;
-  scene.run(2);
-  assert.deepEqual(scene.compactions, [[34, 24]]);
+test("a new leader compacts using the revisions that it sampled as a follower", () => {
+  const fixture = new Fixture({ mode: "periodic", periodMs: 10 * minuteMs });
+  fixture.isLeader = false;
+  fixture.run(33);
+  assert.deepEqual(fixture.compactions, []);
+  fixture.isLeader = true;
+  fixture.run(2);
+  assert.deepEqual(fixture.compactions, [[34, 24]]);
 });
 
-test("a failure is tried again after a tenth; what somebody else compacted counts as done", () => {
-  const scene = new Scene({ mode: "periodic", periodMs: 10 * minuteMs });
-  scene.errors = [errTimeout, errCompacted];
-  scene.run(31);
-  assert.deepEqual(scene.compactions, [
+test("a failed compaction is retried after a tenth of the period, unless the revision is already compacted", () => {
+  const fixture = new Fixture({ mode: "periodic", periodMs: 10 * minuteMs });
+  fixture.errors = [errTimeout, errCompacted];
+  fixture.run(31);
+  assert.deepEqual(fixture.compactions, [
     [10, 1],
     [11, 1],
     [21, 11],
@@ -86,14 +86,14 @@ test("a failure is tried again after a tenth; what somebody else compacted count
   ]);
 });
 
-test("revisions are counted every five minutes", () => {
-  const scene = new Scene({ mode: "revision", revisions: 12 });
-  scene.run(21);
-  assert.deepEqual(scene.compactions, [
+test("revision-based compaction checks the revision every five minutes", () => {
+  const fixture = new Fixture({ mode: "revision", revisions: 12 });
+  fixture.run(21);
+  assert.deepEqual(fixture.compactions, [
     [15, 4],
     [20, 9],
   ]);
-  scene.isLeader = false;
-  scene.run(10);
-  assert.equal(scene.compactions.length, 2);
+  fixture.isLeader = false;
+  fixture.run(10);
+  assert.equal(fixture.compactions.length, 2);
 });

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import { errBackupCut, errStopped, errTimeout, errTooManyRequests } from "../../src/base/errors.ts";
-import { pieceBytes } from "../../src/member/snapshots/backupFile.ts";
+import { chunkBytes } from "../../src/member/snapshots/backupFile.ts";
 import {
-  backupPiecesMax,
+  backupChunksMax,
   backupRowsMax,
   backupStalledTicksMax,
   backupsMax,
@@ -39,12 +39,12 @@ class WatchedEngine extends MemoryEngine {
   }
 }
 
-interface Scene {
+interface Fixture {
   readonly cluster: LocalCluster;
   readonly engine: WatchedEngine;
 }
 
-function started(): Scene {
+function started(): Fixture {
   const engines: WatchedEngine[] = [];
   const engineOf = (options: MemoryEngineOptions): WatchedEngine => {
     const engine = new WatchedEngine(options);
@@ -59,7 +59,7 @@ function started(): Scene {
 }
 
 /** One entry each. */
-function putMany({ cluster }: Scene, count: number, valueBytes: number): void {
+function putMany({ cluster }: Fixture, count: number, valueBytes: number): void {
   for (let i = 0; i < count; i++) put(cluster.leader(), `k${i}`, Buffer.alloc(valueBytes, i));
   cluster.settle();
 }
@@ -73,9 +73,9 @@ const revisionsOf = (rows: readonly BoltRow[] = []): string =>
     })
     .join(" ");
 
-test("a file holds all that was applied when it was asked for, and nothing later", () => {
-  const scene = started();
-  const { cluster } = scene;
+test("a backup contains exactly the state that was applied when it was requested", () => {
+  const fixture = started();
+  const { cluster } = fixture;
   put(cluster.leader(), "a", "1");
   put(cluster.leader(), "a", "2");
   cluster.settle();
@@ -113,22 +113,22 @@ test("a file holds all that was applied when it was asked for, and nothing later
   }
 });
 
-test("writes go on beside, and are not in it; a turn reads and sends a bounded piece", () => {
-  const scene = started();
-  const { cluster, engine } = scene;
-  putMany(scene, 3 * backupRowsMax, 100);
+test("a backup excludes concurrent writes and sends a bounded amount per turn", () => {
+  const fixture = started();
+  const { cluster, engine } = fixture;
+  putMany(fixture, 3 * backupRowsMax, 100);
   cluster.tick(5);
   const taker = new BackupTaker(cluster.leader().service);
-  let pieces = 0;
+  let chunks = 0;
   let longest = 0;
   let late = 0;
   cluster.onStep = () => {
     assert.ok(engine.rowsRead <= backupRowsMax, `${engine.rowsRead} rows in a turn`);
-    assert.ok(taker.pieces - pieces <= backupPiecesMax);
+    assert.ok(taker.pieces - chunks <= backupChunksMax);
     longest = Math.max(longest, engine.rowsRead);
     engine.rowsRead = 0;
-    if (taker.pieces > pieces) put(cluster.leader(), `late${late++}`, "x");
-    pieces = taker.pieces;
+    if (taker.pieces > chunks) put(cluster.leader(), `late${late++}`, "x");
+    chunks = taker.pieces;
   };
   cluster.settle();
   assert.ok(taker.isEnded && taker.pieces > 10 && longest === backupRowsMax);
@@ -140,10 +140,10 @@ test("writes go on beside, and are not in it; a turn reads and sends a bounded p
   assert.equal(engine.openPins, 0);
 });
 
-test("who takes nothing holds a state and no more, for some time", () => {
-  const scene = started();
-  const { cluster, engine } = scene;
-  putMany(scene, 4, 20 * pieceBytes);
+test("a backup whose client stops reading holds only its snapshot, and times out", () => {
+  const fixture = started();
+  const { cluster, engine } = fixture;
+  putMany(fixture, 4, 20 * chunkBytes);
   cluster.tick(5);
   const taker = new BackupTaker(cluster.leader().service, 3);
   cluster.settle();
@@ -167,10 +167,10 @@ test("who takes nothing holds a state and no more, for some time", () => {
   );
 });
 
-test("a caller that leaves frees its state at once, and so does a member that stops", () => {
-  const scene = started();
-  const { cluster, engine } = scene;
-  putMany(scene, 4, 20 * pieceBytes);
+test("a backup releases its snapshot when the client disconnects or the member stops", () => {
+  const fixture = started();
+  const { cluster, engine } = fixture;
+  putMany(fixture, 4, 20 * chunkBytes);
   cluster.tick(5);
   const takers = Array.from(
     { length: backupsMax },
@@ -195,10 +195,10 @@ test("a caller that leaves frees its state at once, and so does a member that st
   assert.equal(new BackupTaker(member.service).error, errStopped);
 });
 
-test("a state that the store let go of is taken anew, or the file is cut off", () => {
-  const scene = started();
-  const { cluster, engine } = scene;
-  putMany(scene, 2 * backupRowsMax, 100);
+test("a backup whose snapshot is invalidated restarts or is aborted", () => {
+  const fixture = started();
+  const { cluster, engine } = fixture;
+  putMany(fixture, 2 * backupRowsMax, 100);
   cluster.tick(5);
   const early = new BackupTaker(cluster.leader().service);
   cluster.leader().turn();

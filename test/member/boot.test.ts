@@ -66,7 +66,7 @@ function boot(raftLog: MemoryLog, engine: MemoryEngine): Member {
   );
 }
 
-test("a member without others leads at once, not after an election timeout", () => {
+test("a single member becomes leader without waiting for an election timeout", () => {
   const member = boot(logOf({ compacted: 0, last: 3 }), storeAt(0));
   // No tick in between.
   for (let turns = 0; turns < 4; turns++) member.turn();
@@ -89,7 +89,7 @@ const rows = [
 ];
 
 for (const { compacted, last, applied, reason, lost } of rows) {
-  test(`log (${compacted}, ${last}], store at ${applied}: ${reason ?? lost?.source}`, () => {
+  test(`boot with log (${compacted}, ${last}] and store at ${applied}: ${reason ?? lost?.source}`, () => {
     const run = (): Member => boot(logOf({ compacted, last }), storeAt(applied));
     if (lost === undefined) {
       assert.equal(run().service.status().applied, applied);

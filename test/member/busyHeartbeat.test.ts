@@ -22,9 +22,9 @@ class SlowEngine extends MemoryEngine {
 }
 
 /** One member is slow in a txn that compares all values. It has just ended. */
-function afterLongTxn(who: "leader" | "follower", ticksAtRow: (row: number) => number) {
+function afterLongTxn(role: "leader" | "follower", ticksAtRow: (row: number) => number) {
   const engines: SlowEngine[] = [];
-  const cluster = new LocalCluster(who === "leader" ? 3 : 2, 1, {
+  const cluster = new LocalCluster(role === "leader" ? 3 : 2, 1, {
     thresholds: { recentBytesMax: 0 },
     engineOf: (options) => {
       const engine = new SlowEngine(options);
@@ -40,7 +40,7 @@ function afterLongTxn(who: "leader" | "follower", ticksAtRow: (row: number) => n
   propose(leader, grant.kind, grant.body);
   cluster.settle();
   const { term } = leader.service;
-  const at = cluster.ids.findIndex((id) => (id === leader.id) === (who === "leader"));
+  const at = cluster.ids.findIndex((id) => (id === leader.id) === (role === "leader"));
   const [slow, engine] = [cluster.ids[at], engines[at]];
   assert.ok(slow !== undefined && engine !== undefined);
   let rows = 0;
@@ -65,17 +65,17 @@ function keepsTerm(...how: Parameters<typeof afterLongTxn>): boolean {
 
 const steadily = (row: number): number => (row % rowsPerTick === 0 ? 1 : 0);
 
-for (const who of ["leader", "follower"] as const) {
-  test(`a ${who} that works for five election timeouts is not taken for gone`, () => {
-    assert.ok(keepsTerm(who, steadily));
+for (const role of ["leader", "follower"] as const) {
+  test(`a ${role} that is busy for five election timeouts causes no election`, () => {
+    assert.ok(keepsTerm(role, steadily));
   });
 
-  test(`a ${who} that stands still for as long is`, () => {
-    assert.ok(!keepsTerm(who, (row) => (row === 500 ? longTicks : 0)));
+  test(`a ${role} that hangs for five election timeouts causes an election`, () => {
+    assert.ok(!keepsTerm(role, (row) => (row === 500 ? longTicks : 0)));
   });
 }
 
-test("a lease whose time ran out meanwhile gets an election timeout for its renewal", () => {
+test("a lease that is due during a long command gets one election timeout to be renewed", () => {
   for (const [ticks, want] of [
     [0, "leaseRevoke"],
     [defaultTiming.electionTicks, "rejected"],

@@ -9,7 +9,7 @@ import { Writer } from "../../src/protocol/proto/writer.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster, type LocalOptions } from "../support/localCluster.ts";
 
-/** "waiting", then what it came to: "done" or the text of the refusal. */
+/** "waiting", then what it came to: "done" or the text of the rejection. */
 export interface Result {
   text: string;
 }

@@ -59,7 +59,7 @@ function remove(cluster: LocalCluster, id: MemberId, through: Member): void {
 }
 
 suite("growing and shrinking", () => {
-  test("from one to five and back to one, with a put between any two steps", () => {
+  test("a cluster grows from one to five members and shrinks back, accepting a put after each change", () => {
     const cluster = started(1, 1);
     assertLists(cluster, "m1");
     let key = 0;
@@ -84,12 +84,12 @@ suite("growing and shrinking", () => {
     assert.equal(cluster.leader().service.state.revision, 1 + key);
   });
 
-  test("one voter alone may be joined by a second that has not started, and waits for it then", () => {
+  test("a single voter may add a second voter that has not started, and then waits for it", () => {
     const cluster = started(1, 2);
     const leader = cluster.leader();
     const added = change(leader, addVoter(2));
     cluster.settle();
-    assert.equal(added.text, "done", "whoever added it can start it only now");
+    assert.equal(added.text, "done", "the new member can be started only now");
     const waits = put(leader, "k");
     cluster.settle();
     assert.equal(waits.text, "waiting");
@@ -102,7 +102,7 @@ suite("growing and shrinking", () => {
     assertLists(cluster, "m1 m2");
   });
 
-  test("a leader that removes itself answers, and another one takes over", () => {
+  test("a leader that removes itself responds to the request, and another member is elected", () => {
     const cluster = started(3, 3);
     const leader = cluster.leader();
     const result = change(leader, { kind: "remove", id: leader.id });
@@ -118,7 +118,7 @@ suite("growing and shrinking", () => {
     assert.equal(cluster.leader().service.members().length, 2);
   });
 
-  test("a removed member that comes back from its disk knows it at once", () => {
+  test("a removed member detects its removal as soon as it restarts", () => {
     const cluster = started(3, 4);
     const victim = followerOf(cluster).id;
     change(cluster.leader(), { kind: "remove", id: victim });
@@ -130,7 +130,7 @@ suite("growing and shrinking", () => {
     assert.deepEqual(cluster.removed, [victim]);
   });
 
-  test("a restart from disk finds the members that were applied, without the log's help", () => {
+  test("a restarted member loads the applied membership from the store, not the log", () => {
     const cluster = started(3, 5);
     grow(cluster, 4, cluster.leader());
     for (const id of cluster.ids) cluster.crash(id);
@@ -143,7 +143,7 @@ suite("growing and shrinking", () => {
 });
 
 suite("learners", () => {
-  test("one learns without a vote, is promoted when it has caught up, and votes then", () => {
+  test("a learner does not vote until it has caught up and is promoted", () => {
     const cluster = started(3, 6);
     for (let i = 0; i < 50; i++) put(cluster.leader(), `k${i}`);
     cluster.tick(2);
@@ -175,7 +175,7 @@ suite("learners", () => {
     assert.equal(written.text, "done");
   });
 
-  test("as many as the policy says, one by itself", () => {
+  test("the policy limits the number of learners, to one by default", () => {
     const cluster = started(3, 7);
     for (const want of ["done", "too many learner members in cluster"]) {
       const id = want === "done" ? 4 : 5;
@@ -191,7 +191,7 @@ suite("learners", () => {
     }
   });
 
-  test("they become voters by themselves where the policy says so", () => {
+  test("learners are promoted automatically if the policy enables it", () => {
     const cluster = started(3, 9, { changePolicy: { promoteLearners: true } });
     change(cluster.leader(), addLearner(4));
     cluster.tick(20);
@@ -213,7 +213,7 @@ suite("learners", () => {
     assertLists(cluster, "m1 m2 m3 m4*");
   });
 
-  test("a learner never leads, whatever happens to the voters", () => {
+  test("a learner never becomes leader, even if voters fail", () => {
     const cluster = started(2, 10);
     change(cluster.leader(), addLearner(3));
     cluster.settle();
@@ -232,7 +232,7 @@ suite("learners", () => {
 
 const lax: LocalOptions = { changePolicy: { strict: false } };
 
-test("who told of a log is held to it, from the first time on", () => {
+test("a peer is rejected if its log ID changes", () => {
   const cluster = started(3, 27);
   const { directory } = cluster.leader().internals;
   const newcomer = memberId(4);
@@ -270,7 +270,7 @@ test("a removed member does not fall back to the initial member list", () => {
 });
 
 suite("requests on their way", () => {
-  test("a follower's request is made once although the leader is lost in the middle", () => {
+  test("a change requested at a follower is applied once although the leader fails meanwhile", () => {
     const cluster = started(5, 11, lax);
     const leader = cluster.leader();
     const follower = followerOf(cluster);
@@ -285,7 +285,7 @@ suite("requests on their way", () => {
     assertLists(cluster, "m1 m2 m3 m4 m5 (6)");
   });
 
-  test("one that a lost leader had put into its log alone is made by the next one, once", () => {
+  test("a change that only the failed leader had logged is applied once by the next leader", () => {
     const cluster = started(3, 12, lax);
     const leader = cluster.leader();
     const others = cluster.ids.filter((id) => id !== leader.id);
@@ -305,7 +305,7 @@ suite("requests on their way", () => {
     assertLists(cluster, "m1 m2 m3 (5)*");
   });
 
-  test("without a leader it waits for its time", () => {
+  test("a membership change times out without a leader", () => {
     const cluster = started(3, 13);
     const leader = cluster.leader();
     for (const id of cluster.ids) if (id !== leader.id) cluster.cut.add(id);
@@ -316,7 +316,7 @@ suite("requests on their way", () => {
     assert.match(result.text, /^request timed out/);
   });
 
-  test("they wait in order, and no more than there is room for", () => {
+  test("membership changes are queued in order, up to a limit", () => {
     const cluster = started(3, 14, lax);
     const follower = followerOf(cluster);
     const results = Array.from({ length: changesWaitingMax + 1 }, (_, i) =>
@@ -328,7 +328,7 @@ suite("requests on their way", () => {
     assertLists(cluster, "m1 m2 m3");
   });
 
-  test("a stopped member refuses what waits and what comes", () => {
+  test("a stopped member rejects pending and new membership changes", () => {
     const cluster = started(3, 15);
     const member = cluster.leader();
     const waiting = change(member, addVoter(4));
@@ -340,7 +340,7 @@ suite("requests on their way", () => {
     assert.equal(transfer(member, memberId(1)).text, "server stopped");
   });
 
-  test("bytes that are no request are counted, and strangers are not heard", () => {
+  test("malformed change frames are counted, and requests from non-members are ignored", () => {
     const cluster = started(3, 16);
     const member = cluster.leader();
     const frame = Buffer.of(1, 4, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9, 9);
@@ -350,7 +350,7 @@ suite("requests on their way", () => {
 });
 
 suite("handing leadership over", () => {
-  test("to a follower, under load, with nothing lost", () => {
+  test("a leadership transfer under load loses no writes", () => {
     const cluster = started(3, 17);
     const results: { text: string }[] = [];
     for (let round = 0; round < 6; round++) {
@@ -368,7 +368,7 @@ suite("handing leadership over", () => {
     assertEqualStates(cluster);
   });
 
-  test("by a member that is about to stop, to whoever holds most, without a tick of waiting", () => {
+  test("a stopping leader immediately transfers leadership to the most up-to-date follower", () => {
     const cluster = started(3, 23);
     const leader = cluster.leader();
     const behind = followerOf(cluster).id;
@@ -377,19 +377,19 @@ suite("handing leadership over", () => {
     cluster.settle();
     cluster.cut.clear();
     const waiting = put(leader, "under way");
-    const told: string[] = [];
-    leader.handOver(() => told.push("done"));
+    const reported: string[] = [];
+    leader.handOver(() => reported.push("done"));
     cluster.settle();
-    assert.deepEqual(told, ["done"]);
+    assert.deepEqual(reported, ["done"]);
     assert.notEqual(cluster.leader().id, leader.id);
     assert.notEqual(cluster.leader().id, behind);
     assert.equal(waiting.text, "done", "the next leader answers what the old one was asked");
     assert.ok(leader.internals.isIdle);
-    followerOf(cluster).handOver(() => told.push("a follower has nothing to hand over"));
-    assert.equal(told.length, 2);
+    followerOf(cluster).handOver(() => reported.push("a follower has nothing to hand over"));
+    assert.equal(reported.length, 2);
   });
 
-  test("a leader that is alone, or the only one up, does not wait for anybody to take over", () => {
+  test("a stopping leader does not wait for a successor if no other member is running", () => {
     let count = 0;
     started(1, 24)
       .leader()
@@ -403,7 +403,7 @@ suite("handing leadership over", () => {
     assert.equal(count, 2);
   });
 
-  test("a leader that removes itself leaves a successor, at once", () => {
+  test("a leader that removes itself hands over leadership immediately", () => {
     const cluster = started(3, 26);
     const leader = cluster.leader();
     const result = change(leader, { kind: "remove", id: leader.id });
@@ -415,7 +415,7 @@ suite("handing leadership over", () => {
     assert.notEqual(cluster.leader().id, leader.id);
   });
 
-  test("as etcd refuses: by a follower, to a stranger; to itself it is done", () => {
+  test("a transfer is rejected at a follower or for an unknown target, and succeeds if the target is the leader", () => {
     const cluster = started(3, 18);
     const leader = cluster.leader();
     assert.equal(transfer(followerOf(cluster), leader.id).text, "not leader");
@@ -423,7 +423,7 @@ suite("handing leadership over", () => {
     assert.equal(transfer(leader, leader.id).text, "done");
   });
 
-  test("to one that is gone, until the time is over; there is a bound to those that wait", () => {
+  test("a transfer to an unreachable member times out, and pending transfers are limited", () => {
     const cluster = started(3, 19);
     const leader = cluster.leader();
     const to = followerOf(cluster).id;

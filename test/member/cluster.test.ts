@@ -12,7 +12,7 @@ function started(seed: number): LocalCluster {
   return cluster;
 }
 
-test("a put through any member is answered and held by all", () => {
+test("a put through any member is acknowledged and replicated to all members", () => {
   const cluster = started(1);
   const results = cluster.ids.map((id) => put(cluster.member(id), `k${id}`, "v"));
   cluster.settle();
@@ -22,7 +22,7 @@ test("a put through any member is answered and held by all", () => {
   assertEqualStates(cluster);
 });
 
-test("reads of a follower see every put that was answered before", () => {
+test("a read at a follower sees every put that was acknowledged before it", () => {
   const cluster = started(2);
   const leader = cluster.leader();
   const follower = [...cluster.members.values()].find((member) => member !== leader);
@@ -40,7 +40,7 @@ test("reads of a follower see every put that was answered before", () => {
   assert.equal(revision, 2);
 });
 
-test("a put sent to a leader that is cut off is answered by the next one, applied once", () => {
+test("a put sent to a partitioned leader is applied once under the next leader", () => {
   const cluster = started(3);
   const leader = cluster.leader();
   const follower = [...cluster.members.values()].find((member) => member !== leader);
@@ -57,7 +57,7 @@ test("a put sent to a leader that is cut off is answered by the next one, applie
   assert.equal(cluster.leader().service.state.revision, 2, "proposed twice, applied once");
 });
 
-test("without a quorum a put waits for its time and is refused; it may still be applied later", () => {
+test("without a quorum a put times out, but may still be applied later", () => {
   const cluster = started(4);
   const leader = cluster.leader();
   for (const id of cluster.ids) if (id !== leader.id) cluster.cut.add(id);
@@ -69,7 +69,7 @@ test("without a quorum a put waits for its time and is refused; it may still be 
   assert.match(kindOf(result), /^etcdserver: request timed out/);
 });
 
-test("a crashed member comes back with its data and catches up", () => {
+test("a crashed member restarts with its data and catches up", () => {
   const cluster = started(5);
   const leader = cluster.leader();
   const victim = cluster.ids.find((id) => id !== leader.id);
@@ -85,7 +85,7 @@ test("a crashed member comes back with its data and catches up", () => {
   assertEqualStates(cluster);
 });
 
-test("all members crash and come back: nothing answered is lost", () => {
+test("no acknowledged write is lost when all members crash and restart", () => {
   const cluster = started(6);
   const results = Array.from({ length: 50 }, (_, i) => put(cluster.leader(), `k${i}`, "v"));
   cluster.settle();
@@ -97,7 +97,7 @@ test("all members crash and come back: nothing answered is lost", () => {
   assertEqualStates(cluster);
 });
 
-test("a stopped member refuses what waits and what comes", () => {
+test("a stopped member rejects pending and new requests", () => {
   const cluster = started(7);
   const member = cluster.leader();
   const waiting = put(member, "k", "v");
@@ -106,7 +106,7 @@ test("a stopped member refuses what waits and what comes", () => {
   assert.equal(put(member, "k", "v").error, errStopped);
 });
 
-test("bytes that are no frame are dropped and counted", () => {
+test("malformed frames are dropped and counted", () => {
   const cluster = started(8);
   const member = cluster.leader();
   const from = cluster.ids.find((id) => id !== member.id);

@@ -22,11 +22,11 @@ interface Side {
 }
 
 /** Members that are nothing but a hash; the first one checks. */
-class Scene {
+class Fixture {
   readonly sides: readonly Side[];
   readonly raised: MemberId[] = [];
   readonly faults: string[] = [];
-  questions = 0;
+  requests = 0;
   nowMs = 0;
   isLeader = true;
   readonly #checks: DataChecks;
@@ -54,7 +54,7 @@ class Scene {
           }
         },
         send: (to, frame) => {
-          if (decodeHashFrame(frame)?.kind === "ask") this.questions++;
+          if (decodeHashFrame(frame)?.kind === "request") this.requests++;
           all[ids.indexOf(to)]?.onFrame(self, frame);
         },
         raise: (member, done) => {
@@ -78,7 +78,7 @@ class Scene {
   }
 }
 
-test("the leader blames whoever differs from most, itself too, and nobody when it cannot know", () => {
+test("the leader identifies the members whose hash differs from the majority, and none without a majority", () => {
   const rows: readonly (readonly [hashes: readonly number[], blamed: readonly bigint[]])[] = [
     [[1, 1, 1], []],
     [[1, 1, 2], [3n]],
@@ -91,48 +91,48 @@ test("the leader blames whoever differs from most, itself too, and nobody when i
     [[1, 2, 3], [noMember]],
   ];
   for (const [hashes, blamed] of rows) {
-    const scene = new Scene(hashes, { everyMs: 60_000 }).run(59);
-    assert.equal(scene.questions, 0);
-    assert.deepEqual(scene.run(3).raised, blamed, `${hashes}`);
-    const other = new Scene(hashes, { everyMs: 60_000 });
+    const fixture = new Fixture(hashes, { everyMs: 60_000 }).run(59);
+    assert.equal(fixture.requests, 0);
+    assert.deepEqual(fixture.run(3).raised, blamed, `${hashes}`);
+    const other = new Fixture(hashes, { everyMs: 60_000 });
     other.isLeader = false;
-    assert.equal(other.run(100).questions, 0, "others leave it to the leader");
+    assert.equal(other.run(100).requests, 0, "others leave it to the leader");
   }
 });
 
-test("after a start a member that differs from most stops, and one that nobody answers goes on", () => {
-  assert.deepEqual(new Scene([1, 1, 2], { atStart: true }).run(3).faults, []);
-  assert.equal(new Scene([2, 1, 1], { atStart: true }).run(3).faults.length, 1);
-  assert.equal(new Scene([2, 1], { atStart: true }).run(3).faults.length, 1);
-  const scene = new Scene([2, 1, 1], { atStart: true });
-  for (const side of scene.sides.slice(1)) side.isFar = true;
-  assert.deepEqual(scene.run(20).faults, []);
-  for (const side of scene.sides.slice(1)) side.isFar = false;
-  assert.equal(scene.run(7).faults.length, 1, "it tries again");
+test("a starting member stops if its hash differs from the majority, and continues if no peer responds", () => {
+  assert.deepEqual(new Fixture([1, 1, 2], { atStart: true }).run(3).faults, []);
+  assert.equal(new Fixture([2, 1, 1], { atStart: true }).run(3).faults.length, 1);
+  assert.equal(new Fixture([2, 1], { atStart: true }).run(3).faults.length, 1);
+  const fixture = new Fixture([2, 1, 1], { atStart: true });
+  for (const side of fixture.sides.slice(1)) side.isFar = true;
+  assert.deepEqual(fixture.run(20).faults, []);
+  for (const side of fixture.sides.slice(1)) side.isFar = false;
+  assert.equal(fixture.run(7).faults.length, 1, "it tries again");
 });
 
-test("what was compacted is compared once, and only with those who compacted as much", () => {
-  const scene = new Scene([1, 1, 2], { compactedEveryMs: 10_000 });
-  const [first, , third] = scene.sides;
+test("the hash of a compacted revision is compared once, and only with peers at the same compaction", () => {
+  const fixture = new Fixture([1, 1, 2], { compactedEveryMs: 10_000 });
+  const [first, , third] = fixture.sides;
   assert.ok(first && third);
   third.compacted = 4;
-  assert.deepEqual(scene.run(11).raised, []);
-  assert.equal(scene.questions, 2);
-  assert.equal(scene.run(50).questions, 2);
-  for (const side of scene.sides) side.compacted = 6;
-  assert.deepEqual(scene.run(12).raised, [3n]);
+  assert.deepEqual(fixture.run(11).raised, []);
+  assert.equal(fixture.requests, 2);
+  assert.equal(fixture.run(50).requests, 2);
+  for (const side of fixture.sides) side.compacted = 6;
+  assert.deepEqual(fixture.run(12).raised, [3n]);
 });
 
-test("frames: what is written is read, anything else is not", () => {
+test("hash frames round-trip, and malformed ones are rejected", () => {
   const found = { revision: 2 ** 40, hash: 0xffff_ffff, compactRevision: -1 };
   for (const frame of [
-    { kind: "ask", request: 7, revision: 2 ** 40 },
-    { kind: "answer", request: 7, found },
-    { kind: "answer", request: 7, found: undefined },
+    { kind: "request", request: 7, revision: 2 ** 40 },
+    { kind: "response", request: 7, found },
+    { kind: "response", request: 7, found: undefined },
   ] as const) {
     assert.deepEqual(decodeHashFrame(encodeHashFrame(frame)), frame);
   }
-  const bytes = encodeHashFrame({ kind: "ask", request: 7, revision: 1 });
+  const bytes = encodeHashFrame({ kind: "request", request: 7, revision: 1 });
   assert.equal(decodeHashFrame(bytes.subarray(1)), undefined);
   for (const at of [0, 2]) assert.equal(decodeHashFrame(bytes.with(at, 9)), undefined);
   bytes.fill(0xff, 8, 16);
@@ -148,7 +148,7 @@ class RottenEngine extends MemoryEngine {
   }
 }
 
-test("a disk that changed a row: the alarm CORRUPT names its member, and nobody writes", () => {
+test("a row corrupted on disk raises the CORRUPT alarm for its member and blocks writes", () => {
   let made = 0;
   const cluster = new LocalCluster(3, 1, {
     thresholds: { recentBytesMax: 0 },

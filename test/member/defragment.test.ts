@@ -34,20 +34,20 @@ import { LocalCluster } from "../support/localCluster.ts";
 import { numberOf, parseMetrics } from "../support/metricsPage.ts";
 import { assertEqualStates, compact, hashOf, kindOf, put } from "./support.ts";
 
-interface Asked {
+interface ReceivedChange {
   done: number;
   error: EtcdError | undefined;
 }
 
-function ask(member: Member): Asked {
-  const asked: Asked = { done: 0, error: undefined };
+function ask(member: Member): ReceivedChange {
+  const requested: ReceivedChange = { done: 0, error: undefined };
   member.service.defragment({
-    onResult: () => void asked.done++,
+    onResult: () => void requested.done++,
     onRejected: (error) => {
-      asked.error = error;
+      requested.error = error;
     },
   });
-  return asked;
+  return requested;
 }
 
 function started(seed: number, options = {}): LocalCluster {
@@ -75,14 +75,14 @@ function numbers(member: Member): readonly (number | undefined)[] {
   ];
 }
 
-test("puts, reads and a compaction go on; who asks meanwhile is answered with it", () => {
+test("puts, reads and compaction continue during a defragmentation, and concurrent requests share it", () => {
   const cluster = started(1);
   const leader = cluster.leader();
   putMany(cluster, 3 * copyRowsMax);
   const first = ask(leader);
   let isOver = false;
   let during = 0;
-  let second: Asked | undefined;
+  let second: ReceivedChange | undefined;
   const results = [compact(leader, 2 * copyRowsMax)];
   cluster.onStep = () => {
     isOver ||= first.done > 0;
@@ -115,34 +115,34 @@ test("puts, reads and a compaction go on; who asks meanwhile is answered with it
   assert.deepEqual(hashOf(cluster, id), hash);
 });
 
-test("it ends although a long deletion is half written when the store should rest", () => {
+test("a defragmentation completes while a large deletion is partly written", () => {
   const cluster = started(1);
   const leader = cluster.leader();
   for (let i = 0; i < 4 * copyRowsMax; i++) put(leader, `key${i}`, "v");
   cluster.tick(5);
-  const asked = ask(leader);
+  const requested = ask(leader);
   const { kind, body } = command.delete("k", "l");
   leader.service.propose(kind, body, { onOutcome() {}, onRejected: assert.fail });
   cluster.tick(20);
-  assert.deepEqual(asked, { done: 1, error: undefined });
+  assert.deepEqual(requested, { done: 1, error: undefined });
   cluster.crash(leader.id);
   cluster.start(leader.id);
   cluster.tick(40);
   assertEqualStates(cluster);
 });
 
-test("a member dies at any step of it, and has lost nothing", () => {
+test("a crash at any step of a defragmentation loses no data", () => {
   let died = 0;
   for (let step = 1, isOver = false; !isOver; step += 3) {
     const cluster = started(2);
     putMany(cluster, copyRowsMax + 100);
     const { id } = cluster.leader();
-    const asked = ask(cluster.leader());
+    const requested = ask(cluster.leader());
     const results = [put(cluster.leader(), "late", "1"), compact(cluster.leader(), 100)];
     let steps = 0;
     cluster.onStep = () => {
       if (++steps !== step) return;
-      isOver = asked.done > 0;
+      isOver = requested.done > 0;
       died++;
       cluster.crash(id);
       cluster.start(id);
@@ -156,7 +156,7 @@ test("a member dies at any step of it, and has lost nothing", () => {
   assert.ok(died > 5, `${died} times`);
 });
 
-test("a snapshot that is offered meanwhile comes first, and the store is built anew after it", () => {
+test("an incoming snapshot takes priority over a defragmentation, which restarts afterwards", () => {
   const compaction = { snapshotEntries: 4, catchUpEntries: 2 };
   const cluster = started(3, { compaction });
   const away = cluster.ids.find((id) => id !== cluster.leader().id) as MemberId;
@@ -164,7 +164,7 @@ test("a snapshot that is offered meanwhile comes first, and the store is built a
   cluster.cut.add(away);
   for (let i = 0; i < 20; i++) putMany(cluster, 1);
   cluster.cut.clear();
-  const asked = ask(cluster.member(away));
+  const requested = ask(cluster.member(away));
   // The offer comes while the rows are read.
   let wasUnderWay = false;
   let gaveWay = false;
@@ -172,17 +172,17 @@ test("a snapshot that is offered meanwhile comes first, and the store is built a
     const { isDefragmenting, receivingFrom } = cluster.member(away).internals.numbers();
     assert.ok(!isDefragmenting || receivingFrom === undefined, "one store beside the one in use");
     wasUnderWay ||= isDefragmenting;
-    gaveWay ||= wasUnderWay && receivingFrom !== undefined && asked.done === 0;
+    gaveWay ||= wasUnderWay && receivingFrom !== undefined && requested.done === 0;
   };
   cluster.tick(40);
   cluster.onStep = () => {};
   assert.ok(gaveWay);
-  assert.deepEqual(asked, { done: 1, error: undefined });
+  assert.deepEqual(requested, { done: 1, error: undefined });
   assert.deepEqual(cluster.faults, []);
   assertEqualStates(cluster);
 });
 
-test("a snapshot that is being taken is not cut off: the new store waits, and stays up to date", () => {
+test("a defragmentation waits for an outgoing snapshot and keeps its copy up to date", () => {
   const cluster = started(6);
   const leader = cluster.leader();
   putMany(cluster, 2 * copyRowsMax, "v".repeat(1_000));
@@ -204,24 +204,24 @@ test("a snapshot that is being taken is not cut off: the new store waits, and st
   });
   cluster.tick(5);
   assert.ok(taken.bytes > 0 && taken.bytes < taken.wanted, `${taken.bytes} of ${taken.wanted}`);
-  const asked = ask(leader);
+  const requested = ask(leader);
   for (let i = 0; i < 40; i++) {
     const result = put(leader, `beside${i}`, "1");
     cluster.tick(1);
     assert.equal(kindOf(result), "put");
   }
-  assert.deepEqual([numbers(leader)[0], asked.done, taken.error], [1, 0, ""]);
+  assert.deepEqual([numbers(leader)[0], requested.done, taken.error], [1, 0, ""]);
   for (let i = 0; i < 1_000 && !taken.isOver; i++) {
     run.resume();
     cluster.settle();
   }
   assert.deepEqual([taken.bytes, taken.error, taken.isOver], [taken.wanted, "", true]);
   cluster.tick(10);
-  assert.deepEqual(asked, { done: 1, error: undefined });
+  assert.deepEqual(requested, { done: 1, error: undefined });
   assertEqualStates(cluster);
 });
 
-test("a reader that is too slow is cut off after a while, and one that was is waited for no more", () => {
+test("a defragmentation interrupts a slow reader after a timeout and does not wait for it again", () => {
   const cluster = started(7);
   const leader = cluster.leader();
   putMany(cluster, 2 * copyRowsMax, "v".repeat(1_000));
@@ -234,18 +234,18 @@ test("a reader that is too slow is cut off after a while, and one that was is wa
   });
   cluster.tick(5);
   assert.equal(leader.internals.numbers().openBackups, 1);
-  const asked = ask(leader);
+  const requested = ask(leader);
   // It takes a piece now and then: never long enough without to be given up for that alone.
   for (let passed = 0; passed < heldMsMax - 120_000; passed += 60_000) {
     run.resume();
     cluster.tick(1);
     cluster.pass(60_000);
   }
-  assert.deepEqual([asked.done, rejected], [0, []]);
+  assert.deepEqual([requested.done, rejected], [0, []]);
   cluster.pass(120_000);
   cluster.tick(5);
-  assert.equal(asked.done, 1);
-  // Nobody has told it yet, as it takes nothing; but what it read is gone.
+  assert.equal(requested.done, 1);
+  // It has not been notified, because it is not reading, but its snapshot is gone.
   assert.equal(leader.internals.numbers().openBackups, 0);
   const again = ask(leader);
   cluster.tick(5);
@@ -270,7 +270,7 @@ test("compacted rows are removed before the copy starts, and while it waits for 
   const many = 4 * copyRowsMax;
   putMany(cluster, many);
   assert.ok(rows() >= many);
-  /** Rows in the store while it is built anew. */
+  /** Rows in the store while it is rebuilt. */
   const seen: number[] = [];
   cluster.onStep = () => {
     if (leader.internals.numbers().isDefragmenting) seen.push(rows());
@@ -304,7 +304,7 @@ test("compacted rows are removed before the copy starts, and while it waits for 
   assertEqualStates(cluster);
 });
 
-test("a copy waits for one compaction; flooded with changes it begins anew, in the end with the store at rest", () => {
+test("a store copy waits for one compaction, restarts after too many changes, and finally pauses store writes", () => {
   const deferred: (() => void)[] = [];
   const backend = new MemoryBackend({ defer: (run) => void deferred.push(run) });
   const runDeferred = (): void => {
@@ -366,7 +366,7 @@ test("a copy waits for one compaction; flooded with changes it begins anew, in t
   assert.equal(backend.engine.rowCount(Table.key), rows.length);
 });
 
-test("a disk without room refuses it, and the member goes on", () => {
+test("a defragmentation fails on a full disk, and the member keeps running", () => {
   let isFull = false;
   class Tight extends MemoryEngine {}
   const cluster = started(4, {
@@ -382,9 +382,9 @@ test("a disk without room refuses it, and the member goes on", () => {
   };
   try {
     isFull = true;
-    const asked = ask(member);
+    const requested = ask(member);
     cluster.tick(3);
-    assert.equal(asked.error?.message, "etcdserver: cannot defragment: ENOSPC");
+    assert.equal(requested.error?.message, "etcdserver: cannot defragment: ENOSPC");
     isFull = false;
     const again = ask(member);
     cluster.tick(3);
@@ -397,20 +397,23 @@ test("a disk without room refuses it, and the member goes on", () => {
   assertEqualStates(cluster);
 });
 
-test("callers are bounded, and told when the member stops", () => {
+test("pending defragmentation requests are limited, and rejected when the member stops", () => {
   const cluster = started(5);
   const member = cluster.leader();
   putMany(cluster, 10);
-  const asked = Array.from({ length: defragmentsMax + 1 }, () => ask(member));
-  assert.equal(asked.at(-1)?.error, errTooManyRequests);
+  const requested = Array.from({ length: defragmentsMax + 1 }, () => ask(member));
+  assert.equal(requested.at(-1)?.error, errTooManyRequests);
   member.handle({ kind: "stop" });
-  assert.equal(asked[0]?.error, errStopped);
+  assert.equal(requested[0]?.error, errStopped);
   assert.equal(ask(member).error, errStopped);
   // Nor does any other long work keep its caller waiting.
-  const told: unknown[] = [];
-  member.service.hashKv(0, { onResult: () => {}, onRejected: (error) => void told.push(error) });
-  member.service.compactionSettled(1, () => void told.push("settled"));
-  assert.deepEqual(told, [errStopped, "settled"]);
+  const reported: unknown[] = [];
+  member.service.hashKv(0, {
+    onResult: () => {},
+    onRejected: (error) => void reported.push(error),
+  });
+  member.service.compactionSettled(1, () => void reported.push("settled"));
+  assert.deepEqual(reported, [errStopped, "settled"]);
 });
 
 test("a backup that starts at any step of a defragmentation is complete", () => {
@@ -418,16 +421,16 @@ test("a backup that starts at any step of a defragmentation is complete", () => 
     const cluster = started(9);
     const leader = cluster.leader();
     putMany(cluster, 10, "v".repeat(50_000));
-    const asked = ask(leader);
+    const requested = ask(leader);
     let steps = 0;
     let taker: BackupTaker | undefined;
     cluster.onStep = () => {
       if (++steps !== step) return;
-      isOver = asked.done > 0;
+      isOver = requested.done > 0;
       taker = new BackupTaker(leader.service);
     };
     cluster.tick(5);
-    assert.deepEqual([taker?.isEnded, asked.done], [true, 1], `step ${step}`);
+    assert.deepEqual([taker?.isEnded, requested.done], [true, 1], `step ${step}`);
   }
 });
 
@@ -436,14 +439,14 @@ test("a stalled backup does not block a defragmentation during a NOSPACE alarm",
   const leader = cluster.leader();
   putMany(cluster, 10, "v".repeat(50_000));
   leader.service.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRejected() {} });
-  const asked = ask(leader);
+  const requested = ask(leader);
   cluster.tick(40);
-  assert.equal(asked.done, 0);
+  assert.equal(requested.done, 0);
   const alarm = { action: AlarmAction.activate, memberId: leader.id, alarm: AlarmKind.noSpace };
   const body = encodeAlarmRequest(new Writer(), alarm);
   leader.service.propose(CommandKind.alarm, body, { onOutcome() {}, onRejected: assert.fail });
   cluster.tick(5);
-  assert.equal(asked.done, 1);
+  assert.equal(requested.done, 1);
 });
 
 test("a stalled backup is interrupted only once the store has grown beyond its quota", () => {

@@ -4,18 +4,18 @@ import { test } from "node:test";
 import { silentLog } from "../../src/base/ports.ts";
 import { DiskSpace } from "../../src/member/store/diskSpace.ts";
 
-test("a member on a full disk refuses writes, and takes what still has a place", () => {
+test("a member with a full disk rejects writes, except those that still fit into the log", () => {
   const full = { log: false, store: false, backlog: false };
   const lines: string[] = [];
-  let looks = 0;
+  let checks = 0;
   let handedOver = 0;
-  const room = new DiskSpace({
+  const diskSpace = new DiskSpace({
     raftLog: {
       get isOutOfSpace() {
         return full.log;
       },
       hasSpace: (bytes) => !full.log || bytes <= 10,
-      checkSpace: () => void looks++,
+      checkSpace: () => void checks++,
     },
     store: {
       get isOutOfSpace() {
@@ -30,7 +30,7 @@ test("a member on a full disk refuses writes, and takes what still has a place",
     log: { ...silentLog, warn: (message) => void lines.push(message) },
   });
   const accepts = (...lengths: readonly number[]): boolean =>
-    room.accepts(lengths.map((length) => new Uint8Array(length)));
+    diskSpace.accepts(lengths.map((length) => new Uint8Array(length)));
   for (const [state, want, reason] of [
     [{}, [false, true, true, true], "there is room"],
     [{ backlog: true }, [false, true, true, true], "a slow store is not a full one"],
@@ -40,8 +40,8 @@ test("a member on a full disk refuses writes, and takes what still has a place",
     [{ store: false, backlog: false }, [false, true, true, true], "there is room again"],
   ] as const) {
     Object.assign(full, state);
-    if (room.tick() === "full") handedOver++;
-    assert.deepEqual([room.isFull, accepts(), accepts(5, 5), accepts(5, 6)], want, reason);
+    if (diskSpace.tick() === "full") handedOver++;
+    assert.deepEqual([diskSpace.isFull, accepts(), accepts(5, 5), accepts(5, 6)], want, reason);
   }
-  assert.deepEqual([looks, handedOver, lines.length], [6, 1, 2]);
+  assert.deepEqual([checks, handedOver, lines.length], [6, 1, 2]);
 });

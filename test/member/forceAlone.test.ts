@@ -31,7 +31,7 @@ function assertAlone(cluster: LocalCluster, id: MemberId): void {
   assert.equal(result.text, "done");
 }
 
-test("a follower goes on with all that was acknowledged, and the others are removed for good", () => {
+test("a follower forced into a new cluster keeps all acknowledged writes and removes the other members", () => {
   const cluster = started(3, 1);
   const { id } = followerOf(cluster);
   const results = Array.from({ length: 5 }, (_, i) => put(cluster.leader(), `k${i}`));
@@ -47,7 +47,7 @@ test("a follower goes on with all that was acknowledged, and the others are remo
   }
 });
 
-test("so does a learner, and one in whose log a change was on its way", () => {
+test("a new cluster can be forced from a learner, or with a membership change in progress", () => {
   const cluster = started(3, 2);
   change(cluster.leader(), addLearner(4));
   cluster.settle();
@@ -65,7 +65,7 @@ test("so does a learner, and one in whose log a change was on its way", () => {
   assertAlone(other, leader.id);
 });
 
-test("it grows again, and a later life that is forced once more changes nothing where nobody is", () => {
+test("a forced cluster can grow again, and forcing it a second time changes nothing", () => {
   const cluster = started(2, 4);
   const id = memberId(1);
   force(cluster, id);
@@ -84,7 +84,7 @@ test("it grows again, and a later life that is forced once more changes nothing 
   }
 });
 
-test("a cluster that never began cannot be forced", () => {
+test("a new cluster cannot be forced from a member that was never initialized", () => {
   const cluster = new LocalCluster(3, 5);
   for (const id of cluster.ids) cluster.crash(id);
   const run = (): unknown => cluster.start(memberId(1), { forceAlone: true });

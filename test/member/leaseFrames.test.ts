@@ -5,31 +5,31 @@ import { LeaseId } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
 import {
   decodeLeaseFrame,
-  encodeLeaseQuestions,
+  encodeLeaseQueries,
   encodeLeaseReplies,
   LeaseRequestFrame,
   leaseRecordsMax,
 } from "../../src/member/leases/leaseFrames.ts";
 import { FrameKind, frameKind } from "../../src/member/peer/frame.ts";
 
-const questions = [
-  { request: 0, what: LeaseRequestFrame.renew, id: LeaseId(-(2n ** 63n)) },
-  { request: 2 ** 48 - 1, what: LeaseRequestFrame.timeToLive, id: LeaseId(2n ** 63n - 1n) },
+const queries = [
+  { request: 0, requestType: LeaseRequestFrame.renew, id: LeaseId(-(2n ** 63n)) },
+  { request: 2 ** 48 - 1, requestType: LeaseRequestFrame.timeToLive, id: LeaseId(2n ** 63n - 1n) },
 ];
 const replies = [
-  { request: 7, led: true, ttlSec: 9e9, grantedTtlSec: 9e9 },
-  { request: 8, led: false, ttlSec: 0, grantedTtlSec: 0 },
-  { request: 9, led: true, ttlSec: -1, grantedTtlSec: 0 },
+  { request: 7, isLeader: true, ttlSec: 9e9, grantedTtlSec: 9e9 },
+  { request: 8, isLeader: false, ttlSec: 0, grantedTtlSec: 0 },
+  { request: 9, isLeader: true, ttlSec: -1, grantedTtlSec: 0 },
 ];
 
-test("questions and replies come back as they were", () => {
-  assert.deepEqual(decodeLeaseFrame(encodeLeaseQuestions(questions)), { kind: "ask", questions });
-  assert.deepEqual(decodeLeaseFrame(encodeLeaseReplies(replies)), { kind: "answer", replies });
-  assert.equal(frameKind(encodeLeaseQuestions(questions)), FrameKind.lease);
+test("lease requests and replies round-trip through their frames", () => {
+  assert.deepEqual(decodeLeaseFrame(encodeLeaseQueries(queries)), { kind: "request", queries });
+  assert.deepEqual(decodeLeaseFrame(encodeLeaseReplies(replies)), { kind: "response", replies });
+  assert.equal(frameKind(encodeLeaseQueries(queries)), FrameKind.lease);
 });
 
-test("no other bytes are a frame", () => {
-  const good = encodeLeaseQuestions(questions);
+test("malformed lease frames are rejected", () => {
+  const good = encodeLeaseQueries(queries);
   const changed = (at: number, byte: number): Uint8Array => {
     const bytes = Buffer.from(good);
     bytes[at] = byte;
@@ -43,10 +43,10 @@ test("no other bytes are a frame", () => {
   assert.equal(decodeLeaseFrame(changed(2, 9)), undefined, "another lane");
   assert.equal(decodeLeaseFrame(changed(4, 3)), undefined, "another count");
   assert.equal(decodeLeaseFrame(changed(14, 9)), undefined, "another question");
-  const [first] = questions;
+  const [first] = queries;
   assert.ok(first);
   const many = Array.from({ length: leaseRecordsMax + 1 }, () => first);
-  assert.equal(decodeLeaseFrame(encodeLeaseQuestions(many)), undefined, "too many");
+  assert.equal(decodeLeaseFrame(encodeLeaseQueries(many)), undefined, "too many");
   const random = new Prng(1);
   for (let i = 0; i < 5_000; i++) {
     const bytes = Buffer.from(good);

@@ -7,7 +7,7 @@ import type { SortSteps } from "../../src/base/sortSteps.ts";
 import {
   type LeaseEnd,
   type LeaseTimeToLive,
-  listedAtOnceMax,
+  listedPerStepMax,
 } from "../../src/member/leases/leaseRequests.ts";
 import { expiryLeasesMax } from "../../src/member/leases/leaseTerm.ts";
 import type { Member } from "../../src/member/member.ts";
@@ -27,14 +27,14 @@ const graceTicks = electionTicks / 2;
 const secTicks = 1_000 / tickMs;
 const lease = LeaseId(7n);
 
-function propose(member: Member, kind: CommandKind, body: Uint8Array): { said: string } {
-  const result = { said: "waiting" };
+function propose(member: Member, kind: CommandKind, body: Uint8Array): { text: string } {
+  const result = { text: "waiting" };
   member.service.propose(kind, Buffer.from(body), {
     onOutcome: (outcome: Outcome) => {
-      result.said = outcome.kind === "rejected" ? outcome.error.message : outcome.kind;
+      result.text = outcome.kind === "rejected" ? outcome.error.message : outcome.kind;
     },
     onRejected: (error) => {
-      result.said = error.message;
+      result.text = error.message;
     },
   });
   return result;
@@ -77,17 +77,17 @@ function renew(member: Member, id: LeaseId = lease): Renewal {
   return renewal;
 }
 
-function timeToLive(member: Member, id: LeaseId = lease): { said: string } {
-  const result = { said: "waiting" };
+function timeToLive(member: Member, id: LeaseId = lease): { text: string } {
+  const result = { text: "waiting" };
   member.service.leases.timeToLive(
     id,
     { keys: true },
     {
       onResponse: ({ ttlSec, grantedTtlSec, keys }) => {
-        result.said = `${ttlSec} of ${grantedTtlSec} [${keys.map(String).join(" ")}]`;
+        result.text = `${ttlSec} of ${grantedTtlSec} [${keys.map(String).join(" ")}]`;
       },
       onRejected: (error) => {
-        result.said = error.message;
+        result.text = error.message;
       },
     },
   );
@@ -127,7 +127,7 @@ function changeLeader(cluster: LocalCluster): MemberId {
 }
 
 /** @returns ticks until the lease is gone there. */
-function ticksUntilGone(
+function ticksUntilDeleted(
   cluster: LocalCluster,
   ticksMax: number,
   member = cluster.leader(),
@@ -139,11 +139,11 @@ function ticksUntilGone(
   throw new Error(`still there after ${ticksMax} ticks`);
 }
 
-test("granted, renewed, asked about and listed on every member", () => {
+test("a lease can be granted, renewed, queried and listed on every member", () => {
   const cluster = started();
   const granted = grant(followerOf(cluster), lease, 10);
   cluster.settle();
-  assert.equal(granted.said, "leaseGrant");
+  assert.equal(granted.text, "leaseGrant");
   put(cluster.leader(), "b", lease);
   put(cluster.leader(), "a", lease);
   cluster.tick(25);
@@ -151,7 +151,7 @@ test("granted, renewed, asked about and listed on every member", () => {
     const member = cluster.member(id);
     const left = timeToLive(member);
     cluster.settle();
-    assert.equal(left.said, "7 of 10 [a b]");
+    assert.equal(left.text, "7 of 10 [a b]");
     assert.deepEqual(member.service.leases.list(), [lease]);
   }
   for (const id of cluster.ids) {
@@ -161,25 +161,25 @@ test("granted, renewed, asked about and listed on every member", () => {
   }
   const left = timeToLive(followerOf(cluster));
   cluster.settle();
-  assert.equal(left.said, "10 of 10 [a b]");
+  assert.equal(left.text, "10 of 10 [a b]");
   assert.equal(
     cluster.leader().internals.leases.count + followerOf(cluster).internals.leases.count,
     0,
   );
 });
 
-test("an unknown lease is renewed for 0 seconds and has -1 left", () => {
+test("an unknown lease has a TTL of 0 when renewed and -1 when queried", () => {
   const cluster = started();
   for (const id of cluster.ids) {
     const renewal = renew(cluster.member(id));
     const left = timeToLive(cluster.member(id));
     cluster.settle();
     assert.equal(renewal.ttlSec, 0);
-    assert.equal(left.said, "-1 of 0 []");
+    assert.equal(left.text, "-1 of 0 []");
   }
 });
 
-test("a lease ends half an election timeout after its time, not before, with its keys", () => {
+test("a lease and its keys expire half an election timeout after the TTL, and no earlier", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 5);
   put(cluster.leader(), "a", lease);
@@ -206,7 +206,7 @@ test("a lease ends half an election timeout after its time, not before, with its
   assert.equal(range.count, 0);
 });
 
-test("renewals keep a lease, and enter no log", () => {
+test("renewals keep a lease alive without writing to the log", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 5);
   cluster.settle();
@@ -218,10 +218,10 @@ test("renewals keep a lease, and enter no log", () => {
     assert.equal(renewal.ttlSec, 5);
   }
   assert.equal(cluster.appliedOf(cluster.leader().id), applied);
-  assert.equal(ticksUntilGone(cluster, 100), 5 * secTicks + graceTicks);
+  assert.equal(ticksUntilDeleted(cluster, 100), 5 * secTicks + graceTicks);
 });
 
-test("the second renewal within the proof's time is answered at once", () => {
+test("a renewal completes immediately while leadership is still confirmed", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 5);
   cluster.settle();
@@ -234,7 +234,7 @@ test("the second renewal within the proof's time is answered at once", () => {
   assert.equal(renew(cluster.leader()).ttlSec, undefined, "the proof is too old");
 });
 
-test("steady renewals are answered at once: the proof is renewed before it is too old", () => {
+test("steady renewals complete immediately because leadership is reconfirmed in advance", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 60);
   cluster.settle();
@@ -246,7 +246,7 @@ test("steady renewals are answered at once: the proof is renewed before it is to
   }
 });
 
-test("a leader that is cut off renews nothing", () => {
+test("a partitioned leader renews no leases", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 60);
   cluster.settle();
@@ -254,7 +254,7 @@ test("a leader that is cut off renews nothing", () => {
   renew(old);
   cluster.settle();
   changeLeader(cluster);
-  // A leader that hears from nobody steps down; until then it may only ask.
+  // A leader that receives no responses steps down; until then it can only send requests.
   const renewal = renew(old);
   cluster.tick(5);
   assert.equal(renewal.ttlSec, undefined);
@@ -263,7 +263,7 @@ test("a leader that is cut off renews nothing", () => {
   assert.equal(renewal.ttlSec, 60, "the new leader answers it in the end");
 });
 
-test("trap: a paused leader that comes back renews and revokes nothing (etcd #15247)", () => {
+test("trap: a paused leader neither renews nor revokes leases when it resumes (etcd #15247)", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 4);
   put(cluster.leader(), "a", lease);
@@ -289,19 +289,19 @@ test("trap: a paused leader that comes back renews and revokes nothing (etcd #15
   assert.ok(isAlive(old));
 });
 
-test("a new leader gives every lease its whole time and an election timeout", () => {
+test("a new leader gives every lease its full TTL plus an election timeout", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 5);
   cluster.settle();
   cluster.tick(4 * secTicks);
   changeLeader(cluster);
-  // It may have been in office for the tick under way.
-  const ticks = ticksUntilGone(cluster, 200);
+  // It may have been in office for the tick in progress.
+  const ticks = ticksUntilDeleted(cluster, 200);
   const want = 5 * secTicks + electionTicks + graceTicks;
   assert.ok(ticks >= want - 1 && ticks <= want, `${ticks} ticks`);
 });
 
-test("nothing expires without a leader", () => {
+test("no lease expires without a leader", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 2);
   cluster.settle();
@@ -311,7 +311,7 @@ test("nothing expires without a leader", () => {
   cluster.cut.clear();
   cluster.tick(30);
   assert.ok(isAlive(cluster.leader()), "the time begins anew");
-  ticksUntilGone(cluster, 60);
+  ticksUntilDeleted(cluster, 60);
 });
 
 test("a follower's renewal waits for the next leader", () => {
@@ -326,10 +326,10 @@ test("a follower's renewal waits for the next leader", () => {
   assert.equal(renewal.ttlSec, undefined);
   cluster.tick(50);
   assert.equal(renewal.ttlSec, 10);
-  assert.match(left.said, /^\d+ of 10 \[\]$/);
+  assert.match(left.text, /^\d+ of 10 \[\]$/);
 });
 
-test("without a leader a renewal is refused in the end", () => {
+test("a renewal times out without a leader", () => {
   const cluster = started();
   const follower = followerOf(cluster);
   for (const id of cluster.ids) cluster.cut.add(id);
@@ -337,11 +337,11 @@ test("without a leader a renewal is refused in the end", () => {
   const left = timeToLive(follower);
   cluster.tick(100);
   assert.equal(renewal.error?.message, "etcdserver: no leader");
-  assert.equal(left.said, "etcdserver: no leader");
+  assert.equal(left.text, "etcdserver: no leader");
   assert.equal(follower.internals.leases.count, 0);
 });
 
-test("a renewal of a lease that is about to end waits for the end", () => {
+test("a renewal of an expiring lease waits until the expiry is applied", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 2);
   cluster.settle();
@@ -362,7 +362,7 @@ test("a renewal of a lease that is about to end waits for the end", () => {
   assert.equal(renewal.ttlSec, 0);
 });
 
-test("long leases keep what is left of them through changes of leader", () => {
+test("checkpoints preserve the remaining TTL of long leases across leader changes", () => {
   const cluster = started({ leaseCheckpointSec: 10 });
   grant(cluster.leader(), lease, 60);
   cluster.settle();
@@ -370,8 +370,8 @@ test("long leases keep what is left of them through changes of leader", () => {
   changeLeader(cluster);
   const left = timeToLive(cluster.leader());
   cluster.settle();
-  const [sec] = left.said.split(" ");
-  assert.ok(Number(sec) >= 28 && Number(sec) <= 42, left.said);
+  const [sec] = left.text.split(" ");
+  assert.ok(Number(sec) >= 28 && Number(sec) <= 42, left.text);
   const old = [...cluster.cut];
   cluster.cut.clear();
   cluster.tick(5);
@@ -383,10 +383,10 @@ test("long leases keep what is left of them through changes of leader", () => {
   changeLeader(cluster);
   const after = timeToLive(cluster.leader());
   cluster.settle();
-  assert.ok(Number(after.said.split(" ")[0]) >= 60, after.said);
+  assert.ok(Number(after.text.split(" ")[0]) >= 60, after.text);
 });
 
-test("a renewal of a lease with a remainder counts only when that is cleared", () => {
+test("a renewal of a checkpointed lease completes only after the checkpoint is cleared", () => {
   const cluster = started({ leaseCheckpointSec: 10 });
   grant(cluster.leader(), lease, 60);
   cluster.settle();
@@ -403,7 +403,7 @@ test("a renewal of a lease with a remainder counts only when that is cleared", (
   assert.equal(renewal.ttlSec, 60);
 });
 
-test("leases end in bounded batches, many at once, with the bound on their keys", () => {
+test("leases expire in batches that are limited by lease count and key count", () => {
   const cluster = started();
   const count = 5 * expiryLeasesMax;
   for (let i = 1; i <= count; i++) {
@@ -420,26 +420,26 @@ test("leases end in bounded batches, many at once, with the bound on their keys"
   assert.equal(cluster.leader().service.state.revision, revision + count, "a revision each");
 });
 
-test("the keys of a lease with very many are told in steps, in order", () => {
+test("the keys of a large lease are listed incrementally and in order", () => {
   const cluster = started();
   const leader = cluster.leader();
   assert.equal(leader.service.leases.longList(), undefined);
   grant(leader, lease, 60);
-  const keys = Array.from({ length: listedAtOnceMax + 1 }, (_, i) => `${i}`);
+  const keys = Array.from({ length: listedPerStepMax + 1 }, (_, i) => `${i}`);
   for (const key of keys.slice(1)) put(leader, key, lease);
   cluster.settle();
   const ask = (): LeaseTimeToLive | undefined => {
-    let told: LeaseTimeToLive | undefined;
+    let reported: LeaseTimeToLive | undefined;
     const onResponse = (answer: LeaseTimeToLive): void => {
-      told = answer;
+      reported = answer;
     };
-    const onRejected = (): void => assert.fail("nothing is refused");
+    const onRejected = (): void => assert.fail("nothing is rejected");
     leader.service.leases.timeToLive(lease, { keys: true }, { onResponse, onRejected });
     cluster.settle();
-    return told;
+    return reported;
   };
   const few = ask();
-  assert.deepEqual([few?.keys.length, few?.manyKeys], [listedAtOnceMax, undefined]);
+  assert.deepEqual([few?.keys.length, few?.manyKeys], [listedPerStepMax, undefined]);
   put(leader, "0", lease);
   cluster.settle();
   const many: string[] = [];
@@ -449,7 +449,7 @@ test("the keys of a lease with very many are told in steps, in order", () => {
   assert.deepEqual(many, keys.toSorted());
 });
 
-test("an id that is granted anew lives its own time", () => {
+test("a lease that reuses an ID gets its own TTL", () => {
   const cluster = started();
   const leader = cluster.leader();
   grant(leader, lease, 2);
@@ -462,13 +462,13 @@ test("an id that is granted anew lives its own time", () => {
   cluster.tick(1);
   cluster.paused.clear();
   cluster.settle();
-  assert.deepEqual([gone.said, again.said], ["leaseRevoke", "leaseGrant"]);
+  assert.deepEqual([gone.text, again.text], ["leaseRevoke", "leaseGrant"]);
   cluster.tick(29 * secTicks);
   assert.ok(isAlive(leader));
-  ticksUntilGone(cluster, 2 * secTicks);
+  ticksUntilDeleted(cluster, 2 * secTicks);
 });
 
-test("a member that stops refuses what waits, and all that comes", () => {
+test("a stopping member rejects pending and new lease requests", () => {
   const cluster = started();
   const follower = followerOf(cluster);
   cluster.cut.add(cluster.leader().id);
@@ -477,7 +477,7 @@ test("a member that stops refuses what waits, and all that comes", () => {
   follower.handle({ kind: "stop" });
   assert.equal(waiting.error, errStopped);
   assert.equal(renew(follower).error, errStopped);
-  assert.equal(timeToLive(follower).said, errStopped.message);
+  assert.equal(timeToLive(follower).text, errStopped.message);
 });
 
 test("leases survive the crash of all members", () => {
@@ -490,10 +490,10 @@ test("leases survive the crash of all members", () => {
   cluster.tick(30);
   const left = timeToLive(followerOf(cluster));
   cluster.settle();
-  assert.match(left.said, /^(19|20|21) of 20 \[a\]$/);
+  assert.match(left.text, /^(19|20|21) of 20 \[a\]$/);
 });
 
-test("ids picked are positive and unlike one another", () => {
+test("generated lease IDs are positive and unique", () => {
   const { leases } = started().leader().service;
   const picked = new Set(Array.from({ length: 1_000 }, () => leases.pickId()));
   assert.equal(picked.size, 1_000);
@@ -501,16 +501,16 @@ test("ids picked are positive and unlike one another", () => {
 });
 
 for (const { name, ttlSec, checkpointSec, heldSec, leastSec } of [
-  { name: "its whole time", ttlSec: 60, checkpointSec: 300, heldSec: 5, leastSec: 60 },
+  { name: "its full TTL", ttlSec: 60, checkpointSec: 300, heldSec: 5, leastSec: 60 },
   {
-    name: "what was noted of its time",
+    name: "its checkpointed TTL",
     ttlSec: 500,
     checkpointSec: 50,
     heldSec: 105,
     leastSec: 390,
   },
 ]) {
-  test(`a lease that came in a snapshot has ${name} under the leader that took it over`, () => {
+  test(`a lease received in a snapshot has ${name} when the receiver becomes leader`, () => {
     const cluster = started({
       compaction: { snapshotEntries: 4, catchUpEntries: 2 },
       leaseCheckpointSec: checkpointSec,
@@ -531,27 +531,27 @@ for (const { name, ttlSec, checkpointSec, heldSec, leastSec } of [
     cluster.cut.clear();
     cluster.tick(5);
     assert.ok(isAlive(away), "the snapshot brought it");
-    let said = "waiting";
+    let text = "waiting";
     cluster.leader().service.transferLeadership(away.id, {
       onResult: () => {
-        said = "done";
+        text = "done";
       },
       onRejected: (error) => {
-        said = error.message;
+        text = error.message;
       },
     });
     cluster.tick(3);
-    assert.deepEqual([said, cluster.leader().id], ["done", away.id]);
+    assert.deepEqual([text, cluster.leader().id], ["done", away.id]);
     const left = timeToLive(away);
     cluster.settle();
-    const [, leftSec, keys] = /^(\d+) of \d+ (.*)$/.exec(left.said) ?? [];
+    const [, leftSec, keys] = /^(\d+) of \d+ (.*)$/.exec(left.text) ?? [];
     assert.equal(keys, "[a]");
     // Never shorter than promised; longer by what passed since the note, and an election timeout.
     const heldUntilNowSec = Math.ceil((cluster.nowMs - grantedMs) / 1_000);
     const most = leastSec + Math.min(checkpointSec, heldSec) + 2;
-    assert.ok(Number(leftSec) >= Math.max(leastSec, ttlSec - heldUntilNowSec) - 1, left.said);
-    assert.ok(Number(leftSec) <= Math.min(most, ttlSec + 2), left.said);
-    const ticks = ticksUntilGone(cluster, (most + 5) * secTicks);
+    assert.ok(Number(leftSec) >= Math.max(leastSec, ttlSec - heldUntilNowSec) - 1, left.text);
+    assert.ok(Number(leftSec) <= Math.min(most, ttlSec + 2), left.text);
+    const ticks = ticksUntilDeleted(cluster, (most + 5) * secTicks);
     assert.ok(ticks >= (Number(leftSec) - 1) * secTicks, `gone after ${ticks} ticks`);
   });
 }

@@ -1,4 +1,4 @@
-// The rules by which a log lets go of entries, one by one: bytes, peers, and what the store surely holds.
+// The rules by which a log discards entries, one by one: bytes, peers, and what the store holds durably.
 import assert from "node:assert/strict";
 import test from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
@@ -23,7 +23,7 @@ const entry = (index: number, bytes: number): Entry => ({
   data: new Uint8Array(bytes),
 });
 
-class Scene {
+class Fixture {
   readonly log = new MemoryLog({ membership });
   peers: PeerStatus[] = [];
   compaction: LogCompaction;
@@ -32,10 +32,10 @@ class Scene {
     this.compaction = this.start(0);
   }
 
-  /** A life of the member, whose store holds what was applied up to there. */
+  /** An incarnation of the member, whose store holds what was applied up to there. */
   start(applied: number): LogCompaction {
     const raft = { membershipAt: () => membership, peers: () => this.peers };
-    const parts = { raft, log: this.log, bounds, heardTicksMax: 5, applied: LogIndex(applied) };
+    const parts = { raft, log: this.log, bounds, idleTicksMax: 5, applied: LogIndex(applied) };
     this.compaction = new LogCompaction(parts);
     return this.compaction;
   }
@@ -59,37 +59,37 @@ class Scene {
   }
 }
 
-test("the log goes up to the margin behind the batch before the last, and no further", () => {
-  const scene = new Scene();
-  scene.append(110);
-  assert.equal(scene.base(), 0, "nothing is in the store");
-  scene.flush();
-  assert.equal(scene.base(), 0, "a power cut may undo the last batch");
-  scene.append(50);
-  scene.flush();
-  assert.equal(scene.base(), 100);
-  assert.equal(scene.log.lastIndex(), 160);
-  scene.append(50);
-  scene.flush();
-  assert.equal(scene.base(), 100, "a little at a time is not worth a sync");
+test("the log is compacted up to a margin before the second-to-last store batch", () => {
+  const fixture = new Fixture();
+  fixture.append(110);
+  assert.equal(fixture.base(), 0, "nothing is in the store");
+  fixture.flush();
+  assert.equal(fixture.base(), 0, "a power cut may undo the last batch");
+  fixture.append(50);
+  fixture.flush();
+  assert.equal(fixture.base(), 100);
+  assert.equal(fixture.log.lastIndex(), 160);
+  fixture.append(50);
+  fixture.flush();
+  assert.equal(fixture.base(), 100, "a little at a time is not worth a sync");
 });
 
-test("few large entries count by their bytes", () => {
-  const scene = new Scene();
-  scene.append(23, mebibyte);
-  scene.flush();
-  scene.flush();
-  assert.equal(scene.base(), 0);
-  scene.append(2, mebibyte);
-  scene.flush();
-  scene.flush();
-  assert.equal(scene.base(), 21, "a margin of 4 MiB stays");
+test("a few large entries trigger log compaction by their size", () => {
+  const fixture = new Fixture();
+  fixture.append(23, mebibyte);
+  fixture.flush();
+  fixture.flush();
+  assert.equal(fixture.base(), 0);
+  fixture.append(2, mebibyte);
+  fixture.flush();
+  fixture.flush();
+  assert.equal(fixture.base(), 21, "a margin of 4 MiB stays");
 });
 
-test("a snapshot under way and a peer that lags a little hold the log back, others do not", () => {
+test("only a snapshot in progress or a slightly lagging peer delays log compaction", () => {
   const rows = [
-    { reason: "a snapshot goes on from 70", keepFrom: 70, peers: [], base: 70 },
-    { reason: "a snapshot of before", keepFrom: 20, peers: [], base: 0 },
+    { reason: "a snapshot continues from 70", keepFrom: 70, peers: [], base: 70 },
+    { reason: "an older snapshot", keepFrom: 20, peers: [], base: 0 },
     { reason: "a peer lags", peers: [{ match: 80, silentTicks: 0 }], base: 80 },
     { reason: "a peer that is silent", peers: [{ match: 80, silentTicks: 6 }], base: 290 },
     { reason: "a peer too far behind", peers: [{ match: 60, silentTicks: 0 }], base: 290 },
@@ -100,47 +100,50 @@ test("a snapshot under way and a peer that lags a little hold the log back, othe
     },
   ];
   for (const { reason, keepFrom, peers, base } of rows) {
-    const scene = new Scene();
-    scene.append(300);
-    scene.flush();
-    scene.flush();
-    scene.peers = peers.map(({ match, silentTicks }, i) => {
+    const fixture = new Fixture();
+    fixture.append(300);
+    fixture.flush();
+    fixture.flush();
+    fixture.peers = peers.map(({ match, silentTicks }, i) => {
       const id = MemberId(BigInt(i + 2));
       return { id, state: "replicate", match: LogIndex(match), silentTicks };
     });
-    assert.equal(scene.base(keepFrom), base, reason);
+    assert.equal(fixture.base(keepFrom), base, reason);
   }
 });
 
-test("trap: what earlier lives left in the log is cut, however often the member starts", () => {
-  const scene = new Scene();
-  for (let life = 0; life < 6; life++) {
-    scene.append(8, mebibyte);
-    scene.flush();
-    assert.ok(scene.base() >= (life < 3 ? 0 : 8), `life ${life} begins at ${scene.base()}`);
-    scene.start(scene.log.lastIndex());
+test("trap: entries of earlier incarnations are compacted, however often the member restarts", () => {
+  const fixture = new Fixture();
+  for (let incarnation = 0; incarnation < 6; incarnation++) {
+    fixture.append(8, mebibyte);
+    fixture.flush();
+    assert.ok(
+      fixture.base() >= (incarnation < 3 ? 0 : 8),
+      `life ${incarnation} begins at ${fixture.base()}`,
+    );
+    fixture.start(fixture.log.lastIndex());
   }
   // What a start found in the store is sure as soon as a batch followed.
-  scene.append(1, mebibyte);
-  scene.flush();
-  assert.equal(scene.base(), 44);
+  fixture.append(1, mebibyte);
+  fixture.flush();
+  assert.equal(fixture.base(), 44);
 });
 
-test("behind a snapshot the log counts from there", () => {
-  const scene = new Scene();
-  scene.append(109);
-  scene.flush();
-  scene.flush();
+test("after a snapshot is installed, log compaction counts from its index", () => {
+  const fixture = new Fixture();
+  fixture.append(109);
+  fixture.flush();
+  fixture.flush();
   const snapshot = { index: LogIndex(500), term: Term(1), membership };
-  scene.log.save({ entries: [], snapshot }, true, () => {});
-  scene.compaction.onRestored(LogIndex(500));
-  assert.equal(scene.base(), 500);
-  scene.append(109);
-  scene.flush();
-  scene.flush();
-  assert.equal(scene.base(), 500);
-  scene.append(1);
-  scene.flush();
-  scene.flush();
-  assert.equal(scene.base(), 600);
+  fixture.log.save({ entries: [], snapshot }, true, () => {});
+  fixture.compaction.onRestored(LogIndex(500));
+  assert.equal(fixture.base(), 500);
+  fixture.append(109);
+  fixture.flush();
+  fixture.flush();
+  assert.equal(fixture.base(), 500);
+  fixture.append(1);
+  fixture.flush();
+  fixture.flush();
+  assert.equal(fixture.base(), 600);
 });

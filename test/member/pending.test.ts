@@ -44,7 +44,7 @@ const put = (revision: number): Outcome => ({
   prevRow: undefined,
 });
 
-/** Batches go to a leader elsewhere: nobody knows yet what became of them. */
+/** Batches go to a leader elsewhere: their outcome is not known yet. */
 const into =
   (proposed: Uint8Array[]): ProposeBatches =>
   (datas) => {
@@ -72,7 +72,7 @@ function at<T>(items: readonly T[], index: number): T {
   return item;
 }
 
-test("commands of one turn become one batch and get their outcomes by position", () => {
+test("the commands of one turn form one batch and receive their outcomes by position", () => {
   const { pending, proposed } = setUp();
   const callers = [new Caller(), new Caller()];
   pending.add(CommandKind.put, body("a"), at(callers, 0));
@@ -96,7 +96,7 @@ test("commands of one turn become one batch and get their outcomes by position",
   assert.equal(pending.take(data), undefined, "an outcome is given once");
 });
 
-test("a batch of another member or of an earlier life is not ours", () => {
+test("a batch of another member or an earlier incarnation completes no pending command", () => {
   const { pending, proposed } = setUp();
   pending.add(CommandKind.put, body("a"), new Caller());
   pending.proposeTurn();
@@ -121,7 +121,7 @@ test("a large turn is cut into several entries, in order", () => {
   );
 });
 
-test("what waits is handed over in pieces that fit a message, in order", () => {
+test("pending batches are proposed in order, in groups that fit into a message", () => {
   const pieces: (readonly Uint8Array[])[] = [];
   const pending = new Pending({ ...options, propose: (datas) => pieces.push(datas) === 0 });
   const big = new Uint8Array(batchBytesMax - 64);
@@ -142,7 +142,7 @@ test("what waits is handed over in pieces that fit a message, in order", () => {
   }
 });
 
-test("a command waits no longer for finding others under way", () => {
+test("other commands in flight do not extend the timeout of a command", () => {
   const { pending } = setUp();
   const callers = Array.from({ length: batchesInFlightMax + 3 }, () => new Caller());
   const endedAt = new Map<Caller, number>();
@@ -161,7 +161,7 @@ test("a command waits no longer for finding others under way", () => {
   assert.equal(pending.commands, 0);
 });
 
-test("above the byte bound a command is refused at once, and room comes back", () => {
+test("a command above the pending byte limit is rejected until space is freed", () => {
   const { pending, proposed } = setUp();
   const half = new Uint8Array(pendingBytesMax / 2);
   pending.add(CommandKind.put, half, new Caller());
@@ -176,7 +176,7 @@ test("above the byte bound a command is refused at once, and room comes back", (
   assert.equal(later.error, undefined);
 });
 
-test("a new leader gets everything that waits again, byte for byte and in order", () => {
+test("all pending batches are resent to a new leader, unchanged and in order", () => {
   const { pending, proposed } = setUp();
   for (const text of ["a", "b"]) {
     pending.add(CommandKind.put, body(text), new Caller());
@@ -187,7 +187,7 @@ test("a new leader gets everything that waits again, byte for byte and in order"
   assert.deepEqual(proposed, first);
 });
 
-test("silence makes a batch go out again, less and less often, until its time is over", () => {
+test("an unacknowledged batch is resent with backoff until it times out", () => {
   const { pending, proposed } = setUp();
   const caller = new Caller();
   pending.add(CommandKind.put, body("a"), caller);
@@ -212,7 +212,7 @@ test("a batch that is sent to a new leader does not wait longer for its next att
   assert.equal(proposed.length, 3);
 });
 
-test("what a leader has in its own log takes its time, and goes out again with the next leader", () => {
+test("a batch in the leader's own log is resent only after a leader change", () => {
   const proposed: Uint8Array[] = [];
   const pending = new Pending({ ...options, propose: (datas) => proposed.push(...datas) > 0 });
   pending.add(CommandKind.put, body("a"), new Caller());
@@ -223,7 +223,7 @@ test("what a leader has in its own log takes its time, and goes out again with t
   assert.equal(proposed.length, 2);
 });
 
-test("a long batch has the time that a slow link needs before it goes out again", () => {
+test("a large batch is resent only after the time that a slow link needs for it", () => {
   const { pending, proposed } = setUp();
   const slowTicks = 30;
   pending.add(CommandKind.put, new Uint8Array(slowTicks * forwardBytesPerTick), new Caller());
@@ -234,7 +234,7 @@ test("a long batch has the time that a slow link needs before it goes out again"
   assert.equal(proposed.length, 2);
 });
 
-test("an election within the wait is named in the time-out", () => {
+test("the timeout error reports an election that occurred during the wait", () => {
   const { pending } = setUp();
   const caller = new Caller();
   pending.add(CommandKind.put, body("a"), caller);
@@ -244,7 +244,7 @@ test("an election within the wait is named in the time-out", () => {
   assert.equal(caller.error, errTimeoutLeaderFail);
 });
 
-test("a batch that was overtaken is proposed under a new sequence, its callers still waiting", () => {
+test("an overtaken batch is proposed again with a new sequence number while its callers wait", () => {
   const { pending, proposed } = setUp();
   const caller = new Caller();
   pending.add(CommandKind.put, body("a"), caller);
@@ -259,7 +259,7 @@ test("a batch that was overtaken is proposed under a new sequence, its callers s
   assert.deepEqual(caller.outcome, put(9));
 });
 
-test("stopping refuses what waits and what was not proposed yet", () => {
+test("stopping rejects both proposed and queued commands", () => {
   const { pending } = setUp();
   const callers = [new Caller(), new Caller()];
   pending.add(CommandKind.put, body("a"), at(callers, 0));

@@ -73,7 +73,7 @@ function follower(delay?: (complete: () => void) => void, committedBytesMax = 1 
 
 const indexOf = (message: Message): number | string => ("index" in message ? message.index : "");
 
-test("what may be long travels apart, where the link tells it from the rest", () => {
+test("potentially large messages use separate frames if the link supports it", () => {
   const sent: string[] = [];
   const note =
     (way: string) =>
@@ -107,7 +107,7 @@ test("what may be long travels apart, where the link tells it from the rest", ()
   ]);
 });
 
-test("nothing is saved, answered or applied between a snapshot and its state machine", () => {
+test("nothing is saved, sent or applied until a received snapshot is installed", () => {
   const { raft, log, pump, turn } = follower();
   raft.step({ kind: "snapshot", ...from, meta });
   assert.deepEqual(turn(), ["saved 10", "appendReply 10"]);
@@ -125,7 +125,7 @@ test("nothing is saved, answered or applied between a snapshot and its state mac
   assert.deepEqual(turn(), ["apply 11", "apply 12", "appendReply 12"]);
 });
 
-test("the hold begins with the write of the snapshot, not with its end", () => {
+test("processing pauses when the write of a snapshot starts, not when it completes", () => {
   const writes: (() => void)[] = [];
   const { raft, log, pump, turn } = follower((complete) => void writes.push(complete));
   raft.step({ kind: "snapshot", ...from, meta });
@@ -143,7 +143,7 @@ test("the hold begins with the write of the snapshot, not with its end", () => {
   assert.deepEqual(turn(), ["apply 12", "appendReply 12"]);
 });
 
-test("a backlog is applied over several turns, and what is heard between them is answered", () => {
+test("a backlog is applied over several turns, and messages are handled between them", () => {
   const { raft, turn, wakes } = follower(undefined, 1);
   const entries = [1, 2, 3, 4].map(entry);
   const start = { prevIndex: LogIndex(0), prevTerm: Term(0), commit: LogIndex(4) };
@@ -153,12 +153,12 @@ test("a backlog is applied over several turns, and what is heard between them is
   assert.ok(!done.includes("apply 4"));
   for (let turns = 1; turns <= 6; turns++) {
     raft.step({ kind: "heartbeat", ...from, commit: LogIndex(4), readId: turns });
-    const heard = turn(noTime);
+    const received = turn(noTime);
     assert.ok(
-      heard.some((what) => what.startsWith("heartbeatReply")),
-      `turn ${turns}: ${heard}`,
+      received.some((what) => what.startsWith("heartbeatReply")),
+      `turn ${turns}: ${received}`,
     );
-    done.push(...heard);
+    done.push(...received);
   }
   assert.deepEqual(
     done.filter((what) => what.startsWith("apply")),

@@ -6,23 +6,23 @@ import type { Member } from "../../src/member/member.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { kindOf, put } from "./support.ts";
 
-/** Longer than three election timeouts, shorter than the wait for an answer. */
+/** Longer than three election timeouts, shorter than the wait for a response. */
 const lossTicks = 45;
 
-function read(member: Member): { said: string } {
-  const result = { said: "waiting" };
+function read(member: Member): { text: string } {
+  const result = { text: "waiting" };
   member.service.readIndex({
     onReady: () => {
-      result.said = "ready";
+      result.text = "ready";
     },
     onRejected: (error) => {
-      result.said = error.message;
+      result.text = error.message;
     },
   });
   return result;
 }
 
-test("without a majority nobody waits for a leader, but a moment without one is waited for", () => {
+test("requests fail fast without a majority, but wait through a brief loss of it", () => {
   const cluster = new LocalCluster(3);
   cluster.tick(30);
   const away = cluster.leader();
@@ -30,11 +30,11 @@ test("without a majority nobody waits for a leader, but a moment without one is 
   cluster.tick(15);
   const early = read(away);
   cluster.tick(1);
-  assert.equal(early.said, "waiting");
+  assert.equal(early.text, "waiting");
   cluster.tick(lossTicks);
-  assert.equal(early.said, "etcdserver: no leader");
+  assert.equal(early.text, "etcdserver: no leader");
   const [late, write] = [read(away), put(away, "k", "v")];
-  assert.equal(late.said, "etcdserver: no leader");
+  assert.equal(late.text, "etcdserver: no leader");
   assert.equal(kindOf(write), "etcdserver: no leader");
   const other = put(cluster.leader(), "k", "other");
   cluster.tick(1);
@@ -43,20 +43,20 @@ test("without a majority nobody waits for a leader, but a moment without one is 
   cluster.tick(20);
   const again = read(away);
   cluster.tick(1);
-  assert.equal(again.said, "ready");
+  assert.equal(again.text, "ready");
 });
 
-test("members that are there and have not elected anybody are waited for", () => {
+test("requests wait while a reachable majority has not yet elected a leader", () => {
   const cluster = new LocalCluster(3);
   cluster.tick(30);
   const [first = noMember, second = noMember, third = noMember] = cluster.ids;
   // They hear nothing, though the connections stand.
   cluster.isLost = () => true;
   cluster.tick(2 * lossTicks);
-  const asked = read(cluster.member(first));
+  const requested = read(cluster.member(first));
   cluster.tick(1);
-  assert.equal(asked.said, "waiting");
+  assert.equal(requested.text, "waiting");
   for (const id of [second, third]) cluster.crash(id);
   cluster.tick(1);
-  assert.equal(asked.said, "etcdserver: no leader");
+  assert.equal(requested.text, "etcdserver: no leader");
 });

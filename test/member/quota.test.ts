@@ -13,16 +13,16 @@ const self = MemberId(1n);
 const full = errNoSpace.message;
 
 /** A member whose store and alarms the test sets. */
-class Scene {
+class Fixture {
   storeBytes = 0;
   nowMs = 0;
   raised: MemberId[] = [];
   leftBehind: MemberId = noMember;
   /** What the next change of an alarm ends with. */
   error: EtcdError | undefined;
-  /** Nobody leads who could change an alarm. */
+  /** There is no leader that could change an alarm. */
   isLed = true;
-  readonly said: string[] = [];
+  readonly text: string[] = [];
   readonly rejected: string[] = [];
   readonly quota: Quota;
 
@@ -32,7 +32,7 @@ class Scene {
     raised: readonly MemberId[] = [],
   ) {
     this.raised = [...raised];
-    const log: Log = { ...silentLog, warn: (message) => void this.said.push(message) };
+    const log: Log = { ...silentLog, warn: (message) => void this.text.push(message) };
     this.quota = new Quota(
       { bytes, isManual: false, ...settings },
       {
@@ -42,7 +42,7 @@ class Scene {
         storeBytes: () => this.storeBytes,
         unflushedBytes: () => 0,
         raised: () => this.raised,
-        isLeftBehind: (member) => member === this.leftBehind,
+        isOrphaned: (member) => member === this.leftBehind,
         setAlarm: ({ member, isOn }, done) => {
           if (!this.isLed) return;
           if (this.error === undefined) {
@@ -62,108 +62,108 @@ class Scene {
     return this;
   }
 
-  ask(bytes: number): boolean {
+  request(bytes: number): boolean {
     if (this.quota.hasSpace(bytes)) return true;
     this.quota.reject((error) => this.rejected.push(error.message));
     return false;
   }
 }
 
-test("what has no room raises the alarm, which ends below nine tenths of the quota", () => {
-  const scene = new Scene(1_000).holds(900);
-  assert.equal(scene.ask(99), true);
-  assert.deepEqual(scene.raised, []);
-  assert.equal(scene.ask(100), false);
-  assert.deepEqual(scene.rejected, [full]);
-  assert.deepEqual(scene.raised, [self]);
-  assert.deepEqual(scene.holds(900).raised, [self], "nine tenths are not below them");
-  assert.deepEqual(scene.holds(899).raised, []);
-  assert.equal(scene.said.length, 2);
+test("a write above the quota raises NOSPACE, which clears below 90% of the quota", () => {
+  const fixture = new Fixture(1_000).holds(900);
+  assert.equal(fixture.request(99), true);
+  assert.deepEqual(fixture.raised, []);
+  assert.equal(fixture.request(100), false);
+  assert.deepEqual(fixture.rejected, [full]);
+  assert.deepEqual(fixture.raised, [self]);
+  assert.deepEqual(fixture.holds(900).raised, [self], "nine tenths are not below them");
+  assert.deepEqual(fixture.holds(899).raised, []);
+  assert.equal(fixture.text.length, 2);
 });
 
-test("a store that came over its quota by itself raises the alarm without a request", () => {
-  assert.deepEqual(new Scene(1_000).holds(1_000).raised, [self]);
+test("a store that exceeds its quota raises NOSPACE without a request", () => {
+  assert.deepEqual(new Fixture(1_000).holds(1_000).raised, [self]);
 });
 
-test("what is too large for an empty store is refused alone, but by hand as in etcd", () => {
-  const scene = new Scene(1_000);
-  assert.equal(scene.ask(1_000), false);
-  assert.deepEqual([scene.rejected, scene.raised], [[full], []]);
-  const manual = new Scene(1_000, { isManual: true });
-  manual.ask(1_000);
+test("a write larger than the quota raises NOSPACE only in manual mode, as in etcd", () => {
+  const fixture = new Fixture(1_000);
+  assert.equal(fixture.request(1_000), false);
+  assert.deepEqual([fixture.rejected, fixture.raised], [[full], []]);
+  const manual = new Fixture(1_000, { isManual: true });
+  manual.request(1_000);
   assert.deepEqual([manual.rejected, manual.raised], [[full], [self]]);
   assert.deepEqual(manual.holds(0).raised, [self], "an operator ends it");
 });
 
-test("a caller is refused also when the alarm cannot be raised, and the next one tries again", () => {
-  const scene = new Scene(1_000).holds(950);
-  scene.error = errTimeout;
-  scene.ask(100);
-  assert.deepEqual([scene.rejected, scene.raised], [[full], []]);
-  scene.error = undefined;
-  scene.ask(100);
-  assert.deepEqual([scene.rejected, scene.raised], [[full, full], [self]]);
+test("a write is rejected even if raising NOSPACE fails, and the next write retries the alarm", () => {
+  const fixture = new Fixture(1_000).holds(950);
+  fixture.error = errTimeout;
+  fixture.request(100);
+  assert.deepEqual([fixture.rejected, fixture.raised], [[full], []]);
+  fixture.error = undefined;
+  fixture.request(100);
+  assert.deepEqual([fixture.rejected, fixture.raised], [[full, full], [self]]);
 });
 
-test("so many calls wait for the alarm, and all are told when the member stops", () => {
-  const scene = new Scene(1_000).holds(950);
-  scene.isLed = false;
-  for (let i = 0; i < rejectedMax; i++) scene.ask(100);
-  assert.equal(scene.rejected.length, 0);
-  scene.ask(100);
-  assert.equal(scene.rejected.length, 1);
-  scene.quota.rejectAll();
-  assert.equal(scene.rejected.length, rejectedMax + 1);
+test("calls waiting for NOSPACE are limited, and all complete when the member stops", () => {
+  const fixture = new Fixture(1_000).holds(950);
+  fixture.isLed = false;
+  for (let i = 0; i < rejectedMax; i++) fixture.request(100);
+  assert.equal(fixture.rejected.length, 0);
+  fixture.request(100);
+  assert.equal(fixture.rejected.length, 1);
+  fixture.quota.rejectAll();
+  assert.equal(fixture.rejected.length, rejectedMax + 1);
 });
 
-test("the alarm of a removed member ends, one of another member stays", () => {
-  const scene = new Scene(1_000);
-  scene.raised = [MemberId(2n), MemberId(3n)];
-  scene.leftBehind = MemberId(3n);
-  scene.holds(0);
-  assert.deepEqual(scene.raised, [MemberId(2n)]);
+test("the NOSPACE alarm of a removed member is cleared, but that of a current member is kept", () => {
+  const fixture = new Fixture(1_000);
+  fixture.raised = [MemberId(2n), MemberId(3n)];
+  fixture.leftBehind = MemberId(3n);
+  fixture.holds(0);
+  assert.deepEqual(fixture.raised, [MemberId(2n)]);
 });
 
-test("an hour ahead, once in a while, a member says that the quota will be reached", () => {
-  const scene = new Scene(100_000);
+test("a member logs a rate-limited warning an hour before it expects to reach the quota", () => {
+  const fixture = new Fixture(100_000);
   const minutes = (count: number, bytesEach: number): void => {
     for (let step = 0; step < 4 * count; step++) {
-      scene.nowMs += 15_000;
-      scene.holds(scene.storeBytes + bytesEach / 4);
+      fixture.nowMs += 15_000;
+      fixture.holds(fixture.storeBytes + bytesEach / 4);
     }
   };
   minutes(20, 1_000);
-  assert.equal(scene.quota.numbers.secondsLeft, 80 * 60);
-  assert.deepEqual(scene.said, []);
+  assert.equal(fixture.quota.numbers.secondsLeft, 80 * 60);
+  assert.deepEqual(fixture.text, []);
   minutes(21, 1_000);
-  assert.equal(Math.round(scene.quota.numbers.secondsLeft), 59 * 60);
-  assert.equal(scene.said.length, 1);
+  assert.equal(Math.round(fixture.quota.numbers.secondsLeft), 59 * 60);
+  assert.equal(fixture.text.length, 1);
   minutes(10, 1_000);
-  assert.equal(scene.said.length, 2, "again after 10 minutes");
+  assert.equal(fixture.text.length, 2, "again after 10 minutes");
   minutes(15, 0);
-  assert.equal(scene.quota.numbers.secondsLeft, Number.POSITIVE_INFINITY);
+  assert.equal(fixture.quota.numbers.secondsLeft, Number.POSITIVE_INFINITY);
 });
 
-test("who starts a member without its quota ends its alarm; one that is raised later stays", () => {
+test("restarting without a quota clears the member's NOSPACE alarm, but not one raised later", () => {
   const none = Number.POSITIVE_INFINITY;
-  const scene = new Scene(none, {}, [self, MemberId(2n)]).holds(1);
-  assert.deepEqual(scene.raised, [2n]);
-  scene.raised.push(self);
-  assert.deepEqual(scene.holds(1).raised, [2n, self]);
-  assert.deepEqual(new Scene(none, { isManual: true }, [self]).holds(1).raised, [self]);
+  const fixture = new Fixture(none, {}, [self, MemberId(2n)]).holds(1);
+  assert.deepEqual(fixture.raised, [2n]);
+  fixture.raised.push(self);
+  assert.deepEqual(fixture.holds(1).raised, [2n, self]);
+  assert.deepEqual(new Fixture(none, { isManual: true }, [self]).holds(1).raised, [self]);
 });
 
-test("without a quota nothing is refused, and what doubles from 2 GiB on is said", () => {
-  const scene = new Scene(Number.POSITIVE_INFINITY);
+test("without a quota no write is rejected, and each doubling of the store from 2 GiB is logged", () => {
+  const fixture = new Fixture(Number.POSITIVE_INFINITY);
   for (const gib of [1, 2, 3, 4, 5, 9]) {
-    scene.nowMs += 15_000;
-    scene.holds(gib * 2 ** 30);
-    assert.equal(scene.ask(2 ** 40), true);
+    fixture.nowMs += 15_000;
+    fixture.holds(gib * 2 ** 30);
+    assert.equal(fixture.request(2 ** 40), true);
   }
-  assert.equal(scene.said.length, 3);
+  assert.equal(fixture.text.length, 3);
 });
 
-test("a cluster refuses writes while one member is full, and goes on when old history is gone", () => {
+test("a cluster rejects writes while one member is full, and accepts them after old history is removed", () => {
   const cluster = new LocalCluster(3, 1, { quota: { bytes: 60_000, isManual: false } });
   cluster.tick(30);
   const [first = noMember, second = noMember] = cluster.ids;

@@ -20,18 +20,21 @@ class Reader implements ReadCompletion {
 const always = (): boolean => true;
 
 function setUp(incarnation = 0): { reads: Reads; asked: number[] } {
-  const asked: number[] = [];
-  const ask = (id: number): void => void asked.push(id);
-  return { reads: new Reads({ incarnation, waitTicksMax: 70, retryTicks: 5, ask }), asked };
+  const requested: number[] = [];
+  const ask = (id: number): void => void requested.push(id);
+  return {
+    reads: new Reads({ incarnation, waitTicksMax: 70, retryTicks: 5, ask }),
+    asked: requested,
+  };
 }
 
-test("reads of one turn share a round; a turn without reads asks nothing", () => {
-  const { reads, asked } = setUp();
+test("the reads of one turn share a ReadIndex round, and a turn without reads starts none", () => {
+  const { reads, asked: requested } = setUp();
   const readers = [new Reader(), new Reader(), new Reader()];
   for (const reader of readers) reads.add(reader);
   reads.startRound();
   reads.startRound();
-  assert.deepEqual(asked, [1]);
+  assert.deepEqual(requested, [1]);
   reads.onConfirmed({ requestId: 1, index: LogIndex(4) }, LogIndex(4));
   reads.serveDue(always);
   assert.deepEqual(
@@ -57,15 +60,15 @@ test("a confirmed read waits until its index is applied", () => {
   assert.equal(reader.served, 1);
 });
 
-test("a lost round is asked again with a fresh id, at the next tick and not within the turn", () => {
-  const { reads, asked } = setUp();
+test("a lost ReadIndex round is retried with a new ID at the next tick", () => {
+  const { reads, asked: requested } = setUp();
   const reader = new Reader();
   reads.add(reader);
   reads.startRound();
   reads.onLost(1);
-  assert.deepEqual(asked, [1]);
+  assert.deepEqual(requested, [1]);
   reads.tick();
-  assert.deepEqual(asked, [1, 2]);
+  assert.deepEqual(requested, [1, 2]);
   reads.onConfirmed({ requestId: 1, index: LogIndex(1) }, LogIndex(1));
   reads.serveDue(always);
   assert.equal(reader.served, 0, "an answer to the old id counts for nothing");
@@ -74,21 +77,21 @@ test("a lost round is asked again with a fresh id, at the next tick and not with
   assert.equal(reader.served, 1);
 });
 
-test("a silent round is retried every five ticks and refused after its time", () => {
-  const { reads, asked } = setUp();
+test("a ReadIndex round without a response is retried every five ticks until it times out", () => {
+  const { reads, asked: requested } = setUp();
   const reader = new Reader();
   reads.add(reader);
   reads.startRound();
   for (let tick = 1; tick <= 69; tick++) reads.tick();
-  assert.equal(asked.length, 1 + 13);
-  assert.equal(new Set(asked).size, asked.length, "ids are never used twice");
+  assert.equal(requested.length, 1 + 13);
+  assert.equal(new Set(requested).size, requested.length, "ids are never used twice");
   assert.equal(reader.error, undefined);
   reads.tick();
   assert.equal(reader.error, errTimeout);
 });
 
-test("ids of one life are not those of another, and pass as safe integers", () => {
-  const asked = [1, 2, 3, 2 ** 20 - 1, 2 ** 20, 2 ** 41, 2 ** 48 - 1].map((incarnation) => {
+test("ReadIndex request IDs differ between incarnations and are safe integers", () => {
+  const requested = [1, 2, 3, 2 ** 20 - 1, 2 ** 20, 2 ** 41, 2 ** 48 - 1].map((incarnation) => {
     const { reads, asked: ids } = setUp(incarnation);
     reads.add(new Reader());
     reads.startRound();
@@ -96,12 +99,12 @@ test("ids of one life are not those of another, and pass as safe integers", () =
     assert.ok(Number.isSafeInteger(id) && id > 0, `incarnation ${incarnation}`);
     return id;
   });
-  // Rounds outlive a few seconds at most, so far fewer lives than it takes to come round.
-  assert.equal(new Set(asked.slice(0, 5)).size, 5);
+  // A round lasts a few seconds at most, far fewer incarnations than it takes to wrap around.
+  assert.equal(new Set(requested.slice(0, 5)).size, 5);
 });
 
 // Simulator, seed 5: the log's disk stood still for minutes, and so did reads that were confirmed.
-test("a confirmed read whose index is not applied is refused after its time", () => {
+test("a confirmed read times out if its index is not applied", () => {
   const { reads } = setUp();
   const reader = new Reader();
   reads.add(reader);
@@ -119,24 +122,24 @@ test("a confirmed read whose index is not applied is refused after its time", ()
   assert.equal(reads.count, 0);
 });
 
-test("a new leader is asked at once", () => {
-  const { reads, asked } = setUp();
+test("pending reads are sent to a new leader immediately", () => {
+  const { reads, asked: requested } = setUp();
   reads.add(new Reader());
   reads.startRound();
   reads.resend();
-  assert.deepEqual(asked, [1, 2]);
+  assert.deepEqual(requested, [1, 2]);
 });
 
-test("stopping refuses collected, asked and confirmed reads", () => {
+test("stopping rejects queued, requested and confirmed reads", () => {
   const { reads } = setUp();
   const readers = [new Reader(), new Reader(), new Reader()];
-  const [confirmed, asked, collected] = readers;
-  assert.ok(confirmed && asked && collected);
+  const [confirmed, requested, collected] = readers;
+  assert.ok(confirmed && requested && collected);
   reads.add(confirmed);
   reads.startRound();
   reads.onConfirmed({ requestId: 1, index: LogIndex(5) }, LogIndex(0));
   reads.serveDue(always);
-  reads.add(asked);
+  reads.add(requested);
   reads.startRound();
   reads.add(collected);
   reads.rejectAll(errStopped);
@@ -147,14 +150,14 @@ test("stopping refuses collected, asked and confirmed reads", () => {
   assert.equal(reads.count, 0);
 });
 
-test("reads are served within the time of a turn, in order, the rest in the next", () => {
-  const { reads, asked } = setUp();
+test("reads are served in order within the turn's time budget, and the rest in the next turn", () => {
+  const { reads, asked: requested } = setUp();
   const order: number[] = [];
   for (let i = 0; i < 5; i++) {
     reads.add({ onReady: () => void order.push(i), onRejected: (error) => assert.fail(error) });
   }
   reads.startRound();
-  reads.onConfirmed({ requestId: asked[0] ?? 0, index: LogIndex(1) }, LogIndex(1));
+  reads.onConfirmed({ requestId: requested[0] ?? 0, index: LogIndex(1) }, LogIndex(1));
   let budget = 2;
   assert.equal(
     reads.serveDue(() => --budget > 0),
@@ -172,8 +175,8 @@ test("reads are served within the time of a turn, in order, the rest in the next
   assert.equal(reads.count, 0);
 });
 
-test("reads that take several turns go on one after the other, beside short ones", () => {
-  const { reads, asked } = setUp();
+test("long reads run one at a time without blocking short reads", () => {
+  const { reads, asked: requested } = setUp();
   const turn = (): boolean => reads.serveDue(always) || !reads.serveLong().next().done;
   const order: string[] = [];
   const read = (name: string, steps: number): ReadCompletion => ({
@@ -189,12 +192,12 @@ test("reads that take several turns go on one after the other, beside short ones
   reads.add(read("a", 3));
   reads.add(read("b", 2));
   reads.startRound();
-  reads.onConfirmed({ requestId: asked[0] ?? 0, index: LogIndex(1) }, LogIndex(1));
+  reads.onConfirmed({ requestId: requested[0] ?? 0, index: LogIndex(1) }, LogIndex(1));
   assert.equal(turn(), true);
   assert.deepEqual(order, ["a", "b", "a"]);
   reads.add(read("short", 1));
   reads.startRound();
-  reads.onConfirmed({ requestId: asked[1] ?? 0, index: LogIndex(1) }, LogIndex(1));
+  reads.onConfirmed({ requestId: requested[1] ?? 0, index: LogIndex(1) }, LogIndex(1));
   assert.equal(reads.count, 3);
   assert.equal(turn(), true);
   assert.deepEqual(order.slice(3), ["short", "a"]);

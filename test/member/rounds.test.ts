@@ -70,7 +70,7 @@ function setUp(isCongested = () => false) {
   };
 }
 
-test("a leader holds back what comes while a round is young, and what is little a bit longer", () => {
+test("a leader delays proposals while a round is recent, and small proposals slightly longer", () => {
   const { raft, rounds, add, pass, turn, wakes } = setUp();
   add(10);
   assert.ok(turn(), "nothing is on its way: it leaves at once");
@@ -92,7 +92,7 @@ test("a leader holds back what comes while a round is young, and what is little 
   assert.ok(rounds.isDue, "all is committed");
 });
 
-test("after some ticks everything goes, and batches of followers count like its own", () => {
+test("delayed proposals, including forwarded ones, are all released after a few ticks", () => {
   const { raft, rounds, add, pass, turn, forwards } = setUp();
   add(10);
   turn();
@@ -118,7 +118,7 @@ test("after some ticks everything goes, and batches of followers count like its 
   assert.equal(forwards(), 3);
 });
 
-test("a follower has few batches under way, or some that overlap, and never more than its bound", () => {
+test("a follower limits its batches in flight, with a higher limit for overlapping batches", () => {
   const { raft, add, pass, turn, proposed } = setUp();
   const asFollower = (): boolean => {
     const went = turn();
@@ -139,7 +139,7 @@ test("a follower has few batches under way, or some that overlap, and never more
   assert.equal(proposed.length, batchesOverlappingMax);
 });
 
-test("while the store is congested, a round is followed by a pause for its size", () => {
+test("while the store is congested, each round is followed by a pause proportional to its size", () => {
   for (const [commands, pauseMs] of [
     [congestedBytesPerMs, 100],
     [30_000, pauseMsMax],

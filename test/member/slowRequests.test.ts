@@ -78,7 +78,7 @@ function slowMember(): {
 const { apply: slowApplyMs, request: slowRequestMs } = defaultMemberSettings.slowMs;
 const took = "apply request took too long";
 
-test("a request that the store makes slow is told once, as etcd tells it", () => {
+test("a request delayed by the store is logged once, in etcd's format", () => {
   const { cluster, lines, disk, ask, put } = slowMember();
   assert.equal(lines.length, 0);
   // A row that was read once stays in memory: each request has a key of its own.
@@ -132,7 +132,7 @@ test("a request that the store makes slow is told once, as etcd tells it", () =>
   assert.doesNotMatch(JSON.stringify(lines), /secret|hidden|guess|quick/);
 });
 
-test("slow requests by the hundred make few lines, and large ones short lines", () => {
+test("the slow request log is rate-limited and truncates large requests", () => {
   const { lines, disk, ask, cluster } = slowMember();
   disk.getMs = 0;
   // All of one moment: a clock that only the disk moves would let the second pass.
@@ -153,13 +153,13 @@ test("slow requests by the hundred make few lines, and large ones short lines", 
   assert.ok(`${fields?.request}`.length <= requestTextMax + 3, `${fields?.request}`.slice(0, 99));
 });
 
-test("a slow round of small entries, a silent quorum round, commands that wait", () => {
+test("slow batches of small entries, slow ReadIndex rounds and waiting commands are logged", () => {
   const { log, lines } = memoryLog();
   const counters = new MemberCounters(slowRequestMs);
   const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, counters, slowApplyMs);
   times.onRound(3, slowApplyMs);
   times.onRound(3, slowApplyMs + 1);
-  // What is left when the one that was slow by itself is taken away.
+  // The time that remains after subtracting the individually slow command.
   times.onSlow({ kind: CommandKind.put, body: Buffer.alloc(0), outcome: undefined, tookMs: 150 });
   times.onRound(3, 200);
   assert.equal(counters.slowApplies, 2);
@@ -177,8 +177,8 @@ test("a slow round of small entries, a silent quorum round, commands that wait",
     ["request stats", { "time spent": "300ms", "expected-duration": "300ms", "request count": 5 }],
   ]);
 });
-test("whoever takes a batch's outcome says how long its first command waited", () => {
-  const told: string[] = [];
+test("a completed batch reports how long its first command waited", () => {
+  const reported: string[] = [];
   const proposed: Uint8Array[] = [];
   const pending = new Pending({
     propose: (datas) => proposed.push(...datas) > 0,
@@ -186,7 +186,7 @@ test("whoever takes a batch's outcome says how long its first command waited", (
     incarnation: 3,
     waitTicksMax: 70,
     resendTicksMin: 20,
-    onOutcome: (commands, ticks) => void told.push(`${commands} ${ticks}`),
+    onOutcome: (commands, ticks) => void reported.push(`${commands} ${ticks}`),
   });
   for (const key of ["a", "b"]) {
     const completion = { onOutcome() {}, onRejected() {} };
@@ -195,10 +195,10 @@ test("whoever takes a batch's outcome says how long its first command waited", (
   pending.proposeTurn();
   for (let tick = 0; tick < 4; tick++) pending.tick();
   pending.take(proposed[0] ?? new Uint8Array(0));
-  assert.deepEqual(told, ["2 4"]);
+  assert.deepEqual(reported, ["2 4"]);
 });
 
-test("who waits longer by choice is told of later", () => {
+test("a higher slow request threshold delays the warning", () => {
   const { log, lines } = memoryLog();
   const counters = new MemberCounters(1_000);
   const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, counters, 500);

@@ -68,7 +68,7 @@ function watchSnapshots(
   return kinds;
 }
 
-test("the log lets go of what the store holds, but for a margin", () => {
+test("the log discards entries that are in the store, except for a margin", () => {
   const cluster = started(1);
   putEach(cluster, rounds);
   cluster.tick(3);
@@ -80,7 +80,7 @@ test("the log lets go of what the store holds, but for a margin", () => {
   }
 });
 
-test("a member that was away for longer than the log goes on from a snapshot", () => {
+test("a member that is behind the compacted log catches up from a snapshot", () => {
   const cluster = started(2);
   const [away] = followersOf(cluster);
   cluster.cut.add(away);
@@ -118,7 +118,7 @@ test("a snapshot of a former leader does not delay a defragmentation after the l
   assert.ok(isDone);
 });
 
-test("the pages of both tell of a transfer, while it lasts and after it", () => {
+test("the metrics of sender and receiver report a snapshot transfer during and after it", () => {
   const cluster = started(2);
   const [away] = followersOf(cluster);
   const { id } = cluster.leader();
@@ -157,7 +157,7 @@ test("the pages of both tell of a transfer, while it lasts and after it", () => 
   assert.deepEqual(numbers("receive"), [0, 1, 1, 0, 0, 1, 1, 0]);
 });
 
-test("trap: a member comes back with an empty disk, and is given everything (etcd #21178)", () => {
+test("trap: a member that restarts with an empty disk receives all data (etcd #21178)", () => {
   const cluster = started(3);
   const [gone] = followersOf(cluster);
   putEach(cluster, rounds);
@@ -169,7 +169,7 @@ test("trap: a member comes back with an empty disk, and is given everything (etc
   assertCaughtUp(cluster);
 });
 
-test("a snapshot larger than the window goes over while puts go on", () => {
+test("a snapshot larger than the window is transferred while puts continue", () => {
   const cluster = started(4);
   const [away] = followersOf(cluster);
   cluster.cut.add(away);
@@ -190,7 +190,7 @@ test("a snapshot larger than the window goes over while puts go on", () => {
 });
 
 for (const kind of ["offer", "chunk", "end", "ack"] as const) {
-  test(`one ${kind} in three is lost: it is sent again until all is there`, () => {
+  test(`a snapshot transfer completes although every third ${kind} is lost`, () => {
     const cluster = started(5);
     const random = new Prng(5);
     const [away] = followersOf(cluster);
@@ -209,7 +209,7 @@ for (const kind of ["offer", "chunk", "end", "ack"] as const) {
   });
 }
 
-test("a leader that dies in the middle of a transfer: the next one begins anew", () => {
+test("if the leader crashes during a snapshot transfer, the next leader restarts it", () => {
   const cluster = started(6);
   const [away] = followersOf(cluster);
   cluster.cut.add(away);
@@ -228,7 +228,7 @@ test("a leader that dies in the middle of a transfer: the next one begins anew",
   assertCaughtUp(cluster);
 });
 
-test("a receiver that dies in the middle of a transfer begins anew", () => {
+test("a snapshot transfer restarts if the receiver crashes during it", () => {
   const cluster = started(7);
   const [away] = followersOf(cluster);
   cluster.cut.add(away);
@@ -260,7 +260,7 @@ test("trap: a second snapshot arrives while the first is being installed (etcd #
   assertCaughtUp(cluster);
 });
 
-test("a member dies at any step of taking a snapshot over, and boots from what it has", () => {
+test("a member boots after a crash at any step of installing a snapshot", () => {
   let died = 0;
   for (let step = 1, isOver = false; !isOver; step++) {
     const cluster = started(9);
@@ -272,7 +272,7 @@ test("a member dies at any step of taking a snapshot over, and boots from what i
     let steps = 0;
     const kinds = watchSnapshots(cluster);
     cluster.onStep = () => {
-      // Nobody but the member itself can do anything before it is told of the snapshot.
+      // Only the member itself can act before it receives the snapshot.
       if (kinds.length === 0 || ++steps !== step) return;
       isOver = cluster.member(away).service.status().applied > applied;
       died++;
@@ -307,7 +307,7 @@ test("trap: a snapshot carries the index of its own rows, whatever was applied s
   assert.ok(offered.length > 0 && offered.every((index) => index <= applied + 1), `${offered}`);
 });
 
-test("a put of this member that the snapshot holds is refused as unknown, later ones are answered", () => {
+test("a pending put covered by a snapshot fails with an unknown outcome, and later puts succeed", () => {
   const cluster = started(10);
   const [away] = followersOf(cluster);
   putEach(cluster, rounds);
@@ -328,7 +328,7 @@ test("a put of this member that the snapshot holds is refused as unknown, later 
   assertCaughtUp(cluster);
 });
 
-test("watchers go on across a snapshot, without loss or repeat; who needs compacted history is told", () => {
+test("watchers resume after a snapshot without gaps or duplicates, or are cancelled as compacted", () => {
   const cluster = started(11);
   const [away, other] = followersOf(cluster);
   putEach(cluster, 5);
@@ -359,12 +359,12 @@ test("watchers go on across a snapshot, without loss or repeat; who needs compac
   assert.deepEqual(hashOf(cluster, away), hashOf(cluster, other));
 });
 
-test("a snapshot that ends below what a refilled member had acknowledged does not end the refill", () => {
+test("a snapshot below the index that a member had acknowledged does not complete its log repair", () => {
   const cluster = started(13);
   const [away] = followersOf(cluster);
   putEach(cluster, rounds);
   cluster.tick(3);
-  // Acknowledged by it, applied, and in nobody's store: no time passes.
+  // Acknowledged by it, applied, and not yet in any store: no time passes.
   for (let i = 0; i < 5; i++) {
     put(cluster.leader(), `late${i}`, "v");
     cluster.settle();

@@ -1,4 +1,4 @@
-// The bulk lane's frames and rows: what goes in comes out, and nothing else is believed.
+// The bulk connection's frames and rows: valid ones round-trip, and all others are rejected.
 import assert from "node:assert/strict";
 import test from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
@@ -34,7 +34,7 @@ const end = {
   bytes: 2 ** 40,
   digest: 0xffffffff,
 } as const;
-const ack = { kind: "ack", transfer, next: 4, got: 9, done: false } as const;
+const ack = { kind: "ack", transfer, next: 4, nextExpected: 9, done: false } as const;
 const frames: readonly Exclude<SnapshotFrame, { kind: "chunk" }>[] = [
   offer,
   end,
@@ -60,11 +60,11 @@ function forged(frame: Uint8Array, at: number, bytes: readonly number[]): Buffer
 }
 
 for (const frame of frames) {
-  test(`${frame.kind}: what is written is read`, () => {
+  test(`a snapshot ${frame.kind} frame round-trips`, () => {
     assert.deepEqual(decodeSnapshotFrame(encodeSnapshotFrame(frame)), frame);
   });
 
-  test(`${frame.kind}: each flipped bit, missing or extra byte is found out`, () => {
+  test(`a snapshot ${frame.kind} frame with a flipped bit, or a missing or extra byte, is rejected`, () => {
     const bytes = encodeSnapshotFrame(frame);
     for (let bit = 0; bit < 8 * bytes.length; bit++) {
       const copy = Buffer.from(bytes);
@@ -79,7 +79,7 @@ for (const frame of frames) {
   });
 }
 
-test("a chunk is read as a view of its frame", () => {
+test("a chunk is decoded as a view of its frame, without a copy", () => {
   const frame = decodeSnapshotFrame(chunkOf(Buffer.from("rows"), 7));
   assert.ok(typeof frame !== "string" && frame.kind === "chunk");
   assert.equal(frame.sequence, 7);
@@ -92,7 +92,7 @@ const forgeries = [
   { name: "another version", bytes: forged(offered, 0, [2]) },
   { name: "another kind", bytes: forged(offered, 1, [1]) },
   { name: "no type", bytes: forged(offered, 6, [7]) },
-  { name: "a head byte that is kept free", bytes: forged(offered, 7, [1]) },
+  { name: "a reserved header byte", bytes: forged(offered, 7, [1]) },
   { name: "a transfer beyond the safe integers", bytes: forged(offered, 15, [0xff]) },
   { name: "an offer with a sequence", bytes: forged(offered, 16, [1]) },
   { name: "an offer at index 0", bytes: forged(offered, snapshotHeadBytes, [0]) },
@@ -108,7 +108,7 @@ const forgeries = [
   { name: "a chunk above the bound", bytes: chunkOf(Buffer.alloc(chunkBytesMax + 1)) },
   { name: "an ack of what has not arrived", bytes: forged(encodeSnapshotFrame(ack), 16, [10]) },
   {
-    name: "a refusal without a reason",
+    name: "a rejection without a reason",
     bytes: forged(
       encodeSnapshotFrame({ kind: "refuse", transfer, reason: Rejection.busy }),
       snapshotHeadBytes,
@@ -117,7 +117,7 @@ const forgeries = [
   },
 ];
 for (const { name, bytes } of forgeries) {
-  test(`refused under a right checksum: ${name}`, () => {
+  test(`a frame with a valid checksum is rejected: ${name}`, () => {
     assert.equal(typeof decodeSnapshotFrame(bytes), "string");
   });
 }
@@ -128,7 +128,7 @@ async function engineWith(puts: EngineBatch["puts"]): Promise<MemoryEngine> {
   return engine;
 }
 
-test("rows of all sizes pass through chunks cut anywhere, a few at a time", async () => {
+test("rows of all sizes are reassembled incrementally from chunks split at any offset", async () => {
   const random = new Prng(7);
   const sizes = [0, 1, 7, 300, chunkBytesMax - 9, chunkBytesMax, 3 * chunkBytesMax + 5];
   const puts = Array.from({ length: 400 }, (_, i) => ({
@@ -167,12 +167,12 @@ function rowHead(table: number, keyBytes: number, valueBytes: number): Buffer {
 }
 
 for (const { name, head } of [
-  { name: "of no table", head: rowHead(6, 1, 0) },
+  { name: "of an unknown table", head: rowHead(6, 1, 0) },
   { name: "without a key", head: rowHead(1, 0, 0) },
   { name: "with a key above the bound", head: rowHead(1, 512, 0) },
   { name: "that claims 4 GiB", head: rowHead(1, 1, 0xffffffff) },
 ]) {
-  test(`a row ${name} is refused, whole or in two chunks`, () => {
+  test(`a row ${name} is rejected, whether in one chunk or two`, () => {
     const whole = new ChunksToRows();
     whole.push(Buffer.concat([head, Buffer.alloc(20)]));
     assert.throws(() => whole.next(), RowsFault);

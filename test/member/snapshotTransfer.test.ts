@@ -42,13 +42,13 @@ interface World {
   readonly toPeer: Uint8Array[];
   readonly toLeader: Uint8Array[];
   readonly backend: StoreBackend;
-  laneFull: boolean;
+  isBulkFull: boolean;
   /** Of a link that loses nothing; undefined: one that may. */
   connection: number | undefined;
   change: (frame: Uint8Array) => Uint8Array;
   runDeferred(): void;
   deliver(): void;
-  /** Until nobody does anything more. */
+  /** Until all members are idle. */
   settle(): void;
 }
 
@@ -83,8 +83,8 @@ function worldWith(
     leaderTerm: Term(2),
     startMs: 0,
     sendBulk: (frame) => {
-      if (!world.laneFull) toPeer.push(copyBytes(frame));
-      return !world.laneFull;
+      if (!world.isBulkFull) toPeer.push(copyBytes(frame));
+      return !world.isBulkFull;
     },
     connection: () => connection,
   });
@@ -94,7 +94,7 @@ function worldWith(
     toPeer,
     toLeader,
     backend: backend?.(deferred) ?? new MemoryBackend({ defer }),
-    laneFull: false,
+    isBulkFull: false,
     get connection() {
       return connection;
     },
@@ -116,7 +116,7 @@ function worldWith(
     },
     settle: () => {
       for (let isBusy = true; isBusy; ) {
-        isBusy = sender.turn() && !world.laneFull;
+        isBusy = sender.turn() && !world.isBulkFull;
         world.receiver?.turn();
         isBusy ||= toPeer.length + toLeader.length + deferred.length > 0;
         world.deliver();
@@ -156,7 +156,7 @@ const rowsOf = (count: number, valueBytes: number): readonly TableRow[] =>
     value: Buffer.alloc(valueBytes, i),
   }));
 
-test("all rows arrive, and the store that was built takes the place of the old one", () => {
+test("a transfer delivers all rows, and the new store replaces the old one", () => {
   const world = worldWith(rowsOf(3_000, 2_000));
   assert.equal(world.sender.isReading, true);
   world.settle();
@@ -178,7 +178,7 @@ test("all rows arrive, and the store that was built takes the place of the old o
   assert.equal(count, 3_000);
 });
 
-test("a turn indexes few rows, and all are indexed before the store is finished", () => {
+test("the receiver indexes a bounded number of rows per turn, and all rows before it finishes", () => {
   const world = worldWith(rowsOf(3_000, 1));
   let indexed = 0;
   for (let turn = 0; turn < 100 && stepOf(world) !== "finishing"; turn++) {
@@ -193,7 +193,7 @@ test("a turn indexes few rows, and all are indexed before the store is finished"
   assert.deepEqual([stepOf(world), indexed], ["finishing", 3_000]);
 });
 
-test("a turn hands over few frames and reads few rows; a window bounds what is not acknowledged", () => {
+test("the sender limits frames and rows per turn, and unacknowledged frames to a window", () => {
   const world = worldWith(rowsOf(60, 200_000));
   world.sender.turn();
   assert.equal(world.toPeer.length, 1, "first the offer alone");
@@ -247,17 +247,17 @@ test("a sender whose disk is slow reads a few rows in a turn, and loses none", (
   assert.ok(turns > 700, `${turns} turns`);
 });
 
-test("a lane that is full is asked again, and nothing is lost", () => {
+test("the sender retries when the bulk connection is full, and loses nothing", () => {
   const world = worldWith(rowsOf(100, 20_000));
-  world.laneFull = true;
+  world.isBulkFull = true;
   world.settle();
   assert.equal(world.receiver?.step, undefined);
-  world.laneFull = false;
+  world.isBulkFull = false;
   world.settle();
   assert.equal(stepOf(world), "finished");
 });
 
-test("what was lost is sent again from where the peer is, and no more of it", () => {
+test("after a loss, the sender resends only from the receiver's position", () => {
   const world = worldWith(rowsOf(60, 200_000));
   let count = 0;
   const dropped = 4;
@@ -277,7 +277,7 @@ test("what was lost is sent again from where the peer is, and no more of it", ()
   assert.ok(world.sender.sentBytes > sentBytes);
 });
 
-test("a slow link carries everything once, however long each chunk takes", () => {
+test("no chunk is sent twice over a slow link", () => {
   const world = worldWith(rowsOf(60, 200_000));
   world.connection = 1;
   const ticksPerChunk = 40;
@@ -303,7 +303,7 @@ test("a slow link carries everything once, however long each chunk takes", () =>
   assert.equal(length, 0, `${length} frames more than the ${sentCount} that were needed`);
 });
 
-test("what a connection took is sent again over the next one", () => {
+test("unacknowledged chunks are resent after a reconnection", () => {
   const world = worldWith(rowsOf(60, 200_000));
   world.connection = 1;
   world.sender.turn();
@@ -321,28 +321,28 @@ test("what a connection took is sent again over the next one", () => {
   assert.equal(stepOf(world), "finished");
 });
 
-test("a peer that is silent, or gets no further, is given up", () => {
+test("a transfer fails if the receiver stops responding or makes no progress", () => {
   const silent = worldWith(rowsOf(1, 1));
   silent.sender.turn();
   for (let i = 0; i <= silentTicksMax; i++) silent.sender.tick();
   assert.deepEqual(silent.sender.end, { kind: "failed", reason: "the peer stopped responding" });
   const stuck = worldWith(rowsOf(1, 1));
   for (let i = 0; i <= stalledTicksMax; i++) {
-    stuck.sender.onAck({ kind: "ack", transfer: 5, next: 0, got: 0, done: false });
+    stuck.sender.onAck({ kind: "ack", transfer: 5, next: 0, nextExpected: 0, done: false });
     stuck.sender.tick();
   }
   assert.deepEqual(stuck.sender.end, { kind: "failed", reason: "the peer makes no progress" });
 });
 
-test("an ack of frames that never left is no ack", () => {
+test("the sender ignores an acknowledgement of frames that it never sent", () => {
   const world = worldWith(rowsOf(1, 1));
   world.sender.turn();
-  world.sender.onAck({ kind: "ack", transfer: 5, next: 3, got: 3, done: false });
+  world.sender.onAck({ kind: "ack", transfer: 5, next: 3, nextExpected: 3, done: false });
   world.sender.turn();
   assert.equal(world.toPeer.length, 1, "still nothing but the offer");
 });
 
-test("a leader that falls silent is given up; one whose snapshot is whole is not needed", () => {
+test("the receiver aborts if the leader stops sending, unless the snapshot is complete", () => {
   const world = worldWith(rowsOf(60, 200_000));
   world.sender.turn();
   world.deliver();
@@ -375,7 +375,7 @@ const damages = [
     },
   },
   {
-    name: "a chunk that is no rows",
+    name: "a chunk with malformed rows",
     change: (bytes: Uint8Array) => {
       if (!isChunk(bytes)) return bytes;
       const frame = Buffer.from(bytes);
@@ -386,7 +386,7 @@ const damages = [
   },
 ];
 for (const { name, change } of damages) {
-  test(`found out under right checksums: ${name}`, () => {
+  test(`the receiver detects damage despite valid checksums: ${name}`, () => {
     const world = worldWith(rowsOf(3, 100));
     world.change = change;
     world.settle();
@@ -397,8 +397,8 @@ for (const { name, change } of damages) {
 }
 
 for (const failing of ["add", "finish"] as const) {
-  test(`a disk that fails ${failing} ends the transfer, not the member`, () => {
-    const failingHome = (deferred: (() => void)[]): StoreBackend => {
+  test(`a disk that fails ${failing} aborts the transfer, but the member keeps running`, () => {
+    const failingBackend = (deferred: (() => void)[]): StoreBackend => {
       const backend = new MemoryBackend({ defer: (run) => void deferred.push(run) });
       return {
         get engine() {
@@ -420,7 +420,7 @@ for (const failing of ["add", "finish"] as const) {
         },
       };
     };
-    const world = worldWith(rowsOf(3, 100), { backend: failingHome });
+    const world = worldWith(rowsOf(3, 100), { backend: failingBackend });
     world.settle();
     assert.equal(world.receiver?.step, "over");
     assert.equal(world.receiver.reason, "EIO");

@@ -35,7 +35,7 @@ function engineAt(index: number, term: number): MemoryEngine {
   return engine;
 }
 
-test("a snapshot carries index, term and membership of its rows, not those of raft", () => {
+test("a snapshot has the index, term and membership of its rows, not Raft's current ones", () => {
   const rows = [
     { index: 4, term: 2, voters: [1n] },
     { index: 5, term: 3, voters: [1n, 2n] },
@@ -51,7 +51,7 @@ test("a snapshot carries index, term and membership of its rows, not those of ra
   }
 });
 
-test("a store in which nothing was applied gives no snapshot, and keeps no pin", () => {
+test("a store without applied entries yields no snapshot and stays unpinned", () => {
   assert.equal(takeSnapshot(engineAt(0, 0), raft), undefined);
   const empty = new MemoryEngine({ defer: () => {} });
   assert.equal(takeSnapshot(empty, raft), undefined);

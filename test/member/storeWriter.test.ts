@@ -1,7 +1,7 @@
 // When rows go to the store: many at once, some soon, few after a while, one batch at a time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { flushBytes, restMsMax, StoreWriter } from "../../src/member/store/storeWriter.ts";
+import { flushBytes, pauseMsMax, StoreWriter } from "../../src/member/store/storeWriter.ts";
 import type { Engine, EngineBatch } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 
@@ -91,7 +91,7 @@ test("steady small changes share one batch per second, unless they stop or a tas
   assert.equal(batchesIn(3_000), 15);
 });
 
-test("few rows wait 200 ms, two thousand 40, four thousand not at all", () => {
+test("a flush is delayed 200 ms for a few rows, 40 ms for 2,000 and not at all for 4,000", () => {
   const { state, leavesAfter } = writer();
   for (const [rows, ms] of [
     [1, 200],
@@ -105,33 +105,33 @@ test("few rows wait 200 ms, two thousand 40, four thousand not at all", () => {
   }
 });
 
-test("between the parts of a long change it rests as long as a part took, but not for long", () => {
+test("the writer pauses between the parts of a large change for the duration of a part, up to a limit", () => {
   let wakes = 0;
   const { state, leavesAfter } = writer(() => wakes++);
   state.isAhead = true;
   assert.equal(leavesAfter(10_000), 0);
   for (const [tookMs, restMs] of [
     [7, 7],
-    [500, restMsMax],
+    [500, pauseMsMax],
   ] as const) {
     state.nowMs += tookMs;
     state.done();
     assert.equal(leavesAfter(10_000), restMs);
   }
-  assert.equal(wakes, 7 + restMsMax);
+  assert.equal(wakes, 7 + pauseMsMax);
   state.nowMs += 7;
   state.bytes++;
   state.done();
   assert.equal(leavesAfter(10_000), 0, "not while changes pile up");
 });
 
-test("a few large rows do not wait", () => {
+test("a few large rows are flushed immediately", () => {
   const { state, leavesAfter } = writer();
   state.bytes = flushBytes;
   assert.equal(leavesAfter(2), 0);
 });
 
-test("while a batch is under way no other leaves", () => {
+test("only one batch is written at a time", () => {
   const { state, writer: each, leavesAfter } = writer();
   leavesAfter(4_000);
   state.rows = 10_000;
@@ -144,7 +144,7 @@ test("while a batch is under way no other leaves", () => {
   assert.equal(each.taken, 2);
 });
 
-test("the rest of a change that was written in part follows at once", () => {
+test("the remainder of a partly written change is flushed immediately", () => {
   const { state, leavesAfter } = writer();
   leavesAfter(4_000);
   state.done();
@@ -152,7 +152,7 @@ test("the rest of a change that was written in part follows at once", () => {
   assert.equal(leavesAfter(1), 0);
 });
 
-test("a batch for which the disk has no room is tried again until it has", () => {
+test("a batch that fails on a full disk is retried until space is available", () => {
   const state = { nowMs: 1_000, taken: 0, written: 0, done: 0 };
   const submitted: { batch: EngineBatch; done: (error: Error | undefined) => void }[] = [];
   const engine = {

@@ -16,19 +16,19 @@ for (const seed of [1, 2, 3, 4]) {
     const isPresent = (id: number): boolean => cluster.members.has(memberId(id));
     for (let step = 0; step < stepCount; step++) {
       const alive = [...cluster.members.values()];
-      const asked = alive[random.integer(alive.length)] ?? assert.fail("someone lives");
+      const requested = alive[random.integer(alive.length)] ?? assert.fail("someone lives");
       const target = 1 + random.integer(nextId - 1);
       switch (random.integer(5)) {
         case 0:
-          change(asked, random.integer(2) === 0 ? addVoter(nextId) : addLearner(nextId));
+          change(requested, random.integer(2) === 0 ? addVoter(nextId) : addLearner(nextId));
           cluster.tick(1 + random.integer(12));
           cluster.join(memberId(nextId++));
           break;
         case 1:
-          change(asked, { kind: "remove", id: memberId(target) });
+          change(requested, { kind: "remove", id: memberId(target) });
           break;
         case 2:
-          change(asked, { kind: "promote", id: memberId(target) });
+          change(requested, { kind: "promote", id: memberId(target) });
           break;
         case 3:
           if (!isPresent(target)) break;
@@ -37,7 +37,7 @@ for (const seed of [1, 2, 3, 4]) {
           cluster.start(memberId(target));
           break;
         default:
-          put(asked, `k${step}`);
+          put(requested, `k${step}`);
       }
       cluster.tick(random.integer(15));
       // The member itself asserts that list and configuration agree; it would have failed.
@@ -61,7 +61,7 @@ for (const seed of [1, 2, 3, 4]) {
   });
 }
 
-test("trap: etcd #21610: a member that was away when it was removed disturbs nobody", () => {
+test("trap: etcd #21610: a member that was removed while offline does not disrupt the cluster", () => {
   const cluster = new LocalCluster(3, 9, {
     compaction: { snapshotEntries: 4, catchUpEntries: 1 },
   });
@@ -79,7 +79,7 @@ test("trap: etcd #21610: a member that was away when it was removed disturbs nob
   cluster.cut.clear();
   cluster.tick(60);
   assert.deepEqual(cluster.faults, []);
-  // Nobody talks to it as a peer any more; the handshake is what tells it (server/transport/handshake.ts).
+  // No peer sends to it any more; it learns of its removal in the handshake (server/transport/handshake.ts).
   assert.equal(leader.internals.directory.peerStatus(victim, 0), "removed");
   assert.equal(
     cluster.member(victim).service.status().term,

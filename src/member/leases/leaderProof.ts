@@ -15,7 +15,7 @@ export class LeaderProof {
   #term: Term | undefined;
   #beganMs = 0;
   #isWanted = false;
-  #isUnderWay = false;
+  #isInProgress = false;
 
   constructor(parts: LeaderProofParts) {
     this.#parts = parts;
@@ -23,7 +23,7 @@ export class LeaderProof {
 
   /** Whether a round is needed only to renew the proof. */
   get isDue(): boolean {
-    return this.#isWanted && !this.#isUnderWay;
+    return this.#isWanted && !this.#isInProgress;
   }
 
   /**
@@ -41,12 +41,12 @@ export class LeaderProof {
     return ageMs <= graceMs;
   }
 
-  onRoundBegun(): void {
-    this.#isUnderWay = true;
+  onRoundStarted(): void {
+    this.#isInProgress = true;
   }
 
   onRoundEnded(): void {
-    this.#isUnderWay = false;
+    this.#isInProgress = false;
   }
 
   onConfirmed(term: Term, beganMs: number): void {

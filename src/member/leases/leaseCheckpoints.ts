@@ -14,7 +14,7 @@ import type { GrantedLease, Lessor } from "../../state/lease/lessor.ts";
 import { type ProposeLeaseCommand, retryTicks } from "./leaseProposals.ts";
 
 /** Checks for due checkpoints per period. */
-const looksPerPeriod = 5;
+const checksPerPeriod = 5;
 
 export interface LeaseCheckpointsParts {
   readonly lessor: Lessor;
@@ -27,26 +27,28 @@ export interface LeaseCheckpointsParts {
 
 export class LeaseCheckpoints {
   readonly #parts: LeaseCheckpointsParts;
-  readonly #lookTicks: number;
+  readonly #checkIntervalTicks: number;
   /** Leases whose checkpoint is due but not proposed. */
   #due: readonly LeaseId[] = [];
   /**
    * Leases with a proposed checkpoint. If the result of a proposal is unknown, they stay here,
    * since it may still be applied.
    */
-  readonly #noting = new Set<LeaseId>();
-  #notingInFlight = false;
+  readonly #checkpointing = new Set<LeaseId>();
+  #checkpointsInFlight = false;
   /** Leases whose remainder must be cleared, and those for which this is already proposed. */
   readonly #clears = new Set<LeaseId>();
   readonly #clearing = new Set<LeaseId>();
   #tick = 0;
-  #lookTick: number;
+  #nextCheckTick: number;
   #retryTick = 0;
 
   constructor(parts: LeaseCheckpointsParts) {
     this.#parts = parts;
-    this.#lookTicks = Math.ceil((parts.period.sec * 1_000) / looksPerPeriod / parts.period.tickMs);
-    this.#lookTick = this.#lookTicks;
+    this.#checkIntervalTicks = Math.ceil(
+      (parts.period.sec * 1_000) / checksPerPeriod / parts.period.tickMs,
+    );
+    this.#nextCheckTick = this.#checkIntervalTicks;
   }
 
   /**
@@ -54,25 +56,25 @@ export class LeaseCheckpoints {
    * to clear it.
    */
   mayRenew({ id, remainingSec }: GrantedLease): boolean {
-    const isClear = remainingSec === 0 && !this.#noting.has(id);
+    const isClear = remainingSec === 0 && !this.#checkpointing.has(id);
     if (isClear && !this.#clears.has(id) && !this.#clearing.has(id)) return true;
     if (!this.#clearing.has(id)) this.#clears.add(id);
     return false;
   }
 
   forget(id: LeaseId): void {
-    this.#noting.delete(id);
+    this.#checkpointing.delete(id);
     this.#clears.delete(id);
   }
 
   tick(): void {
     this.#tick++;
-    if (this.#tick >= this.#lookTick) {
-      this.#lookTick = this.#tick + this.#lookTicks;
+    if (this.#tick >= this.#nextCheckTick) {
+      this.#nextCheckTick = this.#tick + this.#checkIntervalTicks;
       const { lessor, leftMs, period } = this.#parts;
       this.#due = dueCheckpoints(lessor.all(), leftMs, period.sec);
     }
-    if (this.#due.length > 0 && !this.#notingInFlight) this.#proposeNotes();
+    if (this.#due.length > 0 && !this.#checkpointsInFlight) this.#proposeCheckpoints();
   }
 
   turn(): void {
@@ -80,20 +82,20 @@ export class LeaseCheckpoints {
     if (isIdle && this.#tick >= this.#retryTick) this.#proposeClears();
   }
 
-  #proposeNotes(): void {
+  #proposeCheckpoints(): void {
     const ids = this.#due.slice(0, checkpointsPerCommandMax);
     this.#due = this.#due.slice(ids.length);
-    const checkpoints = ids.flatMap((id) => this.#noteOf(id));
+    const checkpoints = ids.flatMap((id) => this.#checkpointOf(id));
     if (checkpoints.length === 0) return;
-    for (const { id } of checkpoints) this.#noting.add(id);
-    this.#notingInFlight = true;
+    for (const { id } of checkpoints) this.#checkpointing.add(id);
+    this.#checkpointsInFlight = true;
     this.#propose(checkpoints, (applied) => {
-      this.#notingInFlight = false;
-      if (applied) for (const { id } of checkpoints) this.#noting.delete(id);
+      this.#checkpointsInFlight = false;
+      if (applied) for (const { id } of checkpoints) this.#checkpointing.delete(id);
     });
   }
 
-  #noteOf(id: LeaseId): readonly Checkpoint[] {
+  #checkpointOf(id: LeaseId): readonly Checkpoint[] {
     const leftMs = this.#parts.leftMs(id) ?? 0;
     const isBusy = this.#clears.has(id) || this.#clearing.has(id) || this.#parts.isExpiring(id);
     return isBusy || leftMs <= 0 ? [] : [{ id, remainingSec: Math.ceil(leftMs / 1_000) }];
@@ -112,7 +114,7 @@ export class LeaseCheckpoints {
         this.#clearing.delete(id);
         // A checkpoint that is applied after this clearing has no effect, since it was proposed
         // before it.
-        if (applied) this.#noting.delete(id);
+        if (applied) this.#checkpointing.delete(id);
         else this.#clears.add(id);
       }
     });

@@ -1,16 +1,16 @@
-// Sends questions about leases to the leader, and a leader's replies to its peers. All records of a
+// Sends queries about leases to the leader, and a leader's replies to its peers. All records of a
 // turn for one peer share a frame.
 import type { MemberId } from "../../base/brand.ts";
 import {
-  encodeLeaseQuestions,
+  encodeLeaseQueries,
   encodeLeaseReplies,
   type LeaseReply,
   leaseRecordsMax,
 } from "./leaseFrames.ts";
-import type { OwnQuestion } from "./leaseQueries.ts";
+import type { LocalQuery } from "./leaseQueries.ts";
 
 /**
- * Request ids per start of a member, so that an answer to an earlier start matches no current
+ * Request ids per start of a member, so that a response to an earlier start matches no current
  * request.
  */
 const idsPerIncarnation = 2 ** 32;
@@ -19,7 +19,7 @@ const incarnationsMax = 2 ** 15;
 export type SendFrame = (to: MemberId, frame: Uint8Array) => void;
 
 export interface Forwarded {
-  readonly question: OwnQuestion;
+  readonly query: LocalQuery;
   readonly sentMs: number;
 }
 
@@ -34,39 +34,39 @@ export class LeaseForwards {
     this.#lastRequest = (options.incarnation % incarnationsMax) * idsPerIncarnation;
   }
 
-  /** Sends questions to `leader`, each with a new id even if it is repeated. */
-  ask(leader: MemberId, questions: readonly OwnQuestion[], nowMs: number): void {
-    const records = questions.map((question) => {
+  /** Sends queries to `leader`, each with a new id even if it is repeated. */
+  request(leader: MemberId, queries: readonly LocalQuery[], nowMs: number): void {
+    const records = queries.map((query) => {
       this.#lastRequest++;
-      this.#waiting.set(this.#lastRequest, { question, sentMs: nowMs });
-      return { request: this.#lastRequest, what: question.what, id: question.id };
+      this.#waiting.set(this.#lastRequest, { query, sentMs: nowMs });
+      return { request: this.#lastRequest, requestType: query.requestType, id: query.id };
     });
     for (let from = 0; from < records.length; from += leaseRecordsMax) {
-      const piece = records.slice(from, from + leaseRecordsMax);
-      this.#send(leader, encodeLeaseQuestions(piece));
+      const group = records.slice(from, from + leaseRecordsMax);
+      this.#send(leader, encodeLeaseQueries(group));
     }
   }
 
-  /** @returns undefined if no question waits for this reply. */
+  /** @returns undefined if no query waits for this reply. */
   take(request: number): Forwarded | undefined {
     const forwarded = this.#waiting.get(request);
     this.#waiting.delete(request);
     return forwarded;
   }
 
-  /** Removes and returns the questions sent before `beforeMs`. */
-  takeOlder(beforeMs: number): OwnQuestion[] {
-    const old: OwnQuestion[] = [];
+  /** Removes and returns the queries sent before `beforeMs`. */
+  takeOlder(beforeMs: number): LocalQuery[] {
+    const old: LocalQuery[] = [];
     // The map is in order of sending.
-    for (const [request, { question, sentMs }] of this.#waiting) {
+    for (const [request, { query, sentMs }] of this.#waiting) {
       if (sentMs > beforeMs) break;
       this.#waiting.delete(request);
-      old.push(question);
+      old.push(query);
     }
     return old;
   }
 
-  takeAll(): OwnQuestion[] {
+  takeAll(): LocalQuery[] {
     return this.takeOlder(Number.POSITIVE_INFINITY);
   }
 

@@ -1,4 +1,4 @@
-// Frames for questions about leases, from a member to the leader, and for the leader's answers. All
+// Frames for queries about leases, from a member to the leader, and for the leader's responses. All
 // records of a turn for one peer share a frame. Integers and floats are little endian.
 //
 //   0        1        2       4          8
@@ -19,14 +19,14 @@ export type LeaseRequestFrame = (typeof LeaseRequestFrame)[keyof typeof LeaseReq
 export interface LeaseRecord {
   /** New for every attempt, and below 2^48. */
   readonly request: number;
-  readonly what: LeaseRequestFrame;
+  readonly requestType: LeaseRequestFrame;
   readonly id: LeaseId;
 }
 
 export interface LeaseReply {
   readonly request: number;
   /** False if the member that was asked does not lead; then the other fields have no meaning. */
-  readonly led: boolean;
+  readonly isLeader: boolean;
   /**
    * For a renewal: the granted TTL, or 0 if the lease is unknown. For a time to live: the whole
    * seconds left, or -1 if the lease is unknown.
@@ -36,27 +36,27 @@ export interface LeaseReply {
 }
 
 export type LeaseFrame =
-  | { readonly kind: "ask"; readonly questions: readonly LeaseRecord[] }
-  | { readonly kind: "answer"; readonly replies: readonly LeaseReply[] };
+  | { readonly kind: "request"; readonly queries: readonly LeaseRecord[] }
+  | { readonly kind: "response"; readonly replies: readonly LeaseReply[] };
 
 const formatVersion = 1;
-const Direction = { ask: 1, answer: 2 } as const;
+const Direction = { request: 1, response: 2 } as const;
 const headBytes = 8;
-const questionBytes = 15;
+const queryBytes = 15;
 const replyBytes = 23;
 
 /**
- * @param questions at most `leaseRecordsMax`.
+ * @param queries at most `leaseRecordsMax`.
  * @returns an array that owns its memory.
  */
-export function encodeLeaseQuestions(questions: readonly LeaseRecord[]): Uint8Array {
-  const frame = frameOf(Direction.ask, questions.length, questionBytes);
+export function encodeLeaseQueries(queries: readonly LeaseRecord[]): Uint8Array {
+  const frame = frameOf(Direction.request, queries.length, queryBytes);
   let at = headBytes;
-  for (const { request, what, id } of questions) {
+  for (const { request, requestType, id } of queries) {
     frame.writeUIntLE(request, at, 6);
-    frame[at + 6] = what;
+    frame[at + 6] = requestType;
     frame.writeBigInt64LE(id, at + 7);
-    at += questionBytes;
+    at += queryBytes;
   }
   return frame;
 }
@@ -66,11 +66,11 @@ export function encodeLeaseQuestions(questions: readonly LeaseRecord[]): Uint8Ar
  * @returns an array that owns its memory.
  */
 export function encodeLeaseReplies(replies: readonly LeaseReply[]): Uint8Array {
-  const frame = frameOf(Direction.answer, replies.length, replyBytes);
+  const frame = frameOf(Direction.response, replies.length, replyBytes);
   let at = headBytes;
-  for (const { request, led, ttlSec, grantedTtlSec } of replies) {
+  for (const { request, isLeader, ttlSec, grantedTtlSec } of replies) {
     frame.writeUIntLE(request, at, 6);
-    frame[at + 6] = led ? 1 : 0;
+    frame[at + 6] = isLeader ? 1 : 0;
     frame.writeDoubleLE(ttlSec, at + 7);
     frame.writeDoubleLE(grantedTtlSec, at + 15);
     at += replyBytes;
@@ -85,15 +85,15 @@ export function decodeLeaseFrame(bytes: Uint8Array): LeaseFrame | undefined {
   if (frame[1] !== FrameKind.lease) return undefined;
   const direction = frame.readUInt16LE(2);
   const count = frame.readUInt32LE(4);
-  const recordBytes = direction === Direction.ask ? questionBytes : replyBytes;
+  const recordBytes = direction === Direction.request ? queryBytes : replyBytes;
   if (count > leaseRecordsMax || frame.length !== headBytes + count * recordBytes) return undefined;
   const offsets = Array.from({ length: count }, (_, i) => headBytes + i * recordBytes);
-  if (direction === Direction.answer) {
-    return { kind: "answer", replies: offsets.map((at) => readReply(frame, at)) };
+  if (direction === Direction.response) {
+    return { kind: "response", replies: offsets.map((at) => readReply(frame, at)) };
   }
-  const questions = offsets.map((at) => readQuestion(frame, at));
-  return direction === Direction.ask && questions.every(isKnown)
-    ? { kind: "ask", questions }
+  const queries = offsets.map((at) => readQuery(frame, at));
+  return direction === Direction.request && queries.every(isKnown)
+    ? { kind: "request", queries }
     : undefined;
 }
 
@@ -106,21 +106,21 @@ function frameOf(direction: number, count: number, recordBytes: number): Buffer 
   return frame;
 }
 
-function readQuestion(frame: Buffer, at: number): LeaseRecord {
+function readQuery(frame: Buffer, at: number): LeaseRecord {
   return {
     request: frame.readUIntLE(at, 6),
-    what: frame.readUInt8(at + 6) as LeaseRequestFrame,
+    requestType: frame.readUInt8(at + 6) as LeaseRequestFrame,
     id: LeaseId(frame.readBigInt64LE(at + 7)),
   };
 }
 
-const isKnown = ({ what }: LeaseRecord): boolean =>
-  what === LeaseRequestFrame.renew || what === LeaseRequestFrame.timeToLive;
+const isKnown = ({ requestType }: LeaseRecord): boolean =>
+  requestType === LeaseRequestFrame.renew || requestType === LeaseRequestFrame.timeToLive;
 
 function readReply(frame: Buffer, at: number): LeaseReply {
   return {
     request: frame.readUIntLE(at, 6),
-    led: frame[at + 6] === 1,
+    isLeader: frame[at + 6] === 1,
     ttlSec: frame.readDoubleLE(at + 7),
     grantedTtlSec: frame.readDoubleLE(at + 15),
   };

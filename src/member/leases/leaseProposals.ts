@@ -3,7 +3,7 @@ import type { CommandKind } from "../../state/apply/command.ts";
 import type { LeaseCommandHeader } from "../../state/apply/leaseCommands.ts";
 import type { MemberTiming } from "../events.ts";
 
-/** Ticks before a refused proposal is repeated. */
+/** Ticks before a rejected proposal is repeated. */
 export const retryTicks = 5;
 
 /**
@@ -17,7 +17,7 @@ export type ProposeLeaseCommand = (
 ) => void;
 
 /**
- * Half an election timeout. This is the maximum age of a proof of leadership and of an answer in
+ * Half an election timeout. This is the maximum age of a proof of leadership and of a response in
  * transit, and the delay between the end of a lease and its expiry (src/docs/internals/leases.md).
  */
 export function graceMsOf({ electionTicks, tickMs }: MemberTiming): number {

@@ -5,31 +5,31 @@ import type { EtcdError } from "../../base/errors.ts";
 import { LeaseRequestFrame } from "./leaseFrames.ts";
 import type { RenewSink, TimeToLiveCompletion } from "./leaseRequests.ts";
 
-interface Question {
+interface Query {
   readonly id: LeaseId;
-  readonly what: LeaseRequestFrame;
+  readonly requestType: LeaseRequestFrame;
   readonly createdTick: number;
 }
 
-export interface RenewQuestion extends Question {
+export interface RenewQuery extends Query {
   readonly kind: "renew";
   readonly revision: Revision;
   readonly sink: RenewSink;
 }
 
-export interface TimeToLiveQuestion extends Question {
+export interface TimeToLiveQuery extends Query {
   readonly kind: "timeToLive";
   readonly completion: TimeToLiveCompletion;
 }
 
-export interface PeerQuestion extends Question {
+export interface PeerQuery extends Query {
   readonly kind: "peer";
   readonly peer: MemberId;
   readonly request: number;
 }
 
-export type OwnQuestion = RenewQuestion | TimeToLiveQuestion;
-export type LeaseQuestion = OwnQuestion | PeerQuestion;
+export type LocalQuery = RenewQuery | TimeToLiveQuery;
+export type LeaseQuery = LocalQuery | PeerQuery;
 
 /** For the meaning of both numbers, see `LeaseReply`. */
 export interface LeaseTimes {
@@ -37,15 +37,16 @@ export interface LeaseTimes {
   readonly grantedTtlSec: number;
 }
 
-export function respondToOwn(question: OwnQuestion, { ttlSec, grantedTtlSec }: LeaseTimes): void {
-  if (question.kind === "renew") {
-    question.sink.onRenewed(question.id, { ttlSec, revision: question.revision });
-  } else question.completion.onResponse({ ttlSec, grantedTtlSec, keys: [] });
+export function respondToLocal(query: LocalQuery, { ttlSec, grantedTtlSec }: LeaseTimes): void {
+  if (query.kind === "renew") {
+    query.sink.onRenewed(query.id, { ttlSec, revision: query.revision });
+  } else query.completion.onResponse({ ttlSec, grantedTtlSec, keys: [] });
 }
 
-export function rejectOwn(question: OwnQuestion, error: EtcdError): void {
-  if (question.kind === "renew") question.sink.onRejected(error);
-  else question.completion.onRejected(error);
+export function rejectLocal(query: LocalQuery, error: EtcdError): void {
+  if (query.kind === "renew") query.sink.onRejected(error);
+  else query.completion.onRejected(error);
 }
 
-export const isRenewal = ({ what }: Question): boolean => what === LeaseRequestFrame.renew;
+export const isRenewal = ({ requestType }: Query): boolean =>
+  requestType === LeaseRequestFrame.renew;

@@ -6,10 +6,10 @@ import type { SortSteps } from "../../base/sortSteps.ts";
 /** Receives the results of renewals, possibly within the call that requests them. */
 export interface RenewSink {
   /**
-   * @param answer `ttlSec` is 0 if the lease does not exist. The revision is that of the time of
+   * @param respond `ttlSec` is 0 if the lease does not exist. The revision is that of the time of
    * the request.
    */
-  onRenewed(id: LeaseId, answer: { readonly ttlSec: number; readonly revision: Revision }): void;
+  onRenewed(id: LeaseId, respond: { readonly ttlSec: number; readonly revision: Revision }): void;
   onRejected(error: EtcdError): void;
 }
 
@@ -19,18 +19,18 @@ export interface LeaseTimeToLive {
   readonly grantedTtlSec: number;
   readonly keys: readonly Uint8Array[];
   /**
-   * Replaces `keys` if there are more than `listedAtOnceMax`. Lists the keys as of this call, in
+   * Replaces `keys` if there are more than `listedPerStepMax`. Lists the keys as of this call, in
    * latin1; permissions are not checked yet. The caller must end the list.
    */
   readonly manyKeys?: () => SortSteps<string>;
 }
 
 /** Longer lists of leases, or of the keys of one lease, are created in steps. */
-export const listedAtOnceMax = 2_048;
+export const listedPerStepMax = 2_048;
 
 /** Exactly one of the two methods is called, once. */
 export interface TimeToLiveCompletion {
-  onResponse(answer: LeaseTimeToLive): void;
+  onResponse(respond: LeaseTimeToLive): void;
   onRejected(error: EtcdError): void;
 }
 
@@ -49,10 +49,10 @@ export interface LeaseRequests {
   renew(id: LeaseId, sink: RenewSink): void;
   /** @param options `keys`: also return the attached keys. */
   timeToLive(id: LeaseId, options: { keys: boolean }, completion: TimeToLiveCompletion): void;
-  /** Whether the lease has more than `listedAtOnceMax` keys. */
+  /** Whether the lease has more than `listedPerStepMax` keys. */
   hasManyKeys(id: LeaseId): boolean;
   /** Leases in this member's state. The leader sorts them by remaining time. */
   list(): readonly LeaseId[];
-  /** The same for more than `listedAtOnceMax` leases; undefined if there are fewer. */
+  /** The same for more than `listedPerStepMax` leases; undefined if there are fewer. */
   longList(): SortSteps<LeaseEnd> | undefined;
 }

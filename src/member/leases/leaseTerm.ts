@@ -1,5 +1,5 @@
 // A leader's work for the leases during one term: it counts their time, renews them and proposes
-// their expiry. A client may count its TTL from the moment when it receives an answer, which is
+// their expiry. A client may count its TTL from the moment when it receives a response, which is
 // later than any time that the leader knows. src/docs/internals/leases.md explains why two margins of half
 // an election timeout keep a lease from expiring too early.
 
@@ -16,7 +16,7 @@ import { LeaseCheckpoints } from "./leaseCheckpoints.ts";
 import { graceMsOf, retryTicks } from "./leaseProposals.ts";
 
 /** Most keys of a lease for `onExpired`; more than a line of the access log shows. */
-const toldKeysMax = 2_048;
+const reportedKeysMax = 2_048;
 
 /** Most leases in one expiry command ... */
 export const expiryLeasesMax = 512;
@@ -57,7 +57,7 @@ export class LeaseTerm implements LeaseSink {
   readonly #ticksMs: number[] = [];
   /** Ticks that the present command has taken, and the tick until which leases are spared for it. */
   #busyTicks = 0;
-  #sparedTick = 0;
+  #graceTick = 0;
 
   /**
    * Restarts the time of every lease and adds an election timeout, since the renewals by the
@@ -130,7 +130,7 @@ export class LeaseTerm implements LeaseSink {
   onBusy(): void {
     const { heartbeatTicks, electionTicks, tickMs } = this.#parts.timing;
     this.#busyTicks += heartbeatTicks;
-    if (this.#busyTicks * tickMs > this.#graceMs / 2) this.#sparedTick = this.#tick + electionTicks;
+    if (this.#busyTicks * tickMs > this.#graceMs / 2) this.#graceTick = this.#tick + electionTicks;
   }
 
   tick(): void {
@@ -167,15 +167,15 @@ export class LeaseTerm implements LeaseSink {
   }
 
   #takeDue(): readonly LeaseId[] {
-    // Spared leases are judged by an earlier tick, so they end even if long commands never do.
+    // Leases in a grace period use an earlier tick, so they expire even if long commands continue.
     const nowMs =
-      this.#tick < this.#sparedTick ? (this.#ticksMs[0] ?? 0) : this.#parts.clock.nowMs();
+      this.#tick < this.#graceTick ? (this.#ticksMs[0] ?? 0) : this.#parts.clock.nowMs();
     const due = this.#deadlines.takeDue(nowMs - this.#graceMs, expiryLeasesMax);
     let keys = 0;
     for (const [i, id] of due.entries()) {
       keys += this.lessor.keyCountOf(id);
       if (i === 0 || keys <= expiryKeysMax) continue;
-      for (const later of due.splice(i)) this.#deadlines.putBack(later);
+      for (const later of due.splice(i)) this.#deadlines.reinsert(later);
       break;
     }
     return due;
@@ -185,7 +185,7 @@ export class LeaseTerm implements LeaseSink {
     for (const id of ids) this.#expiring.add(id);
     const { onExpired } = this.#parts;
     const attached =
-      onExpired && ids.map((id) => [id, this.lessor.keysOf(id, toldKeysMax)] as const);
+      onExpired && ids.map((id) => [id, this.lessor.keysOf(id, reportedKeysMax)] as const);
     this.#expiriesInFlight++;
     const bodyOf = (head: LeaseCommandHeader): Uint8Array => encodeExpiry({ ...head, ids });
     this.#propose(CommandKind.leaseExpire, bodyOf, (applied) => {
@@ -194,7 +194,7 @@ export class LeaseTerm implements LeaseSink {
       for (const [id, keys] of attached ?? []) if (!this.lessor.exists(id)) onExpired?.(id, keys);
       // Applied expiries have removed their leases. The others may still be applied, so those
       // leases stay blocked for renewal and are proposed again.
-      for (const id of ids) this.#deadlines.putBack(id);
+      for (const id of ids) this.#deadlines.reinsert(id);
       this.expireDue();
     });
   }

@@ -1,6 +1,6 @@
 // Handles requests about leases. A leader with a valid proof of its leadership answers renewals at
 // once; all other requests wait for the quorum round of the turn. A follower sends the requests of
-// a turn to the leader in one frame. It repeats a renewal whose answer arrives too late to
+// a turn to the leader in one frame. It repeats a renewal whose response arrives too late to
 // guarantee the TTL.
 import { unreachable } from "../../base/assert.ts";
 import { LeaseId, type MemberId, noLease, noMember } from "../../base/brand.ts";
@@ -23,17 +23,17 @@ import { decodeLeaseFrame, type LeaseReply, LeaseRequestFrame } from "./leaseFra
 import { graceMsOf, leaseTtlSecMinOf } from "./leaseProposals.ts";
 import {
   isRenewal,
-  type LeaseQuestion,
+  type LeaseQuery,
   type LeaseTimes,
-  type OwnQuestion,
-  type PeerQuestion,
-  rejectOwn,
-  respondToOwn,
+  type LocalQuery,
+  type PeerQuery,
+  rejectLocal,
+  respondToLocal,
 } from "./leaseQueries.ts";
 import {
   type LeaseEnd,
   type LeaseRequests,
-  listedAtOnceMax,
+  listedPerStepMax,
   type RenewSink,
   type TimeToLiveCompletion,
 } from "./leaseRequests.ts";
@@ -44,7 +44,7 @@ import { LeaseView } from "./leaseView.ts";
 const leaseRequestsMax = 200_000;
 /** Time before a silent leader is asked again, as for linearizable reads. */
 const retryMs = 500;
-const notLed = { led: false, ttlSec: 0, grantedTtlSec: 0 };
+const notLeaderReply = { isLeader: false, ttlSec: 0, grantedTtlSec: 0 };
 
 export class Leases implements LeaseRequests {
   readonly ttlSecMin: number;
@@ -56,10 +56,10 @@ export class Leases implements LeaseRequests {
   readonly #waitTicksMax: number;
   #ledTerm: LeaseTerm | undefined;
   readonly #proof: LeaderProof;
-  /** Questions for the next turn. */
-  #collected: LeaseQuestion[] = [];
+  /** Queries for the next turn. */
+  #collected: LeaseQuery[] = [];
   /** Renewals that wait for the expiry of the lease or for the clearing of its checkpoint. */
-  #parked: LeaseQuestion[] = [];
+  #parked: LeaseQuery[] = [];
   #count = 0;
   #tick = 0;
   #leader: MemberId = noMember;
@@ -100,12 +100,12 @@ export class Leases implements LeaseRequests {
 
   renew(id: LeaseId, sink: RenewSink): void {
     const { revision } = this.#view;
-    const ttlSec = this.#renewAtOnce(id);
+    const ttlSec = this.#renewImmediately(id);
     if (ttlSec !== undefined) sink.onRenewed(id, { ttlSec, revision });
     else
-      this.#addOwn({
+      this.#addLocal({
         kind: "renew",
-        what: LeaseRequestFrame.renew,
+        requestType: LeaseRequestFrame.renew,
         id,
         createdTick: this.#tick,
         revision,
@@ -114,13 +114,19 @@ export class Leases implements LeaseRequests {
   }
 
   timeToLive(id: LeaseId, { keys }: { keys: boolean }, completion: TimeToLiveCompletion): void {
-    const what = LeaseRequestFrame.timeToLive;
+    const requestType = LeaseRequestFrame.timeToLive;
     const wanted = keys ? this.#withKeys(id, completion) : completion;
-    this.#addOwn({ kind: "timeToLive", what, id, createdTick: this.#tick, completion: wanted });
+    this.#addLocal({
+      kind: "timeToLive",
+      requestType,
+      id,
+      createdTick: this.#tick,
+      completion: wanted,
+    });
   }
 
   hasManyKeys(id: LeaseId): boolean {
-    return this.#view.lessor.keyCountOf(id) > listedAtOnceMax;
+    return this.#view.lessor.keyCountOf(id) > listedPerStepMax;
   }
 
   list(): readonly LeaseId[] {
@@ -131,7 +137,7 @@ export class Leases implements LeaseRequests {
 
   longList(): SortSteps<LeaseEnd> | undefined {
     const { lessor } = this.#view;
-    if (lessor.count <= listedAtOnceMax) return undefined;
+    if (lessor.count <= listedPerStepMax) return undefined;
     const ids = Array.from(lessor.all(), ({ id }) => id);
     const counted = this.#leadership();
     const at = (i: number): LeaseEnd => {
@@ -153,7 +159,7 @@ export class Leases implements LeaseRequests {
 
   /** Call it before the quorum round of the turn is requested. */
   turn(): void {
-    this.#noticeLeader();
+    this.#checkLeaderChange();
     this.#leadership()?.turn();
     if (this.#leader === this.#context.identity.id) {
       if (this.#collected.length > 0 || this.#proof.isDue) this.#confirm();
@@ -169,9 +175,16 @@ export class Leases implements LeaseRequests {
   onFrame(from: MemberId, bytes: Uint8Array): boolean {
     const frame = decodeLeaseFrame(bytes);
     if (frame === undefined) return false;
-    if (frame.kind === "ask") {
-      for (const { what, id, request } of frame.questions) {
-        this.#onAsk({ kind: "peer", what, id, createdTick: this.#tick, peer: from, request });
+    if (frame.kind === "request") {
+      for (const { requestType, id, request } of frame.queries) {
+        this.#onRequest({
+          kind: "peer",
+          requestType,
+          id,
+          createdTick: this.#tick,
+          peer: from,
+          request,
+        });
       }
     } else for (const reply of frame.replies) this.#onReply(reply);
     return true;
@@ -181,9 +194,9 @@ export class Leases implements LeaseRequests {
     this.#tick++;
     this.#leadership()?.tick();
     const silent = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
-    for (const question of silent) this.#collected.push(question);
-    this.#collected = this.#withoutLate(this.#collected);
-    this.#parked = this.#withoutLate(this.#parked);
+    for (const query of silent) this.#collected.push(query);
+    this.#collected = this.#dropTimedOut(this.#collected);
+    this.#parked = this.#dropTimedOut(this.#parked);
   }
 
   /** @see LeaseTerm.onBusy */
@@ -206,7 +219,7 @@ export class Leases implements LeaseRequests {
     const waiting = [...this.#collected, ...this.#parked, ...this.#forwards.takeAll()];
     this.#collected = [];
     this.#parked = [];
-    for (const question of waiting) this.#reject(question, errStopped);
+    for (const query of waiting) this.#reject(query, errStopped);
   }
 
   /**
@@ -247,7 +260,7 @@ export class Leases implements LeaseRequests {
    * @returns undefined if the renewal has to wait for a proof of leadership or for the end of the
    * lease.
    */
-  #renewAtOnce(id: LeaseId): number | undefined {
+  #renewImmediately(id: LeaseId): number | undefined {
     const counted = this.#leadership();
     if (counted === undefined || !this.#proof.holds(counted.term)) return undefined;
     const ttlSec = this.#counted(counted.renew(id));
@@ -260,13 +273,13 @@ export class Leases implements LeaseRequests {
     return ttlSec;
   }
 
-  #addOwn(question: OwnQuestion): void {
-    if (this.#isStopped) rejectOwn(question, errStopped);
-    else if (this.#view.isRepairing) rejectOwn(question, errNoLeader);
-    else if (this.#count >= leaseRequestsMax) rejectOwn(question, errTooManyRequests);
+  #addLocal(query: LocalQuery): void {
+    if (this.#isStopped) rejectLocal(query, errStopped);
+    else if (this.#view.isRepairing) rejectLocal(query, errNoLeader);
+    else if (this.#count >= leaseRequestsMax) rejectLocal(query, errTooManyRequests);
     else {
       this.#count++;
-      this.#collected.push(question);
+      this.#collected.push(query);
       this.#context.ports.requestTurn();
     }
   }
@@ -275,14 +288,14 @@ export class Leases implements LeaseRequests {
     const onRejected = (error: EtcdError): void => completion.onRejected(error);
     return {
       onRejected,
-      onResponse: (answer) => {
-        if (answer.ttlSec < 0) return completion.onResponse(answer);
-        // Read the keys from the local state once it is as new as the leader's answer.
+      onResponse: (respond) => {
+        if (respond.ttlSec < 0) return completion.onResponse(respond);
+        // Read the keys from the local state once it is as new as the leader's response.
         const onReady = (): void => {
           const { lessor } = this.#view;
           if (this.hasManyKeys(id)) {
-            completion.onResponse({ ...answer, manyKeys: () => this.#manyKeysOf(id) });
-          } else completion.onResponse({ ...answer, keys: lessor.keysOf(id).map(fromLatin1) });
+            completion.onResponse({ ...respond, manyKeys: () => this.#manyKeysOf(id) });
+          } else completion.onResponse({ ...respond, keys: lessor.keysOf(id).map(fromLatin1) });
         };
         this.#admission.readIndex({ onReady, onRejected });
       },
@@ -290,115 +303,115 @@ export class Leases implements LeaseRequests {
   }
 
   /**
-   * Starts one round for all questions since the last turn. It also renews the proof of leadership.
+   * Starts one round for all queries since the last turn. It also renews the proof of leadership.
    */
   #confirm(): void {
     const { clock } = this.#context.ports;
-    const questions = this.#collected;
+    const queries = this.#collected;
     const term = this.#leaderTerm;
     const beganMs = clock.nowMs();
     this.#collected = [];
-    this.#proof.onRoundBegun();
+    this.#proof.onRoundStarted();
     this.#admission.readIndex({
       onReady: () => {
         this.#proof.onRoundEnded();
         const counted = this.#leadership();
         if (counted?.term === term) this.#proof.onConfirmed(counted.term, beganMs);
-        for (const question of questions) this.#onConfirmed(question, term);
+        for (const query of queries) this.#onConfirmed(query, term);
       },
       onRejected: (error) => {
         this.#proof.onRoundEnded();
-        for (const question of questions) this.#reject(question, error);
+        for (const query of queries) this.#reject(query, error);
       },
     });
   }
 
-  #onConfirmed(question: LeaseQuestion, term: number): void {
+  #onConfirmed(query: LeaseQuery, term: number): void {
     const counted = this.#leadership();
-    if (counted === undefined || counted.term !== term) this.#onLeadershipLost(question);
-    else if (!isRenewal(question)) this.#answer(question, counted.timeToLive(question.id));
+    if (counted === undefined || counted.term !== term) this.#onLeadershipLost(query);
+    else if (!isRenewal(query)) this.#respond(query, counted.timeToLive(query.id));
     // The confirmation is too old: another member may lead since then.
-    else if (!this.#proof.holds(counted.term)) this.#collectAgain(question);
-    else this.#renew(counted, question);
+    else if (!this.#proof.holds(counted.term)) this.#collectAgain(query);
+    else this.#renew(counted, query);
   }
 
-  #renew(counted: LeaseTerm, question: LeaseQuestion): void {
-    const ttlSec = this.#counted(counted.renew(question.id));
-    if (ttlSec !== "wait") this.#answer(question, { ttlSec, grantedTtlSec: ttlSec });
+  #renew(counted: LeaseTerm, query: LeaseQuery): void {
+    const ttlSec = this.#counted(counted.renew(query.id));
+    if (ttlSec !== "wait") this.#respond(query, { ttlSec, grantedTtlSec: ttlSec });
     else {
-      this.#parked.push(question);
+      this.#parked.push(query);
       // The next turn may have to propose something for this renewal.
       this.#context.ports.requestTurn();
     }
   }
 
   /**
-   * Repeats a renewal at the next leader. Refuses a time to live, which the client can request
+   * Repeats a renewal at the next leader. Rejects a time to live, which the client can request
    * again.
    */
-  #onLeadershipLost(question: LeaseQuestion): void {
-    if (question.kind === "renew") this.#collectAgain(question);
-    else this.#reject(question, errLeaderChanged);
+  #onLeadershipLost(query: LeaseQuery): void {
+    if (query.kind === "renew") this.#collectAgain(query);
+    else this.#reject(query, errLeaderChanged);
   }
 
-  #collectAgain(question: LeaseQuestion): void {
-    this.#collected.push(question);
+  #collectAgain(query: LeaseQuery): void {
+    this.#collected.push(query);
     this.#context.ports.requestTurn();
   }
 
   #unpark(): void {
     const parked = this.#parked;
     this.#parked = [];
-    for (const question of parked) this.#collectAgain(question);
+    for (const query of parked) this.#collectAgain(query);
   }
 
   #forward(): void {
-    const questions = this.#collected.filter((question) => question.kind !== "peer");
+    const queries = this.#collected.filter((query) => query.kind !== "peer");
     this.#collected = [];
-    this.#forwards.ask(this.#leader, questions, this.#context.ports.clock.nowMs());
+    this.#forwards.request(this.#leader, queries, this.#context.ports.clock.nowMs());
   }
 
-  /** Drops the question above the limit, since the peer will repeat it. */
-  #onAsk(question: PeerQuestion): void {
-    const { peer, request, id } = question;
+  /** Drops the query above the limit, since the peer will repeat it. */
+  #onRequest(query: PeerQuery): void {
+    const { peer, request, id } = query;
     if (this.#leadership() === undefined) {
-      this.#forwards.reply(peer, { request, ...notLed });
+      this.#forwards.reply(peer, { request, ...notLeaderReply });
       return;
     }
-    const ttlSec = isRenewal(question) ? this.#renewAtOnce(id) : undefined;
+    const ttlSec = isRenewal(query) ? this.#renewImmediately(id) : undefined;
     if (ttlSec !== undefined) {
-      this.#forwards.reply(peer, { request, led: true, ttlSec, grantedTtlSec: ttlSec });
+      this.#forwards.reply(peer, { request, isLeader: true, ttlSec, grantedTtlSec: ttlSec });
     } else if (this.#count < leaseRequestsMax) {
       this.#count++;
-      this.#collected.push(question);
+      this.#collected.push(query);
     }
   }
 
-  #onReply({ request, led, ttlSec, grantedTtlSec }: LeaseReply): void {
+  #onReply({ request, isLeader, ttlSec, grantedTtlSec }: LeaseReply): void {
     // The peer no longer leads. Ask again at the next tick or when a leader is known; asking at
     // once could loop.
-    if (!led) return;
+    if (!isLeader) return;
     const forwarded = this.#forwards.take(request);
     if (forwarded === undefined) return;
-    const { question, sentMs } = forwarded;
+    const { query, sentMs } = forwarded;
     const isLate = this.#context.ports.clock.nowMs() - sentMs > this.#graceMs;
-    if (isLate && isRenewal(question)) this.#collectAgain(question);
-    else this.#answer(question, { ttlSec, grantedTtlSec });
+    if (isLate && isRenewal(query)) this.#collectAgain(query);
+    else this.#respond(query, { ttlSec, grantedTtlSec });
   }
 
-  #answer(question: LeaseQuestion, times: LeaseTimes): void {
+  #respond(query: LeaseQuery, times: LeaseTimes): void {
     this.#count--;
-    if (question.kind !== "peer") respondToOwn(question, times);
-    else this.#forwards.reply(question.peer, { request: question.request, led: true, ...times });
+    if (query.kind !== "peer") respondToLocal(query, times);
+    else this.#forwards.reply(query.peer, { request: query.request, isLeader: true, ...times });
   }
 
-  #reject(question: LeaseQuestion, error: EtcdError): void {
+  #reject(query: LeaseQuery, error: EtcdError): void {
     this.#count--;
-    if (question.kind !== "peer") rejectOwn(question, error);
-    else this.#forwards.reply(question.peer, { request: question.request, ...notLed });
+    if (query.kind !== "peer") rejectLocal(query, error);
+    else this.#forwards.reply(query.peer, { request: query.request, ...notLeaderReply });
   }
 
-  #noticeLeader(): void {
+  #checkLeaderChange(): void {
     const { leader, term } = this.#view;
     if (leader === this.#leader && term === this.#leaderTerm) return;
     this.#leader = leader;
@@ -407,26 +420,26 @@ export class Leases implements LeaseRequests {
     for (const forward of this.#forwards.takeAll()) this.#collected.push(forward);
     this.#unpark();
     if (leader === this.#context.identity.id) return;
-    // Peers send their questions to the new leader themselves.
-    const asked = this.#collected.filter((question) => question.kind === "peer");
-    this.#collected = this.#collected.filter((question) => question.kind !== "peer");
-    for (const question of asked) this.#reject(question, errLeaderChanged);
+    // Peers send their queries to the new leader themselves.
+    const asked = this.#collected.filter((query) => query.kind === "peer");
+    this.#collected = this.#collected.filter((query) => query.kind !== "peer");
+    for (const query of asked) this.#reject(query, errLeaderChanged);
   }
 
   #manyKeysOf(id: LeaseId): SortSteps<string> {
     const view = this.#view;
-    const letGo = view.hold();
+    const release = view.hold();
     const order = (a: string, b: string): number => (a < b ? -1 : 1);
-    return new SortSteps({ ...view.lessor.listOf(id), order, letGo });
+    return new SortSteps({ ...view.lessor.listOf(id), order, letGo: release });
   }
 
-  #withoutLate(questions: readonly LeaseQuestion[]): LeaseQuestion[] {
-    if (questions.length === 0) return [];
+  #dropTimedOut(queries: readonly LeaseQuery[]): LeaseQuery[] {
+    if (queries.length === 0) return [];
     const error = this.#leader === noMember ? errNoLeader : errTimeout;
-    const kept: LeaseQuestion[] = [];
-    for (const question of questions) {
-      if (this.#tick - question.createdTick >= this.#waitTicksMax) this.#reject(question, error);
-      else kept.push(question);
+    const kept: LeaseQuery[] = [];
+    for (const query of queries) {
+      if (this.#tick - query.createdTick >= this.#waitTicksMax) this.#reject(query, error);
+      else kept.push(query);
     }
     return kept;
   }

@@ -1,13 +1,13 @@
-// Frames in which a member asks the leader for a change of membership, and the leader refuses it.
+// Frames in which a member asks the leader for a change of membership, and the leader rejects it.
 // Success
-// needs no answer, since the member applies the entry itself.
+// needs no response, since the member applies the entry itself.
 //
 //   0       1      2    3             9          15
 //   | ver 1 | kind | op | incarnation | sequence | body |          all integers big endian
 //   | u8    | u8   | u8 | u48         | u48      |
 //
 //   op 1, asks:     | change u8 | attributes of the member concerned (memberRecord.ts) |
-//   op 2, refuses:  | number of the refusal u8 |
+//   op 2, rejects:  | number of the rejection u8 |
 
 import { asBuffer } from "../../base/bytes.ts";
 import {
@@ -34,12 +34,12 @@ export interface ChangeNumber {
 }
 
 export type ChangeFrame =
-  | { readonly kind: "ask"; readonly number: ChangeNumber; readonly request: ChangeRequest }
+  | { readonly kind: "request"; readonly number: ChangeNumber; readonly request: ChangeRequest }
   | { readonly kind: "refuse"; readonly number: ChangeNumber; readonly error: EtcdError };
 
 const version = 1;
 const headBytes = 15;
-const op = { ask: 1, reject: 2 } as const;
+const op = { request: 1, reject: 2 } as const;
 /** The position is used on the wire: never reuse one. */
 const changes = ["none", "addVoter", "addLearner", "remove", "update", "promote"] as const;
 /** The position is used on the wire: never reuse one. */
@@ -56,9 +56,9 @@ const rejections: readonly EtcdError[] = [
   errUnhealthy,
 ];
 
-export function encodeAsk(number: ChangeNumber, request: ChangeRequest): Uint8Array {
+export function encodeRequest(number: ChangeNumber, request: ChangeRequest): Uint8Array {
   const attributes = encodeAttributes(attributesOf(request));
-  const frame = frameOf(op.ask, number, 1 + attributes.length);
+  const frame = frameOf(op.request, number, 1 + attributes.length);
   frame[headBytes] = changes.indexOf(request.kind);
   frame.set(attributes, headBytes + 1);
   return frame;
@@ -85,18 +85,18 @@ export function decodeChangeFrame(bytes: Uint8Array): ChangeFrame | undefined {
   const frame = asBuffer(bytes);
   if (frame.length <= headBytes || frame[0] !== version) return undefined;
   const number = { incarnation: frame.readUIntBE(3, 6), sequence: frame.readUIntBE(9, 6) };
-  if (frame[2] === op.ask) return decodeAsk(frame, number);
+  if (frame[2] === op.request) return decodeRequest(frame, number);
   const error = rejections[frame[headBytes] ?? rejections.length];
   if (frame[2] !== op.reject || frame.length !== headBytes + 1 || !error) return undefined;
   return { kind: "refuse", number, error };
 }
 
-function decodeAsk(frame: Buffer, number: ChangeNumber): ChangeFrame | undefined {
+function decodeRequest(frame: Buffer, number: ChangeNumber): ChangeFrame | undefined {
   const kind = changes[frame[headBytes] ?? 0];
   const member = decodeAttributes(frame.subarray(headBytes + 1));
   if (kind === undefined || kind === "none" || member === undefined) return undefined;
   const { id, peerUrls } = member;
   const request: ChangeRequest =
     kind === "remove" || kind === "promote" ? { kind, id } : { kind, id, peerUrls };
-  return { kind: "ask", number, request };
+  return { kind: "request", number, request };
 }

@@ -1,4 +1,4 @@
-// Requests to change the membership, and the reasons to refuse them, in etcd's order and words.
+// Requests to change the membership, and the reasons to reject them, in etcd's order and words.
 
 import type { MemberId } from "../../base/brand.ts";
 import {
@@ -48,7 +48,7 @@ export function attributesOf(request: ChangeRequest): MemberAttributes {
   return { id: request.id, logId: 0, name: "", peerUrls, clientUrls: [] };
 }
 
-/** @returns the leader's reason to refuse the request now; undefined if it may be proposed. */
+/** @returns the leader's reason to reject the request now; undefined if it may be proposed. */
 export function changeRejectionOf(
   request: ChangeRequest,
   view: ClusterView,
@@ -127,7 +127,7 @@ function removeRejection(
     if (!isDown && active - 1 < quorumBefore) return errUnhealthy;
   }
   if (found === undefined) return errMemberNotFound;
-  // etcd refuses to remove the last voter even without the strict check.
+  // etcd rejects to remove the last voter even without the strict check.
   return voters.every((voter) => voter.id === id) ? errNotEnoughStarted : undefined;
 }
 

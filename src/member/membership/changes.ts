@@ -20,8 +20,8 @@ import type { Completion } from "../service.ts";
 import {
   type ChangeNumber,
   decodeChangeFrame,
-  encodeAsk,
   encodeRejection,
+  encodeRequest,
 } from "./changeFrames.ts";
 import {
   attributesOf,
@@ -33,7 +33,7 @@ import {
 import type { MemberDirectory } from "./memberDirectory.ts";
 import type { MemberInfo } from "./memberInfo.ts";
 
-/** Most waiting requests of this member's callers; further ones are refused. */
+/** Most waiting requests of this member's callers; further ones are rejected. */
 export const changesWaitingMax = 64;
 /** Share of the leader's log that a learner needs to count as in sync, as in etcd. */
 const inSyncShare = 0.9;
@@ -46,7 +46,7 @@ interface Waiting {
   readonly createdTick: number;
 }
 
-interface Asked {
+interface ReceivedChange {
   readonly number: ChangeNumber;
   readonly request: ChangeRequest;
 }
@@ -57,13 +57,13 @@ export class Changes {
   readonly #waitTicksMax: number;
   readonly #repeatTicks: number;
   #waiting: Waiting[] = [];
-  /** Number of the first request in `#waiting`, if `#isAsked`. */
+  /** Number of the first request in `#waiting`, if `#isRequested`. */
   #sequence = 0;
-  #isAsked = false;
+  #isRequested = false;
   /** Tick at which the first request is sent again. */
   #dueTick = 0;
   /** On the leader: the latest request of each member. */
-  readonly #inbox = new Map<MemberId, Asked>();
+  readonly #inbox = new Map<MemberId, ReceivedChange>();
   #tick = 0;
   #mayPromote = false;
   /** Ticks in which each learner responded to this leader since it last reported as a replica. */
@@ -80,7 +80,7 @@ export class Changes {
     this.#repeatTicks = Math.max(1, Math.ceil(repeatMs / timing.tickMs));
   }
 
-  /** Refuses within the call if the request is invalid or too many are waiting. */
+  /** Rejects within the call if the request is invalid or too many are waiting. */
   add(request: ChangeRequest, completion: Completion<readonly MemberInfo[]>): void {
     const rejection = shapeRejection(request, this.#context.settings.changePolicy);
     if (rejection !== undefined) completion.onRejected(rejection);
@@ -108,7 +108,7 @@ export class Changes {
     if (late.length > 0) {
       // The oldest are first, and only the very first was sent.
       this.#waiting = this.#waiting.slice(late.length);
-      this.#isAsked = false;
+      this.#isRequested = false;
       for (const one of late) one.completion.onRejected(this.#timeoutError(one));
     }
     this.#mayPromote = this.#context.settings.changePolicy.promoteLearners;
@@ -116,7 +116,7 @@ export class Changes {
     // A member that installed a snapshot did not see the entry. Check whether the change is in the
     // new state.
     const { id: self, incarnation } = this.#context.identity;
-    if (this.#isAsked && this.#isDone(self, { incarnation, sequence: this.#sequence })) {
+    if (this.#isRequested && this.#isDone(self, { incarnation, sequence: this.#sequence })) {
       this.#onDone();
     }
   }
@@ -135,7 +135,7 @@ export class Changes {
     if (frame === undefined) return false;
     const { raft } = this.#context;
     const { incarnation } = this.#context.identity;
-    if (frame.kind === "ask") {
+    if (frame.kind === "request") {
       const isMember = this.#directory.get(from) !== undefined;
       if (isMember && raft.role === "leader") this.#inbox.set(from, frame);
     } else if (frame.number.incarnation === incarnation) {
@@ -151,13 +151,13 @@ export class Changes {
   onApplied(origin: BatchOrigin): void {
     const { id: self, incarnation } = this.#context.identity;
     const isOwn = origin.member === self && origin.incarnation === incarnation;
-    if (this.#isAsked && isOwn && origin.sequence === this.#sequence) this.#onDone();
+    if (this.#isRequested && isOwn && origin.sequence === this.#sequence) this.#onDone();
   }
 
   rejectAll(error: EtcdError): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    this.#isAsked = false;
+    this.#isRequested = false;
     for (const { completion } of waiting) completion.onRejected(error);
   }
 
@@ -165,30 +165,30 @@ export class Changes {
     const first = this.#waiting[0];
     if (first === undefined || leader === noMember) return;
     const { id: self, incarnation } = this.#context.identity;
-    if (!this.#isAsked) {
-      this.#isAsked = true;
+    if (!this.#isRequested) {
+      this.#isRequested = true;
       this.#sequence++;
     } else if (this.#tick < this.#dueTick) return;
     this.#dueTick = this.#tick + this.#repeatTicks;
-    const asked = { number: { incarnation, sequence: this.#sequence }, request: first.request };
-    if (leader === self) this.#inbox.set(self, asked);
-    else this.#context.ports.link.send(leader, encodeAsk(asked.number, asked.request));
+    const requested = { number: { incarnation, sequence: this.#sequence }, request: first.request };
+    if (leader === self) this.#inbox.set(self, requested);
+    else this.#context.ports.link.send(leader, encodeRequest(requested.number, requested.request));
   }
 
   /** Proposes at most one change; the next has to wait until it is applied. */
   #work(): void {
-    for (const [from, asked] of this.#inbox) {
-      if (this.#isDone(from, asked.number)) this.#inbox.delete(from);
-      else if (this.#carryOut(from, asked)) return;
+    for (const [from, requested] of this.#inbox) {
+      if (this.#isDone(from, requested.number)) this.#inbox.delete(from);
+      else if (this.#execute(from, requested)) return;
     }
   }
 
   /** @returns whether a change was proposed. */
-  #carryOut(from: MemberId, { number, request }: Asked): boolean {
+  #execute(from: MemberId, { number, request }: ReceivedChange): boolean {
     const { raft } = this.#context;
     const { timing } = this.#context.settings;
     const rejection = changeRejectionOf(request, this.#view());
-    // A new leader has not heard from every member yet. Wait before refusing.
+    // A new leader has not heard from every member yet. Wait before rejecting.
     const isFresh = this.#tick - this.#ledSinceTick < timing.electionTicks;
     if (rejection === errUnhealthy && isFresh) return false;
     const origin = { member: from, ...number };
@@ -220,7 +220,7 @@ export class Changes {
   }
 
   #onRejected(sequence: number, error: EtcdError): void {
-    if (!this.#isAsked || sequence !== this.#sequence) return;
+    if (!this.#isRequested || sequence !== this.#sequence) return;
     this.#takeFirst()?.completion.onRejected(error);
   }
 
@@ -258,7 +258,7 @@ export class Changes {
   }
 
   #takeFirst(): Waiting | undefined {
-    this.#isAsked = false;
+    this.#isRequested = false;
     return this.#waiting.shift();
   }
 
@@ -298,9 +298,9 @@ function changeOf(request: ChangeRequest): MembershipChange {
 
 /** Without a request, the change is the leader's own. */
 function contextOf(
-  asked: { readonly request: ChangeRequest; readonly origin: BatchOrigin } | undefined,
+  requested: { readonly request: ChangeRequest; readonly origin: BatchOrigin } | undefined,
 ): Uint8Array {
-  const isTold = asked !== undefined && "peerUrls" in asked.request;
-  const members = isTold ? [attributesOf(asked.request)] : [];
-  return encodeContext({ origin: asked?.origin, members });
+  const hasAttributes = requested !== undefined && "peerUrls" in requested.request;
+  const members = hasAttributes ? [attributesOf(requested.request)] : [];
+  return encodeContext({ origin: requested?.origin, members });
 }

@@ -12,7 +12,7 @@ import type { MemberContext } from "../context.ts";
 import { type MemberTiming, requestTicksMax } from "../events.ts";
 import type { Completion } from "../service.ts";
 
-/** Most waiting callers; further ones are refused. */
+/** Most waiting callers; further ones are rejected. */
 export const leaderTransfersMax = 64;
 
 interface Waiting {
@@ -28,7 +28,7 @@ export class Transfers {
   #waiting: Waiting[] = [];
   #tick = 0;
   /** Called when another member leads; set while this one is about to stop. */
-  #onLed: (() => void) | undefined;
+  #onNewLeader: (() => void) | undefined;
 
   constructor({ identity, settings, raft }: MemberContext) {
     this.#self = identity.id;
@@ -44,10 +44,10 @@ export class Transfers {
   handOver(done: () => void): void {
     const to = this.#successor();
     if (to === undefined || !this.#raft.transferLeadership(to)) done();
-    else this.#onLed = done;
+    else this.#onNewLeader = done;
   }
 
-  /** Refuses within the call if the transfer is impossible. */
+  /** Rejects within the call if the transfer is impossible. */
   add(to: MemberId, completion: Completion<void>): void {
     const raft = this.#raft;
     if (raft.role !== "leader") completion.onRejected(errNotLeader);
@@ -59,7 +59,7 @@ export class Transfers {
 
   onLeader(leader: MemberId): void {
     if (leader === noMember) return;
-    if (leader !== this.#self) this.#ledByOther();
+    if (leader !== this.#self) this.#notifyNewLeader();
     if (this.#waiting.length === 0) return;
     const moved = this.#waiting.filter(({ to }) => to === leader);
     this.#waiting = this.#waiting.filter(({ to }) => to !== leader);
@@ -80,9 +80,9 @@ export class Transfers {
     for (const { completion } of waiting) completion.onRejected(error);
   }
 
-  #ledByOther(): void {
-    const done = this.#onLed;
-    this.#onLed = undefined;
+  #notifyNewLeader(): void {
+    const done = this.#onNewLeader;
+    this.#onNewLeader = undefined;
     done?.();
   }
 

@@ -33,18 +33,18 @@ export class MemberDirectory {
   /**
    * The members from the configuration, used until the entry with the initial members is applied.
    */
-  readonly #given: readonly MemberInfo[];
+  readonly #initialMembers: readonly MemberInfo[];
   readonly #peerLogIds: PeerLogIds;
   #isLearner = false;
-  /** Whether the list may have changed since the last `takeNews`. */
-  #isNews = true;
+  /** Whether the list may have changed since the last `takeChanged`. */
+  #hasChanged = true;
   #seenIndex = 0;
 
   constructor({ identity, ports, raft, state }: MemberContext) {
     this.#self = identity.id;
     this.#raft = raft;
     this.#state = state;
-    this.#given = identity.members;
+    this.#initialMembers = identity.members;
     this.#peerLogIds = ports.peerLogIds ?? new Map<MemberId, number>();
     this.#onChanged();
     state.onReplaced(() => this.#onChanged());
@@ -66,7 +66,7 @@ export class MemberDirectory {
 
   list(): readonly MemberInfo[] {
     const { members } = this.#state.current;
-    if (!members.known) return this.#given;
+    if (!members.known) return this.#initialMembers;
     const learners = this.#membership()?.learners ?? [];
     // List the fields instead of spreading the object: a spread creates a different object shape,
     // which is slow.
@@ -140,10 +140,10 @@ export class MemberDirectory {
   /** @returns whether the result of `links` may have changed since the last call. */
   takeChanged(): boolean {
     const index = this.#raft.latestMembershipIndex;
-    const isNews = this.#isNews || index !== this.#seenIndex;
-    this.#isNews = false;
+    const hasChanged = this.#hasChanged || index !== this.#seenIndex;
+    this.#hasChanged = false;
     this.#seenIndex = index;
-    return isNews;
+    return hasChanged;
   }
 
   /**
@@ -155,7 +155,7 @@ export class MemberDirectory {
     // A joining member uses the list that it was given until the log contains its own addition.
     const isListed = this.#state.current.members.get(this.#self) !== undefined;
     if (!isListed && !this.isRemoved(this.#self))
-      for (const member of this.#given) found.set(member.id, { logId: 0, ...member });
+      for (const member of this.#initialMembers) found.set(member.id, { logId: 0, ...member });
     for (const member of this.list()) found.set(member.id, { logId: 0, ...member });
     for (const { context, membership } of this.#raft.unappliedConfigurations()) {
       for (const member of decodeContext(context)?.members ?? []) {
@@ -172,7 +172,7 @@ export class MemberDirectory {
   }
 
   #onChanged(): void {
-    this.#isNews = true;
+    this.#hasChanged = true;
     const membership = this.#membership();
     if (membership === undefined) return;
     this.#isLearner = membership.learners.includes(this.#self);

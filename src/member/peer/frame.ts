@@ -24,11 +24,11 @@ import { entryCountersMax, messageCountersMax, readMessage, writeMessage } from 
 /** Kinds of frames. The numbers are on the wire: never reuse one. */
 export const FrameKind = {
   raft: 1,
-  /** Chunks of snapshots; they travel on the bulk lane, never mixed with raft messages. */
+  /** Chunks of snapshots; they travel on the bulk connection, never mixed with raft messages. */
   bulk: 2,
-  /** Requests about leases and the leader's answers; see member/leaseFrames.ts. */
+  /** Requests about leases and the leader's responses; see member/leases/leaseFrames.ts. */
   lease: 3,
-  /** Requests to change the membership and their answers; see member/changeFrames.ts. */
+  /** Requests to change the membership and their responses; see member/membership/changeFrames.ts. */
   membership: 4,
   /** Frames for comparing data; see member/store/hashFrames.ts. Older members ignore them. */
   hash: 5,
@@ -208,7 +208,7 @@ function readMessages(
   const header = { from: prefixBytes, to: payloadOffset, countMax: countersMax(limits) };
   const counters = new CounterReader(bytes, header);
   const reader = new FrameReader(bytes, { counters, payloadOffset, entriesMax });
-  // Most frames hold one message, and pushing to an empty array reserves room for many.
+  // Most frames hold one message, and pushing to an empty array reserves capacity for many.
   const messages: Message[] = reader.hasCounters ? [readMessage(reader, frame)] : [];
   while (reader.hasCounters) {
     if (messages.length >= messagesMax) throw new FrameFault("the frame holds too many messages");

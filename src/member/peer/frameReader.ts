@@ -55,15 +55,15 @@ export class FrameReader {
    * The next bytes of the payload, for one message. Views keep the whole frame in memory, so a
    * message that is a small part of its frame gets a copy.
    */
-  payload(lengthBytes: number): PayloadPieces {
+  payload(lengthBytes: number): PayloadParts {
     if (lengthBytes > this.#payloadLeftBytes) throw new FrameFault("the payload is truncated");
     const from = this.#offset;
     this.#offset += lengthBytes;
     if (lengthBytes * pinRatioMax >= this.#frame.length) {
-      return new PayloadPieces(this.#frame, from, this.#offset);
+      return new PayloadParts(this.#frame, from, this.#offset);
     }
     const copy = copyBytes(this.#frame.subarray(from, this.#offset));
-    return new PayloadPieces(copy, 0, lengthBytes);
+    return new PayloadParts(copy, 0, lengthBytes);
   }
 
   get #payloadLeftBytes(): number {
@@ -72,7 +72,7 @@ export class FrameReader {
 }
 
 /** Consecutive pieces of one message's payload; together they must fill it exactly. */
-export class PayloadPieces {
+export class PayloadParts {
   readonly #bytes: Uint8Array;
   #offset: number;
   readonly #end: number;

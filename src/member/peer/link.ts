@@ -16,11 +16,11 @@ export interface PeerLink {
    */
   readonly sendLong?: (to: MemberId, frame: Uint8Array) => void;
   /**
-   * Sends one frame that gives way to all others: it is refused unless most of the link's backlog
+   * Sends one frame that gives way to all others: it is rejected unless most of the link's backlog
    * is free. The caller keeps the bytes, may send them again and never changes them; a link that
    * transfers memory copies them first.
    *
-   * @returns false if it was refused or there is no peer. Try again after the peer's next answer,
+   * @returns false if it was rejected or there is no peer. Try again after the peer's next response,
    * or with a tick.
    */
   sendBulk(to: MemberId, frame: Uint8Array): boolean;

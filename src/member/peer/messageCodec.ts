@@ -185,7 +185,7 @@ function readAppend(
 function readEntries(reader: FrameReader, prevIndex: LogIndex): readonly Entry[] {
   const count = reader.count();
   if (prevIndex > Number.MAX_SAFE_INTEGER - count) throw new FrameFault("an index is too large");
-  const pieces = reader.payload(reader.counter());
+  const parts = reader.payload(reader.counter());
   const entries: Entry[] = [];
   while (entries.length < count) {
     const term = Term(reader.counter());
@@ -196,10 +196,10 @@ function readEntries(reader: FrameReader, prevIndex: LogIndex): readonly Entry[]
       throw new FrameFault("a run of entries has an invalid length");
     while (entries.length < runEnd) {
       const index = LogIndex(prevIndex + 1 + entries.length);
-      entries.push({ term, index, kind, data: pieces.next(reader.counter()) });
+      entries.push({ term, index, kind, data: parts.next(reader.counter()) });
     }
   }
-  pieces.end();
+  parts.end();
   return entries;
 }
 
@@ -216,10 +216,10 @@ function entryKind(value: number): EntryKind {
 
 function readDatas(reader: FrameReader): readonly Uint8Array[] {
   const count = reader.count();
-  const pieces = reader.payload(reader.counter());
+  const parts = reader.payload(reader.counter());
   const datas: Uint8Array[] = [];
-  while (datas.length < count) datas.push(pieces.next(reader.counter()));
-  pieces.end();
+  while (datas.length < count) datas.push(parts.next(reader.counter()));
+  parts.end();
   return datas;
 }
 
@@ -228,9 +228,9 @@ function readMembership(reader: FrameReader): Membership {
   const outgoingCount = reader.count();
   const learnerCount = reader.count();
   const count = voterCount + outgoingCount + learnerCount;
-  const pieces = reader.payload(idBytes * count);
+  const parts = reader.payload(idBytes * count);
   const ids: MemberId[] = [];
-  while (ids.length < count) ids.push(MemberId(asBuffer(pieces.next(idBytes)).readBigUInt64LE()));
+  while (ids.length < count) ids.push(MemberId(asBuffer(parts.next(idBytes)).readBigUInt64LE()));
   return {
     voters: ids.slice(0, voterCount),
     outgoing: ids.slice(voterCount, voterCount + outgoingCount),

@@ -73,7 +73,7 @@ export class RelayLink implements PeerLink {
     const isPingDue = ++this.#tick % Math.ceil(this.#options.timeoutTicks / pingsPerTimeout) === 0;
     for (const [peer, routes] of this.#peers) {
       if (!this.#isDirectUp(peer)) routes.downTick = this.#tick;
-      this.#reviewRelay(peer, routes);
+      this.#checkRelay(peer, routes);
       if (isPingDue) this.#ping(peer, routes);
     }
   }
@@ -159,7 +159,7 @@ export class RelayLink implements PeerLink {
   }
 
   /** Ends relaying when the relay fails, or the direct route has been up for a whole timeout. */
-  #reviewRelay(peer: MemberId, routes: Routes): void {
+  #checkRelay(peer: MemberId, routes: Routes): void {
     const { relay, downTick } = routes;
     if (relay === undefined) return;
     const { log } = this.#options;

@@ -8,19 +8,19 @@ import { pageBytes } from "../../storage/bolt/page.ts";
 import type { PinnedRows } from "../../storage/engine.ts";
 
 /** Size of one message of the file, as in etcd. */
-export const pieceBytes = 32_768;
+export const chunkBytes = 32_768;
 
 export class BackupFile {
   readonly #rows: PinnedRows;
-  readonly #pieces: Pieces;
+  readonly #chunks: ChunkQueue;
   #file: DbFileWriter;
   #state: EtcdFile;
   #shape: FileShape | undefined;
   #isWritten = false;
 
   /** @param rows belong to the caller, who must not read them meanwhile. */
-  constructor(rows: PinnedRows, piecePages = pieceBytes / pageBytes) {
-    this.#pieces = new Pieces(piecePages * pageBytes);
+  constructor(rows: PinnedRows, chunkPages = chunkBytes / pageBytes) {
+    this.#chunks = new ChunkQueue(chunkPages * pageBytes);
     this.#rows = rows;
     this.#file = new DbFileWriter(() => {});
     this.#state = new EtcdFile(rows, this.#file);
@@ -32,7 +32,7 @@ export class BackupFile {
   }
 
   get isEnded(): boolean {
-    return this.#isWritten && this.#pieces.isEmpty;
+    return this.#isWritten && this.#chunks.isEmpty;
   }
 
   /**
@@ -44,24 +44,24 @@ export class BackupFile {
     const shape = this.#file.finish();
     this.#shape = shape;
     this.#rows.rewind();
-    this.#file = new DbFileWriter((bytes, fillBytes) => this.#pieces.add(bytes, fillBytes));
+    this.#file = new DbFileWriter((bytes, fillBytes) => this.#chunks.add(bytes, fillBytes));
     this.#state = new EtcdFile(this.#rows, this.#file);
-    for (const page of headPages(shape)) this.#pieces.add(page, 0);
+    for (const page of headPages(shape)) this.#chunks.add(page, 0);
     return true;
   }
 
   /**
-   * @returns the next `pieceBytes` of the file, or its shorter end; undefined if there was not
+   * @returns the next `chunkBytes` of the file, or its shorter end; undefined if there was not
    * enough time to read them, or at the end.
    */
   next(hasTime: () => boolean): Uint8Array | undefined {
     assert(this.#shape !== undefined, "a file is measured before it is written");
-    if (!this.#isWritten && !this.#pieces.hasWhole) this.#write(this.#shape, hasTime);
-    return this.#pieces.hasWhole || this.#isWritten ? this.#pieces.take() : undefined;
+    if (!this.#isWritten && !this.#chunks.hasFullChunk) this.#write(this.#shape, hasTime);
+    return this.#chunks.hasFullChunk || this.#isWritten ? this.#chunks.take() : undefined;
   }
 
   #write(shape: FileShape, hasTime: () => boolean): void {
-    if (this.#state.step(() => !this.#pieces.hasWhole && hasTime())) return;
+    if (this.#state.step(() => !this.#chunks.hasFullChunk && hasTime())) return;
     const { rootPage, pageCount } = this.#file.finish();
     const isAsMeasured = rootPage === shape.rootPage && pageCount === shape.pageCount;
     assert(isAsMeasured, "the same rows make the same file");
@@ -70,8 +70,8 @@ export class BackupFile {
 }
 
 /** Splits written pages into pieces. */
-class Pieces {
-  readonly #whole: Buffer[] = [];
+class ChunkQueue {
+  readonly #fullChunks: Buffer[] = [];
   readonly #size: number;
   #open: Buffer;
   #length = 0;
@@ -81,12 +81,12 @@ class Pieces {
     this.#open = Buffer.allocUnsafeSlow(size);
   }
 
-  get hasWhole(): boolean {
-    return this.#whole.length > 0;
+  get hasFullChunk(): boolean {
+    return this.#fullChunks.length > 0;
   }
 
   get isEmpty(): boolean {
-    return this.#whole.length === 0 && this.#length === 0;
+    return this.#fullChunks.length === 0 && this.#length === 0;
   }
 
   /** @param fillBytes number of zeros to add after the bytes. */
@@ -104,8 +104,8 @@ class Pieces {
 
   /** Removes the oldest full piece, or the last one, which may be shorter. */
   take(): Uint8Array | undefined {
-    const whole = this.#whole.shift();
-    if (whole !== undefined || this.#length === 0) return whole;
+    const fullChunks = this.#fullChunks.shift();
+    if (fullChunks !== undefined || this.#length === 0) return fullChunks;
     const rest = this.#open.subarray(0, this.#length);
     this.#open = Buffer.allocUnsafeSlow(this.#size);
     this.#length = 0;
@@ -115,7 +115,7 @@ class Pieces {
   #advance(count: number): void {
     this.#length += count;
     if (this.#length < this.#size) return;
-    this.#whole.push(this.#open);
+    this.#fullChunks.push(this.#open);
     this.#open = Buffer.allocUnsafeSlow(this.#size);
     this.#length = 0;
   }

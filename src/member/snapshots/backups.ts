@@ -18,13 +18,13 @@ import { BackupFile } from "./backupFile.ts";
 import type { BackupRequests, BackupRun, BackupSink } from "./backupRequests.ts";
 
 /**
- * Most files at the same time; further ones are refused. Each keeps pages of the store from being
+ * Most files at the same time; further ones are rejected. Each keeps pages of the store from being
  * reused.
  */
 export const backupsMax = 4;
 /** Limits of one step: rows read and pieces sent. */
 export const backupRowsMax = 1_024;
-export const backupPiecesMax = 2;
+export const backupChunksMax = 2;
 /** Ticks without progress after which a file is cancelled, since it keeps a state pinned. */
 export const backupStalledTicksMax = 6_000;
 
@@ -144,7 +144,7 @@ export class Backups implements BackupRequests {
       let count = 0;
       const hasTime = (): boolean => ++count < backupRowsMax && this.#context.scheduler.hasTime();
       run.stalledTicks = 0;
-      if (file.fileBytes !== undefined) this.#sendPieces(run, file, hasTime);
+      if (file.fileBytes !== undefined) this.#sendChunks(run, file, hasTime);
       else if (file.measure(hasTime)) run.sink.onBegin(file.fileBytes ?? 0);
       if (file.isEnded && this.#close(run)) run.sink.onEnd();
       yield () => !run.isPaused;
@@ -152,9 +152,9 @@ export class Backups implements BackupRequests {
     if (file.fileBytes !== undefined) this.#fail(run, errBackupCut);
   }
 
-  #sendPieces(run: Run, file: BackupFile, hasTime: () => boolean): void {
+  #sendChunks(run: Run, file: BackupFile, hasTime: () => boolean): void {
     // The sink may cancel the backup.
-    for (let i = 0; i < backupPiecesMax && !run.isPaused && this.#runs.has(run); i++) {
+    for (let i = 0; i < backupChunksMax && !run.isPaused && this.#runs.has(run); i++) {
       const bytes = file.next(hasTime);
       if (bytes === undefined) return;
       run.isPaused = !run.sink.onBytes(bytes);

@@ -11,7 +11,7 @@ export class SnapshotCounters {
   readonly sendFailures = new Map<MemberId, number>();
   readonly received = new Map<MemberId, number>();
   readonly receiveFailures = new Map<MemberId, number>();
-  /** Seconds from the offer to the peer's last answer, for successful transfers. */
+  /** Seconds from the offer to the peer's last response, for successful transfers. */
   readonly sendSec = new Map<MemberId, Histogram>();
   /** Seconds from the offer until raft can accept the snapshot, for successful transfers. */
   readonly receiveSec = new Map<MemberId, Histogram>();

@@ -8,7 +8,7 @@
 //
 //   leader to peer                                      peer to leader
 //   offer   0    | index | term | leader's term, u64    ack     next   | got u32 | done u8 |
-//                | voters, outgoing, learners: count    refuse  0      | why u8 |
+//                | voters, outgoing, learners: count    reject  0      | why u8 |
 //                | u8 and ids u64 each |
 //   chunk   1..n | bytes of rows, see snapshotRows.ts |
 //   end     n+1  | leader's term, rows, bytes u64 | CRC32C of all chunks u32 |
@@ -80,7 +80,7 @@ export interface AckFrame {
   /** The first sequence number that is not in the peer's store yet. */
   readonly next: number;
   /** The first sequence number that has not arrived. The leader continues from there. */
-  readonly got: number;
+  readonly nextExpected: number;
   /** Whether the peer already has this state or a newer one. */
   readonly done: boolean;
 }
@@ -113,7 +113,7 @@ export function encodeSnapshotFrame(frame: Exclude<SnapshotFrame, ChunkFrame>): 
       return sealed(Type.end, frame, endBody(frame));
     case "ack": {
       const body = Buffer.allocUnsafe(5);
-      body.writeUInt32LE(frame.got, 0);
+      body.writeUInt32LE(frame.nextExpected, 0);
       body.writeUInt8(frame.done ? 1 : 0, 4);
       return sealed(Type.ack, { ...frame, sequence: frame.next }, body);
     }
@@ -150,7 +150,7 @@ export function decodeSnapshotFrame(bytes: Uint8Array): SnapshotFrame | string {
   if (frame[0] !== formatVersion || frame[1] !== FrameKind.bulk) return "not a bulk frame";
   if (frame.length > snapshotHeadBytes + chunkBytesMax) return "the frame is too large";
   const checksum = crc32c(frame, snapshotHeadBytes);
-  if (frame.readUInt32LE(crcOffset) !== wholeChecksum(frame, checksum)) {
+  if (frame.readUInt32LE(crcOffset) !== frameChecksum(frame, checksum)) {
     return "the checksum is wrong";
   }
   const transfer = readCount(frame, transferOffset);
@@ -249,10 +249,10 @@ function decodeEnd(body: Buffer, place: Place): EndFrame | undefined {
 
 function decodeAck(body: Buffer, { transfer, sequence }: Place): AckFrame | undefined {
   if (body.length !== 5) return undefined;
-  const got = body.readUInt32LE(0);
+  const nextExpected = body.readUInt32LE(0);
   const done = body.readUInt8(4);
-  if (got < sequence || done > 1) return undefined;
-  return { kind: "ack", transfer, next: sequence, got, done: done === 1 };
+  if (nextExpected < sequence || done > 1) return undefined;
+  return { kind: "ack", transfer, next: sequence, nextExpected, done: done === 1 };
 }
 
 function decodeRejection(body: Buffer, transfer: number): RejectFrame | undefined {
@@ -287,14 +287,14 @@ function writeHead(
   frame[typeOffset + 1] = 0;
   frame.writeBigUInt64LE(BigInt(transfer), transferOffset);
   frame.writeUInt32LE(sequence, sequenceOffset);
-  frame.writeUInt32LE(wholeChecksum(frame, checksum), crcOffset);
+  frame.writeUInt32LE(frameChecksum(frame, checksum), crcOffset);
 }
 
 /**
  * Checksum of everything that the frame's checksum covers. It combines the checksum of the body
  * with that of the head, so that the body is read only once.
  */
-function wholeChecksum(frame: Buffer, checksumOfBody: number): number {
+function frameChecksum(frame: Buffer, checksumOfBody: number): number {
   const head = crc32c(frame, typeOffset, snapshotHeadBytes);
   return joinedCrc32c(head, checksumOfBody, frame.length - snapshotHeadBytes);
 }

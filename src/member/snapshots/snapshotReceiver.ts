@@ -59,7 +59,7 @@ export class SnapshotReceiver {
    */
   #written = 1;
   #decoded = 1;
-  #got = 1;
+  #nextExpected = 1;
   #end: EndFrame | undefined;
   #isAckDue = true;
   #ackedTicks = 0;
@@ -108,14 +108,15 @@ export class SnapshotReceiver {
   }
 
   onChunk(chunk: ChunkFrame): void {
-    if (!this.#isNext(chunk.sequence) || this.#got - this.#written >= windowFramesMax) return;
-    this.#got++;
+    if (!this.#isNext(chunk.sequence) || this.#nextExpected - this.#written >= windowFramesMax)
+      return;
+    this.#nextExpected++;
     this.#chunks.push(chunk);
   }
 
   onEnd(frame: EndFrame): void {
     if (!this.#isNext(frame.sequence)) return;
-    this.#got++;
+    this.#nextExpected++;
     this.#end = frame;
   }
 
@@ -135,7 +136,7 @@ export class SnapshotReceiver {
     if (this.#ackedTicks >= ackTicks) this.#isAckDue = true;
     // After "finishing", nothing more is needed from the leader.
     if (this.#step === "building" && this.#silentTicks > leaderSilentTicksMax) {
-      this.giveUp("the leader stopped responding");
+      this.cancel("the leader stopped responding");
     }
   }
 
@@ -154,12 +155,14 @@ export class SnapshotReceiver {
     if (this.#step !== "taken") this.#ports.incoming.abandon();
     this.#step = "over";
     const { transfer } = this;
-    const next = this.#got;
-    this.#ports.send(encodeSnapshotFrame({ kind: "ack", transfer, next, got: next, done: true }));
+    const next = this.#nextExpected;
+    this.#ports.send(
+      encodeSnapshotFrame({ kind: "ack", transfer, next, nextExpected: next, done: true }),
+    );
   }
 
   /** Cancels the transfer and removes the new store. Must not be called after `take`. */
-  giveUp(reason: string, rejection?: Rejection): void {
+  cancel(reason: string, rejection?: Rejection): void {
     if (this.#step === "over") return;
     this.#step = "over";
     this.#reason = reason;
@@ -173,7 +176,8 @@ export class SnapshotReceiver {
 
   #isNext(sequence: number): boolean {
     this.#silentTicks = 0;
-    const isNext = sequence === this.#got && this.#end === undefined && this.#step === "building";
+    const isNext =
+      sequence === this.#nextExpected && this.#end === undefined && this.#step === "building";
     if (!isNext) this.#isAckDue = true;
     return isNext;
   }
@@ -184,7 +188,7 @@ export class SnapshotReceiver {
       rows = this.#decode();
     } catch (error) {
       if (!(error instanceof RowsFault)) throw error;
-      this.giveUp(error.message, Rejection.damaged);
+      this.cancel(error.message, Rejection.damaged);
       return;
     }
     if (rows.length > 0) this.#add(rows);
@@ -206,7 +210,7 @@ export class SnapshotReceiver {
         continue;
       }
       // The last pushed chunk is completely decoded.
-      this.#decoded = this.#got - this.#chunks.length - (this.#end === undefined ? 0 : 1);
+      this.#decoded = this.#nextExpected - this.#chunks.length - (this.#end === undefined ? 0 : 1);
       const chunk = this.#chunks.shift();
       if (chunk === undefined) break;
       this.#rows.push(chunk.bytes, chunk.checksum);
@@ -220,7 +224,7 @@ export class SnapshotReceiver {
     this.#ports.incoming.add(rows, (error) => {
       if (this.#step === "over") return;
       this.#isAdding = false;
-      if (error !== undefined) this.giveUp(error.message, Rejection.failed);
+      if (error !== undefined) this.cancel(error.message, Rejection.failed);
       else this.#note(decoded);
       this.#ports.wake();
     });
@@ -242,9 +246,9 @@ export class SnapshotReceiver {
 
   #finish(end: EndFrame): void {
     const { rows, bytes, digest } = this.#rows.totals;
-    const isWhole = rows === end.rows && bytes === end.bytes && digest === end.digest;
-    if (!isWhole || !this.#rows.isBetweenRows) {
-      this.giveUp("the received rows differ from those that the leader sent", Rejection.damaged);
+    const isComplete = rows === end.rows && bytes === end.bytes && digest === end.digest;
+    if (!isComplete || !this.#rows.isBetweenRows) {
+      this.cancel("the received rows differ from those that the leader sent", Rejection.damaged);
       return;
     }
     if (this.state.step()) {
@@ -257,7 +261,7 @@ export class SnapshotReceiver {
     const { index, term } = this.meta;
     this.#ports.incoming.finish({ index, term }, (error) => {
       if (this.#step === "over") return;
-      if (error !== undefined) this.giveUp(error.message, Rejection.failed);
+      if (error !== undefined) this.cancel(error.message, Rejection.failed);
       else this.#onFinished();
       this.#ports.wake();
     });
@@ -275,7 +279,9 @@ export class SnapshotReceiver {
     this.#isAckDue = false;
     this.#ackedTicks = 0;
     const { transfer } = this;
-    const [next, got] = [this.#written, this.#got];
-    this.#ports.send(encodeSnapshotFrame({ kind: "ack", transfer, next, got, done: false }));
+    const [next, nextExpected] = [this.#written, this.#nextExpected];
+    this.#ports.send(
+      encodeSnapshotFrame({ kind: "ack", transfer, next, nextExpected, done: false }),
+    );
   }
 }

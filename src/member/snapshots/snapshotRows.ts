@@ -22,7 +22,7 @@ export interface StreamTotals {
 /** Writes pinned rows into chunks, a limited number of rows at a time. */
 export class RowsToChunks {
   readonly #rows: PinnedRows;
-  /** The current chunk, with room for the frame's head before it. */
+  /** The current chunk, with space for the frame's head before it. */
   #frame: Buffer | undefined;
   #length = snapshotHeadBytes;
   /** The part of a row that did not fit into earlier chunks. */
@@ -55,7 +55,7 @@ export class RowsToChunks {
    * Reads at most `rowsMax` rows, and stops when `hasTime` returns false.
    *
    * @returns the chunk, if it is full or the last one, in an array of its own after
-   * `snapshotHeadBytes` of room; undefined if more rows must be read first or none are left.
+   * `snapshotHeadBytes` of free space; undefined if more rows must be read first or none are left.
    */
   next(rowsMax: number, hasTime: () => boolean = () => true): Buffer | undefined {
     this.#takeRest();

@@ -35,9 +35,9 @@ export const resendTicksMin = 5;
 const resendTicksMax = 80;
 /**
  * Ticks of silence before the last frame is repeated. A receiver normally sends several
- * acknowledgements in this time; one that is silent may itself be waiting for an answer.
+ * acknowledgements in this time; one that is silent may itself be waiting for a response.
  */
-const askTicks = 4 * ackTicks;
+const probeTicks = 4 * ackTicks;
 /**
  * Ticks after which a transfer is cancelled: without any frame from the peer, and without progress,
  * since the transfer keeps the store pinned.
@@ -58,7 +58,7 @@ export interface SenderPorts {
   readonly startMs: number;
   /**
    * Does not change the bytes.
-   * @returns false if the lane is full.
+   * @returns false if the bulk connection is full.
    */
   readonly sendBulk: (frame: Uint8Array) => boolean;
   /**
@@ -83,7 +83,7 @@ export class SnapshotSender {
   /** Sequence number of the next frame to send; at most `#base` plus the length of the window. */
   #cursor = 0;
   /** The peer has reported that it has all frames before this one. */
-  #got = 0;
+  #nextExpected = 0;
   #isEndBuilt = false;
   #resendTicks = resendTicksMin;
   #waitedTicks = 0;
@@ -127,7 +127,7 @@ export class SnapshotSender {
     return this.#base > 1 && this.#stalledTicks < silentTicksMax;
   }
 
-  get framesUnderWay(): number {
+  get framesInFlight(): number {
     return this.#cursor - this.#base;
   }
 
@@ -144,7 +144,7 @@ export class SnapshotSender {
    * @returns whether there is more to do now.
    */
   turn(hasTime: () => boolean = () => true): boolean {
-    this.#noticeLoss();
+    this.#detectLoss();
     for (let frames = 0; frames < framesPerTurnMax && this.#end === undefined; frames++) {
       if (this.#cursor === this.#base + this.#window.length) {
         if (frames > 0 && !hasTime()) return true;
@@ -165,18 +165,18 @@ export class SnapshotSender {
     this.#waitedTicks++;
     if (this.#silentTicks > silentTicksMax) this.#fail("the peer stopped responding");
     else if (this.#stalledTicks > stalledTicksMax) this.#fail("the peer makes no progress");
-    else if (this.#connection !== undefined) this.#askIfSilent();
+    else if (this.#connection !== undefined) this.#probeIfIdle();
     else if (this.#waitedTicks >= this.#resendTicks) {
-      this.#goBack();
+      this.#rewind();
       this.#waitedTicks = 0;
       this.#resendTicks = Math.min(2 * this.#resendTicks, resendTicksMax);
     }
   }
 
-  onAck({ next, got, done }: AckFrame): void {
-    if (this.#end !== undefined || got > this.#base + this.#window.length) return;
+  onAck({ next, nextExpected, done }: AckFrame): void {
+    if (this.#end !== undefined || nextExpected > this.#base + this.#window.length) return;
     this.#silentTicks = 0;
-    this.#got = Math.max(this.#got, got);
+    this.#nextExpected = Math.max(this.#nextExpected, nextExpected);
     if (done) this.#end = { kind: "done" };
     if (next <= this.#base) return;
     this.#window.splice(0, next - this.#base);
@@ -225,29 +225,29 @@ export class SnapshotSender {
   }
 
   /** Sends the frames again that were lost with their connection. */
-  #noticeLoss(): void {
+  #detectLoss(): void {
     const connection = this.#ports.connection();
     if (connection === this.#connection) return;
     this.#connection = connection;
-    this.#goBack();
+    this.#rewind();
   }
 
   /**
-   * Repeats the last frame. The connection delivers all frames, but the peer's answer may have been
+   * Repeats the last frame. The connection delivers all frames, but the peer's response may have been
    * lost.
    */
-  #askIfSilent(): void {
-    if (this.#silentTicks % askTicks !== 0) return;
+  #probeIfIdle(): void {
+    if (this.#silentTicks % probeTicks !== 0) return;
     this.#cursor = Math.min(this.#cursor, this.#base + this.#window.length - 1);
   }
 
   /**
    * Continues with the first frame that the peer lacks. If it has all, repeats the last one, since
-   * the answer to it may have been lost.
+   * the response to it may have been lost.
    */
-  #goBack(): void {
+  #rewind(): void {
     const last = this.#base + this.#window.length - 1;
-    const from = Math.max(this.#base, Math.min(this.#got, last));
+    const from = Math.max(this.#base, Math.min(this.#nextExpected, last));
     this.#cursor = Math.min(this.#cursor, from);
   }
 

@@ -30,7 +30,7 @@ const incarnationsMax = 2 ** 20;
 /**
  * While calls are waiting, no turn is requested for a transfer with this many frames in transit.
  */
-const framesBesideCalls = 4;
+const framesUnderLoadMax = 4;
 
 interface SnapshotTransfersParts {
   readonly locks: StoreLocks;
@@ -56,7 +56,7 @@ export class SnapshotTransfers {
   /** Peers for which raft requested a snapshot in this turn. */
   readonly #wanted = new Set<MemberId>();
   #receiver: SnapshotReceiver | undefined;
-  /** The last successful transfer, for a leader that did not receive the final answer. */
+  /** The last successful transfer, for a leader that did not receive the final response. */
   #lastDone: Transfer | undefined;
   #lastTransfer: number;
 
@@ -114,7 +114,7 @@ export class SnapshotTransfers {
       this.#context.rateLimitedLog.warn(`${from} ${frame}`, message, { from, why: frame });
     } else if (frame.kind === "offer") this.#onOffer(from, frame);
     else if (frame.kind === "ack" || frame.kind === "refuse") this.#onResponse(from, frame);
-    else this.#onPiece(from, frame);
+    else this.#onDataFrame(from, frame);
   }
 
   *#run(): Task {
@@ -129,9 +129,9 @@ export class SnapshotTransfers {
     if (locks.canPin()) this.#startWanted();
     let more = false;
     for (const sender of this.#senders.values()) {
-      if (!this.#leadsFor(sender)) this.#abort(sender);
+      if (!this.#isLeaderFor(sender)) this.#abort(sender);
       else if (sender.turn(scheduler.hasTime))
-        more ||= !isBusy() || sender.framesUnderWay < framesBesideCalls;
+        more ||= !isBusy() || sender.framesInFlight < framesUnderLoadMax;
       if (sender.end !== undefined) more = this.#endSending(sender) || more;
     }
     return this.#turnReceiver() || more;
@@ -191,7 +191,7 @@ export class SnapshotTransfers {
     }
   }
 
-  #leadsFor({ peer, leaderTerm }: SnapshotSender): boolean {
+  #isLeaderFor({ peer, leaderTerm }: SnapshotSender): boolean {
     const { raft } = this.#context;
     return raft.role === "leader" && raft.term === leaderTerm && raft.hasPeer(peer);
   }
@@ -248,7 +248,7 @@ export class SnapshotTransfers {
     const { transfer } = offer;
     const { raft } = this.#context;
     if (this.#isReceiving(from, transfer)) this.#receiver?.onRepeat();
-    else if (raft.status().commit >= offer.meta.index) this.#answerDone(from, transfer);
+    else if (raft.status().commit >= offer.meta.index) this.#acknowledgeDone(from, transfer);
     else if (!this.#mayLead(from, offer)) this.#reject(from, { transfer, reason: Rejection.stale });
     else if (this.#receiver?.step === "taken" || !this.#parts.freeDirectory()) {
       this.#reject(from, { transfer, reason: Rejection.busy });
@@ -263,7 +263,7 @@ export class SnapshotTransfers {
 
   #begin(from: MemberId, offer: OfferFrame): void {
     const { backend, link, log, requestTurn: wake, clock } = this.#context.ports;
-    this.#receiver?.giveUp("another snapshot was offered");
+    this.#receiver?.cancel("another snapshot was offered");
     this.#receiver = undefined;
     const incoming = beginIncoming(backend);
     if (incoming instanceof Error) {
@@ -278,17 +278,17 @@ export class SnapshotTransfers {
     log.info("receiving a snapshot", { from, index: offer.meta.index });
   }
 
-  #onPiece(from: MemberId, frame: SnapshotFrame & { kind: "chunk" | "end" | "abort" }): void {
+  #onDataFrame(from: MemberId, frame: SnapshotFrame & { kind: "chunk" | "end" | "abort" }): void {
     const { transfer } = frame;
     const receiver = this.#receiver;
     if (receiver !== undefined && this.#isReceiving(from, transfer)) {
       if (frame.kind === "chunk") receiver.onChunk(frame);
       else if (frame.kind === "end") receiver.onEnd(frame);
       // A complete snapshot is a committed state, even if another member leads now.
-      else if (receiver.step === "building") receiver.giveUp("the leader cancelled the transfer");
+      else if (receiver.step === "building") receiver.cancel("the leader cancelled the transfer");
     } else if (frame.kind === "abort") return;
     else if (this.#lastDone?.from === from && this.#lastDone.transfer === transfer) {
-      this.#answerDone(from, transfer);
+      this.#acknowledgeDone(from, transfer);
     } else this.#reject(from, { transfer, reason: Rejection.unknown });
   }
 
@@ -302,10 +302,10 @@ export class SnapshotTransfers {
     // A new leader may have sent the entries instead. Backups and defragmentations would then wait
     // until this transfer times out.
     if (receiver.step === "building" && this.#context.raft.status().commit >= receiver.meta.index)
-      receiver.giveUp("the log has caught up with the snapshot");
+      receiver.cancel("the log has caught up with the snapshot");
     receiver.turn();
     const isFinished = receiver.step === "finished";
-    if (isFinished) this.#tellRaft(receiver);
+    if (isFinished) this.#notifyRaft(receiver);
     if (receiver.step === "over") {
       const { from, reason } = receiver;
       SnapshotCounters.add(this.#context.counters.snapshots.receiveFailures, from);
@@ -320,7 +320,7 @@ export class SnapshotTransfers {
     return isFinished;
   }
 
-  #tellRaft(receiver: SnapshotReceiver): void {
+  #notifyRaft(receiver: SnapshotReceiver): void {
     const {
       raft,
       identity: { id: self },
@@ -343,8 +343,8 @@ export class SnapshotTransfers {
     this.#receiver = undefined;
   }
 
-  #answerDone(from: MemberId, transfer: number): void {
-    const ack = { kind: "ack", transfer, next: 0, got: 0, done: true } as const;
+  #acknowledgeDone(from: MemberId, transfer: number): void {
+    const ack = { kind: "ack", transfer, next: 0, nextExpected: 0, done: true } as const;
     this.#context.ports.link.send(from, encodeSnapshotFrame(ack));
   }
 

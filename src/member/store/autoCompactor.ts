@@ -6,7 +6,7 @@ import type { AutoCompaction } from "../settings.ts";
 
 const hourMs = 3_600_000;
 /** Checks per period, or per hour if the period is longer. */
-const looksPerGap = 10;
+const checksPerInterval = 10;
 /** Time between two checks in revision mode. */
 const revisionGapMs = 300_000;
 
@@ -32,7 +32,7 @@ export class AutoCompactor {
   readonly #mode: AutoCompaction["mode"];
   readonly #parts: AutoCompactorParts;
   readonly #rule: Rule;
-  #lookMs = 0;
+  #checkMs = 0;
   #isCompacting = false;
 
   constructor(wanted: AutoCompaction, parts: AutoCompactorParts) {
@@ -53,7 +53,7 @@ export class AutoCompactor {
   tick(): void {
     const { clock, isLeader, revision } = this.#parts;
     const nowMs = clock.nowMs();
-    if (this.#isCompacting || nowMs < this.#lookMs) return;
+    if (this.#isCompacting || nowMs < this.#checkMs) return;
     const due = isLeader() ? this.#rule.due(revision(), nowMs) : undefined;
     if (due === undefined) this.#note();
     else this.#compact(due);
@@ -61,7 +61,7 @@ export class AutoCompactor {
 
   #note(): void {
     this.#rule.note(this.#parts.revision());
-    this.#lookMs = this.#parts.clock.nowMs() + this.#rule.gapMs;
+    this.#checkMs = this.#parts.clock.nowMs() + this.#rule.gapMs;
   }
 
   #compact(revision: number): void {
@@ -93,28 +93,28 @@ export class AutoCompactor {
 class PeriodicRule implements Rule {
   readonly gapMs: number;
   readonly #roundMs: number;
-  readonly #notesMax: number;
+  readonly #samplesMax: number;
   /** Revisions at the last checks; when full, the first is one period old. */
-  readonly #notes: number[] = [];
+  readonly #samples: number[] = [];
   #waitMs: number;
   #sinceMs: number;
   #compacted = 0;
 
   constructor(periodMs: number, nowMs: number) {
     this.#roundMs = Math.min(periodMs, hourMs);
-    this.gapMs = this.#roundMs / looksPerGap;
-    this.#notesMax = Math.round(periodMs / this.gapMs) + 1;
+    this.gapMs = this.#roundMs / checksPerInterval;
+    this.#samplesMax = Math.round(periodMs / this.gapMs) + 1;
     this.#waitMs = periodMs;
     this.#sinceMs = nowMs;
   }
 
   note(revision: number): void {
-    this.#notes.push(revision);
-    if (this.#notes.length > this.#notesMax) this.#notes.shift();
+    this.#samples.push(revision);
+    if (this.#samples.length > this.#samplesMax) this.#samples.shift();
   }
 
   due(_revision: number, nowMs: number): number | undefined {
-    const [oldest] = this.#notes;
+    const [oldest] = this.#samples;
     if (oldest === this.#compacted || nowMs - this.#sinceMs < this.#waitMs) return undefined;
     this.#waitMs = this.#roundMs;
     return oldest;

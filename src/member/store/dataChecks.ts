@@ -1,5 +1,5 @@
 // Compares this member's data with those of the others: once after the start, and regularly while
-// it leads. A difference is caused by a faulty disk, faulty memory or a mistake of ours, and no
+// it leads. A difference is caused by a faulty disk, faulty memory or a bug, and no
 // data may be written on top of it.
 import { type MemberId, noMember } from "../../base/brand.ts";
 import { type EtcdError, errFutureRevision } from "../../base/errors.ts";
@@ -8,9 +8,9 @@ import type { Completion, KeySpaceHash } from "../service.ts";
 import type { DataCheckSettings } from "../settings.ts";
 import { type ComparedHash, decodeHashFrame, encodeHashFrame } from "./hashFrames.ts";
 
-/** Longest wait for the answers. */
+/** Longest wait for the responses. */
 const responseMsMax = 30_000;
-/** Longest time for which a member delays its answer until it has applied the revision. */
+/** Longest time for which a member delays its response until it has applied the revision. */
 const catchUpMsMax = 1_000;
 /** Attempts of a starting member to find another one that can answer. */
 const startTriesMax = 12;
@@ -48,7 +48,7 @@ interface Comparison {
   readonly responses: Map<MemberId, ComparedHash>;
 }
 
-interface Question {
+interface PeerRequest {
   readonly request: number;
   readonly revision: number;
   readonly untilMs: number;
@@ -65,13 +65,13 @@ export class DataChecks {
   #isHashing = false;
   #comparison: Comparison | undefined;
   #request = 0;
-  /** The latest question of each peer about a revision that is not applied here yet. */
-  readonly #early = new Map<MemberId, Question>();
+  /** The latest query of each peer about a revision that is not applied here yet. */
+  readonly #earlyRequests = new Map<MemberId, PeerRequest>();
   /**
    * The kind of comparison that has found a difference. It is repeated at once, and a second
    * difference is reported.
    */
-  #doubted: Cause | undefined;
+  #suspectedCause: Cause | undefined;
 
   constructor(settings: DataCheckSettings, parts: DataCheckParts) {
     const nowMs = parts.clock.nowMs();
@@ -85,12 +85,12 @@ export class DataChecks {
 
   tick(): void {
     const nowMs = this.#parts.clock.nowMs();
-    if (this.#early.size > 0)
-      for (const [from, question] of [...this.#early]) this.#answer(from, question);
+    if (this.#earlyRequests.size > 0)
+      for (const [from, question] of [...this.#earlyRequests]) this.#answer(from, question);
     if (this.#comparison !== undefined) {
       if (nowMs >= this.#comparison.untilMs) this.#evaluate(this.#comparison);
     } else if (!this.#isHashing) {
-      const cause = this.#doubted ?? this.#due(nowMs);
+      const cause = this.#suspectedCause ?? this.#due(nowMs);
       if (cause !== undefined) this.#begin(cause);
     }
   }
@@ -99,7 +99,7 @@ export class DataChecks {
   onFrame(from: MemberId, bytes: Uint8Array): boolean {
     const frame = decodeHashFrame(bytes);
     if (frame === undefined) return false;
-    if (frame.kind === "ask")
+    if (frame.kind === "request")
       this.#answer(from, { ...frame, untilMs: this.#parts.clock.nowMs() + catchUpMsMax });
     else {
       const comparison = this.#comparison;
@@ -138,7 +138,7 @@ export class DataChecks {
     hash(cause === "compacted" ? compactedRevision() : 0, {
       onResult: (own) => {
         this.#isHashing = false;
-        this.#ask(cause, comparedOf(own));
+        this.#requestHashes(cause, comparedOf(own));
       },
       onRejected: () => {
         this.#isHashing = false;
@@ -146,27 +146,28 @@ export class DataChecks {
     });
   }
 
-  #ask(cause: Cause, own: ComparedHash): void {
+  #requestHashes(cause: Cause, own: ComparedHash): void {
     const { clock, peers, isConnected, send } = this.#parts;
     const request = ++this.#request;
     const waiting = new Set(peers().filter(isConnected));
     const untilMs = clock.nowMs() + responseMsMax;
     this.#comparison = { cause, request, untilMs, own, waiting, responses: new Map() };
     for (const peer of waiting) {
-      send(peer, encodeHashFrame({ kind: "ask", request, revision: own.revision }));
+      send(peer, encodeHashFrame({ kind: "request", request, revision: own.revision }));
     }
   }
 
-  #answer(to: MemberId, question: Question): void {
+  #answer(to: MemberId, question: PeerRequest): void {
     const { clock, hash, send } = this.#parts;
     const { request, revision, untilMs } = question;
-    this.#early.delete(to);
+    this.#earlyRequests.delete(to);
     const reply = (found: ComparedHash | undefined): void =>
-      send(to, encodeHashFrame({ kind: "answer", request, found }));
+      send(to, encodeHashFrame({ kind: "response", request, found }));
     hash(revision, {
       onResult: (own) => reply(comparedOf(own)),
       onRejected: (error) => {
-        if (error === errFutureRevision && clock.nowMs() < untilMs) this.#early.set(to, question);
+        if (error === errFutureRevision && clock.nowMs() < untilMs)
+          this.#earlyRequests.set(to, question);
         else reply(undefined);
       },
     });
@@ -180,9 +181,9 @@ export class DataChecks {
     if (comparable.length > 0) this.#startTries = 0;
     if (cause === "compacted" && comparable.length > 0) this.#comparedRevision = own.revision;
     const isAgreed = comparable.every(([, { hash }]) => hash === own.hash);
-    const isSure = this.#doubted === cause;
-    this.#doubted = isAgreed || isSure ? undefined : cause;
-    if (isAgreed || !isSure) return;
+    const isConfirmed = this.#suspectedCause === cause;
+    this.#suspectedCause = isAgreed || isConfirmed ? undefined : cause;
+    if (isAgreed || !isConfirmed) return;
     const hashes = new Map([[this.#parts.self, own.hash]]);
     for (const [id, { hash }] of comparable) hashes.set(id, hash);
     this.#onDifference(cause, own.revision, hashes);

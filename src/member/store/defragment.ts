@@ -12,7 +12,7 @@ import type { Job } from "../scheduler.ts";
 import type { Completion } from "../service.ts";
 import { StoreCopy, type StoreCopyParts } from "./storeCopy.ts";
 
-/** Most waiting callers; further ones are refused. */
+/** Most waiting callers; further ones are rejected. */
 export const defragmentsMax = 64;
 /**
  * How often a copy is restarted because of too many changes. After that, writes pause until it is
@@ -66,7 +66,8 @@ export class Defragment {
   /** Called when the store has completed a batch. */
   onBatch(batch: EngineBatch): void {
     this.#copy?.onBatch(batch);
-    if (this.#copy?.isFlooded === true && this.#restarts++ < copyRestartsMax) this.restart();
+    if (this.#copy?.hasTooManyChanges === true && this.#restarts++ < copyRestartsMax)
+      this.restart();
   }
 
   /**

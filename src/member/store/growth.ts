@@ -1,19 +1,19 @@
 // Measures how fast a store grows, and when it will reach a given size.
 
 /** Time between two measurements. */
-export const lookMs = 15_000;
+export const sampleIntervalMs = 15_000;
 /** The rate is that of the last quarter of an hour. */
-const looksMax = 61;
+const samplesMax = 61;
 /** With fewer measurements, a start or one large write would distort the rate. */
-const looksMin = 5;
+const samplesMin = 5;
 
 export class Growth {
-  /** Measurements, oldest first, `lookMs` apart. */
-  readonly #looks: { readonly ms: number; readonly bytes: number }[] = [];
+  /** Measurements, oldest first, `sampleIntervalMs` apart. */
+  readonly #samples: { readonly ms: number; readonly bytes: number }[] = [];
 
   note(ms: number, bytes: number): void {
-    this.#looks.push({ ms, bytes });
-    if (this.#looks.length > looksMax) this.#looks.shift();
+    this.#samples.push({ ms, bytes });
+    if (this.#samples.length > samplesMax) this.#samples.shift();
   }
 
   /**
@@ -21,9 +21,9 @@ export class Growth {
    * grow or there are too few measurements.
    */
   secondsUntil(bytes: number): number {
-    const first = this.#looks[0];
-    const last = this.#looks.at(-1);
-    if (first === undefined || last === undefined || this.#looks.length < looksMin) {
+    const first = this.#samples[0];
+    const last = this.#samples.at(-1);
+    if (first === undefined || last === undefined || this.#samples.length < samplesMin) {
       return Number.POSITIVE_INFINITY;
     }
     const grownBytes = last.bytes - first.bytes;

@@ -25,14 +25,14 @@ export class LogCompaction {
   readonly #raft: Pick<RaftNode, "membershipAt" | "peers">;
   readonly #log: RaftLog;
   readonly #bounds: CompactionBounds;
-  readonly #heardTicksMax: number;
+  readonly #idleTicksMax: number;
   /** In ascending order; the first is at or before the start of the log. */
   #checkpoints: Checkpoint[];
   #bytes = 0;
   /**
    * Index that the batch before the last one contains, since a power failure may undo the last one.
    */
-  #sure = 0;
+  #durable = 0;
   #flushed = 0;
 
   /**
@@ -46,12 +46,12 @@ export class LogCompaction {
     log: RaftLog;
     applied: LogIndex;
     bounds: CompactionBounds;
-    heardTicksMax: number;
+    idleTicksMax: number;
   }) {
     this.#raft = parts.raft;
     this.#log = parts.log;
     this.#bounds = parts.bounds;
-    this.#heardTicksMax = parts.heardTicksMax;
+    this.#idleTicksMax = parts.idleTicksMax;
     this.#checkpoints = [{ index: this.#base, bytes: 0 }];
     // Count the entries from earlier starts as well. Those after `applied` are counted when they
     // are applied again.
@@ -71,14 +71,14 @@ export class LogCompaction {
 
   /** Called when the store contains everything up to `applied`. */
   onFlushed(applied: LogIndex): void {
-    this.#sure = this.#flushed;
+    this.#durable = this.#flushed;
     this.#flushed = applied;
   }
 
   /** Called when the log was restarted at a snapshot. */
   onRestored(index: LogIndex): void {
     this.#checkpoints = [{ index, bytes: this.#bytes }];
-    this.#sure = this.#flushed = 0;
+    this.#durable = this.#flushed = 0;
   }
 
   /**
@@ -88,13 +88,13 @@ export class LogCompaction {
   tick(keepFrom: number): boolean {
     const { snapshotEntries, catchUpEntries, snapshotBytes, catchUpBytes } = this.#bounds;
     const base = this.#base;
-    const bytesHeld = this.#bytesAt(this.#sure) - this.#bytesAt(base);
+    const bytesHeld = this.#bytesAt(this.#durable) - this.#bytesAt(base);
     const isDue =
-      this.#sure - base >= snapshotEntries + catchUpEntries ||
+      this.#durable - base >= snapshotEntries + catchUpEntries ||
       bytesHeld >= snapshotBytes + catchUpBytes;
     if (!isDue) return false;
-    const withinBytes = this.#indexAt(this.#bytesAt(this.#sure) - catchUpBytes);
-    const wanted = Math.max(this.#sure - catchUpEntries, withinBytes);
+    const withinBytes = this.#indexAt(this.#bytesAt(this.#durable) - catchUpBytes);
+    const wanted = Math.max(this.#durable - catchUpEntries, withinBytes);
     const to = LogIndex(Math.min(wanted, keepFrom, this.#keptForPeers(wanted)));
     // Do not remove a few entries at every tick because a peer limits the removal.
     const isWorth =
@@ -122,18 +122,18 @@ export class LogCompaction {
     const entriesMax = laggingFactorMax * (snapshotEntries + catchUpEntries);
     const bytesMax = laggingFactorMax * (snapshotBytes + catchUpBytes);
     const floor = Math.max(
-      this.#sure - entriesMax,
-      this.#indexAt(this.#bytesAt(this.#sure) - bytesMax),
+      this.#durable - entriesMax,
+      this.#indexAt(this.#bytesAt(this.#durable) - bytesMax),
     );
     let kept = wanted;
     for (const peer of this.#raft.peers()) {
-      if (this.#isHeard(peer) && peer.match >= floor) kept = Math.min(kept, peer.match);
+      if (this.#isResponsive(peer) && peer.match >= floor) kept = Math.min(kept, peer.match);
     }
     return kept;
   }
 
-  #isHeard({ silentTicks }: PeerStatus): boolean {
-    return silentTicks <= this.#heardTicksMax;
+  #isResponsive({ silentTicks }: PeerStatus): boolean {
+    return silentTicks <= this.#idleTicksMax;
   }
 
   /** Bytes up to `index`; too low by less than `checkpointBytes`. */

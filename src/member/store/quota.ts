@@ -1,5 +1,5 @@
 // Keeps the store within its quota (--quota-backend-bytes). As in etcd, a member without free space
-// raises the alarm NOSPACE through the log, and all members then refuse requests that need space.
+// raises the alarm NOSPACE through the log, and all members then reject requests that need space.
 // Unlike in etcd, free pages count as free space, and the alarm ends when there is enough of it
 // again.
 import type { MemberId } from "../../base/brand.ts";
@@ -7,7 +7,7 @@ import { type EtcdError, errNoSpace } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import type { QuotaSettings } from "../settings.ts";
-import { Growth, lookMs } from "./growth.ts";
+import { Growth, sampleIntervalMs } from "./growth.ts";
 
 /**
  * The alarm ends when less than this share of the quota is used. The margin keeps the member from
@@ -18,8 +18,8 @@ const recoveryShare = 0.9;
  * etcd's default quota. Without a quota, a warning is logged when the store reaches this size, and
  * each time it doubles.
  */
-const remarkableBytes = 2 ** 31;
-/** How many calls may wait until the alarm is active. More are refused at once. */
+const sizeWarningBytes = 2 ** 31;
+/** How many calls may wait until the alarm is active. More are rejected at once. */
 export const rejectedMax = 10_000;
 /** How long before the quota is reached a warning is logged. */
 const forecastSec = 3_600;
@@ -35,7 +35,7 @@ export interface QuotaParts {
   /** Members with an active NOSPACE alarm. */
   readonly raised: () => readonly MemberId[];
   /** Whether the member was removed from the cluster, and this one must end its alarms. */
-  readonly isLeftBehind: (member: MemberId) => boolean;
+  readonly isOrphaned: (member: MemberId) => boolean;
   /**
    * Proposes to start or end an alarm NOSPACE.
    * @param done called once.
@@ -59,12 +59,12 @@ export class Quota {
   readonly #warnings: RateLimitedLog;
   readonly #growth = new Growth();
   #storeBytes: number;
-  #lookedMs: number;
-  #remarkableBytes = remarkableBytes;
+  #lastCheckMs: number;
+  #sizeWarningBytes = sizeWarningBytes;
   #isChanging = false;
   /** Whether the alarm is from an earlier start with a quota, while there is none now. */
   #isOutdated: boolean;
-  /** Refusals that wait until the alarm is active, so that the refused clients can see it. */
+  /** Refusals that wait until the alarm is active, so that the rejected clients can see it. */
   #rejected: (() => void)[] = [];
 
   constructor(settings: QuotaSettings, parts: QuotaParts) {
@@ -72,8 +72,8 @@ export class Quota {
     this.#parts = parts;
     this.#warnings = new RateLimitedLog(parts.log, parts.clock);
     this.#storeBytes = parts.storeBytes();
-    this.#lookedMs = parts.clock.nowMs();
-    this.#growth.note(this.#lookedMs, this.#storeBytes);
+    this.#lastCheckMs = parts.clock.nowMs();
+    this.#growth.note(this.#lastCheckMs, this.#storeBytes);
     this.#isOutdated = !this.#hasQuota && this.#clearsAutomatically && this.#isRaised;
   }
 
@@ -88,8 +88,8 @@ export class Quota {
   }
 
   /**
-   * Refuses a request for which there is no space.
-   * @param refuse called once, within the call or when the alarm is active.
+   * Rejects a request for which there is no space.
+   * @param reject called once, within the call or when the alarm is active.
    */
   reject(reject: (error: EtcdError) => void): void {
     // Do not raise the alarm if only this request is too large for the free space.
@@ -109,7 +109,7 @@ export class Quota {
 
   tick(): void {
     const nowMs = this.#parts.clock.nowMs();
-    if (nowMs - this.#lookedMs >= lookMs) this.#look(nowMs);
+    if (nowMs - this.#lastCheckMs >= sampleIntervalMs) this.#check(nowMs);
     if (!this.#hasQuota) {
       this.#isOutdated &&= this.#isRaised;
       if (this.#isOutdated) this.#change(false);
@@ -118,7 +118,7 @@ export class Quota {
     if (!this.#isRaised) {
       if (!this.hasSpace(0)) this.#change(true);
     } else if (this.#clearsAutomatically && this.#isBelowRecoveryShare) this.#change(false);
-    if (this.#clearsAutomatically) this.#endLeftBehind();
+    if (this.#clearsAutomatically) this.#clearOrphanedAlarms();
   }
 
   /** Called when the member stops. */
@@ -166,9 +166,9 @@ export class Quota {
   }
 
   /** Ends the alarms of removed members, which cannot end them. */
-  #endLeftBehind(): void {
+  #clearOrphanedAlarms(): void {
     if (this.#isChanging) return;
-    const member = this.#parts.raised().find(this.#parts.isLeftBehind);
+    const member = this.#parts.raised().find(this.#parts.isOrphaned);
     if (member === undefined) return;
     this.#isChanging = true;
     this.#parts.setAlarm({ member, isOn: false }, () => {
@@ -176,18 +176,18 @@ export class Quota {
     });
   }
 
-  #look(nowMs: number): void {
-    this.#lookedMs = nowMs;
+  #check(nowMs: number): void {
+    this.#lastCheckMs = nowMs;
     this.#storeBytes = this.#parts.storeBytes();
     const usedBytes = this.#usedBytes;
     this.#growth.note(nowMs, usedBytes);
     if (this.#hasQuota) this.#forecast(this.#settings.bytes, usedBytes);
-    else this.#remark(usedBytes);
+    else this.#warnAboutSize(usedBytes);
   }
 
-  #remark(usedBytes: number): void {
-    if (usedBytes < this.#remarkableBytes) return;
-    while (this.#remarkableBytes <= usedBytes) this.#remarkableBytes *= 2;
+  #warnAboutSize(usedBytes: number): void {
+    if (usedBytes < this.#sizeWarningBytes) return;
+    while (this.#sizeWarningBytes <= usedBytes) this.#sizeWarningBytes *= 2;
     this.#parts.log.warn("the database is growing, and --quota-backend-bytes does not limit it", {
       used: usedBytes,
     });

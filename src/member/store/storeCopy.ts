@@ -75,7 +75,7 @@ export class StoreCopy {
    * Whether there are too many changed keys while most rows are not copied. Then the copy must
    * restart, or writes must pause.
    */
-  get isFlooded(): boolean {
+  get hasTooManyChanges(): boolean {
     return this.#at < tables.length && this.#isFull;
   }
 
@@ -112,14 +112,14 @@ export class StoreCopy {
   *#catchUp(): CopyTask {
     const { locks } = this.#parts;
     for (let steps = 0; ; ) {
-      if (this.#mayEnd) {
+      if (this.#canFinish) {
         const isLast = this.#changed.size <= copyRowsMax || ++steps > catchUpStepsMax;
         if (isLast || this.#isFull) return undefined;
         locks.exclude("sweep");
       } else if (this.#isFull) locks.exclude("write");
       // A reader may take minutes, and only a sweep can end a NOSPACE alarm.
       else locks.exclude();
-      if (this.#changed.size === 0) yield () => this.#changed.size > 0 || this.#mayEnd;
+      if (this.#changed.size === 0) yield () => this.#changed.size > 0 || this.#canFinish;
       else {
         const error = yield* this.#write(this.#takeChanged());
         if (error !== undefined) return error;
@@ -158,7 +158,7 @@ export class StoreCopy {
   }
 
   /** Whether no reader would be cut off, or the wait for readers was long enough. */
-  get #mayEnd(): boolean {
+  get #canFinish(): boolean {
     const { clock, locks } = this.#parts;
     if (!locks.isPinned()) return true;
     this.#heldSinceMs ??= clock.nowMs();

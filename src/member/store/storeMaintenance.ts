@@ -45,7 +45,7 @@ export class StoreMaintenance {
       log: ports.raftLog,
       applied: state.current.applied,
       bounds: settings.compaction,
-      heardTicksMax: settings.timing.electionTicks,
+      idleTicksMax: settings.timing.electionTicks,
     });
     state.onReplaced(({ applied }) => {
       this.#logCompaction.onRestored(applied);

@@ -1,4 +1,4 @@
-// Writes applied changes to the store in batches, one at a time, after the answers were sent.
+// Writes applied changes to the store in batches, one at a time, after the responses were sent.
 import type { Histogram } from "../../base/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
 import { type Engine, type EngineBatch, isOutOfSpace } from "../../storage/engine.ts";
@@ -23,9 +23,9 @@ const seriesBytesMax = flushBytes / 4;
  * Between the parts of a long deletion the writer rests as long as the last part took, up to this
  * time. All members write them at once, and would otherwise take processors and disk from the log.
  */
-export const restMsMax = 20;
+export const pauseMsMax = 20;
 
-/** A batch for which the disk had no room is tried again after this time. */
+/** A batch for which the disk had no space is tried again after this time. */
 const retryMs = 500;
 
 /** Collects changes between batches; the applier implements it. */
@@ -61,15 +61,15 @@ export class StoreWriter {
   /** The applied index, and when it last changed. */
   #appliedIndex = 0;
   #appliedMs = Number.NEGATIVE_INFINITY;
-  #restsUntilMs = 0;
+  #pausedUntilMs = 0;
   /** Unwritten bytes when the last batch was taken. */
   #lastBytes = 0;
   #taken = 0;
   #written = 0;
   #lastFlushMs: number;
-  /** The disk had no room for it. */
+  /** The disk had no space for it. */
   #waiting: EngineBatch | undefined;
-  #isUnderWay = false;
+  #isInProgress = false;
   readonly #log: LogPosition;
   /** A batch that waits until the log is durable up to `index`. */
   #held: { readonly batch: EngineBatch; readonly index: number } | undefined;
@@ -116,10 +116,10 @@ export class StoreWriter {
 
   /** Number of the batch that the engine is writing, if any. */
   get batchInProgress(): number | undefined {
-    return this.#isUnderWay ? this.#taken : undefined;
+    return this.#isInProgress ? this.#taken : undefined;
   }
 
-  /** The disk had no room for the last batch. */
+  /** The disk had no space for the last batch. */
   get isOutOfSpace(): boolean {
     return this.#waiting !== undefined;
   }
@@ -134,7 +134,7 @@ export class StoreWriter {
     const waitsMs = nowMs - this.#lastFlushMs;
     // The rest of a change follows soon: until then the engine holds no state that could be used.
     if (waitsMs < this.#delayMs(nowMs) && !this.#source.isAhead) return;
-    if (this.#mayRest(nowMs) && this.#wakeIn !== undefined) {
+    if (this.#mayPause(nowMs) && this.#wakeIn !== undefined) {
       this.#wakeIn(1);
       return;
     }
@@ -166,24 +166,24 @@ export class StoreWriter {
   }
 
   /** Not while later changes pile up behind the deletion. */
-  #mayRest(nowMs: number): boolean {
+  #mayPause(nowMs: number): boolean {
     const { isAhead, unflushedBytes } = this.#source;
-    return isAhead && nowMs < this.#restsUntilMs && unflushedBytes <= this.#lastBytes;
+    return isAhead && nowMs < this.#pausedUntilMs && unflushedBytes <= this.#lastBytes;
   }
 
   #tryAgain(batch: EngineBatch): void {
     const nowMs = this.#clock.nowMs();
-    if (!this.#isUnderWay && nowMs - this.#lastFlushMs >= retryMs) this.#submit(batch, nowMs);
+    if (!this.#isInProgress && nowMs - this.#lastFlushMs >= retryMs) this.#submit(batch, nowMs);
   }
 
   #submit(batch: EngineBatch, nowMs: number): void {
     this.#lastFlushMs = nowMs;
-    this.#isUnderWay = true;
+    this.#isInProgress = true;
     this.#engine.submit(batch, (error) => {
-      this.#isUnderWay = false;
+      this.#isInProgress = false;
       const tookMs = this.#clock.nowMs() - nowMs;
       this.#flushSec?.observe(tookMs / 1000);
-      this.#restsUntilMs = nowMs + tookMs + Math.min(tookMs, restMsMax);
+      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
       if (error !== undefined && isOutOfSpace(error)) {
         this.#waiting = batch;
         return;

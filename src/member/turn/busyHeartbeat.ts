@@ -15,8 +15,8 @@ export class BusyHeartbeat {
     this.#context = context;
     this.#outbox = outbox;
     this.#onBeat = onBeat;
-    context.state.current.store.whileWorking(this.#beat);
-    context.state.onReplaced(({ store }) => store.whileWorking(this.#beat));
+    context.state.current.store.setWorkListener(this.#beat);
+    context.state.onReplaced(({ store }) => store.setWorkListener(this.#beat));
   }
 
   /** While ticks come, raft sends its own heartbeats. */

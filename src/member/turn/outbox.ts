@@ -20,7 +20,7 @@ export class Outbox {
 
   /**
    * @param wantSnapshot requests the transfer of a snapshot to the peer, which uses a separate
-   * lane.
+   * connection.
    */
   constructor(link: PeerLink, wantSnapshot: (peer: MemberId) => void) {
     this.#link = link;

@@ -16,7 +16,7 @@ const smallShareMs = 2;
  * @returns the milliseconds from the start of the last round until one with `waitingBytes` may
  * start.
  */
-export function overlapsAfterMs(waitingBytes: number, underWayBytes: number): number {
-  if (waitingBytes >= largeShare * underWayBytes) return overlapMsMin;
-  return (smallShareMs * underWayBytes) / waitingBytes;
+export function overlapsAfterMs(waitingBytes: number, inFlightBytes: number): number {
+  if (waitingBytes >= largeShare * inFlightBytes) return overlapMsMin;
+  return (smallShareMs * inFlightBytes) / waitingBytes;
 }

@@ -28,7 +28,7 @@ export const batchBytesMax = 1 << 20;
  * rounds.
  */
 export const batchesInFlightMax = 2;
-/** The same limit when answers take long, as from distant members; see overlap.ts. */
+/** The same limit when responses take long, as from distant members; see overlap.ts. */
 export const batchesOverlappingMax = 16;
 /**
  * Most bytes proposed to raft at once, unless a single batch is larger. They form one message to
@@ -36,7 +36,7 @@ export const batchesOverlappingMax = 16;
  */
 export const proposalBytesMax = 8 << 20;
 /**
- * Commands are refused while more bytes than this are unanswered. The last accepted command may
+ * Commands are rejected while more bytes than this are unanswered. The last accepted command may
  * exceed the limit.
  */
 export const pendingBytesMax = 128 << 20;
@@ -130,7 +130,7 @@ export class Pending {
   }
 
   /**
-   * Adds a command to the batch of this turn. Refuses it within the call if a limit is exceeded.
+   * Adds a command to the batch of this turn. Rejects it within the call if a limit is exceeded.
    */
   add(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
     if (this.#bodyBytes >= pendingBytesMax || this.#commands >= pendingCommandsMax) {
@@ -171,7 +171,7 @@ export class Pending {
   }
 
   /** Bytes of the proposed commands without an outcome. */
-  get underWayBytes(): number {
+  get inFlightBytes(): number {
     return this.#bodyBytes - this.openBytes;
   }
 
@@ -191,7 +191,7 @@ export class Pending {
     const batches = this.#sealed;
     this.#sealed = [];
     for (const batch of batches) this.#waiting.set(batch.sequence, batch);
-    proposeInPieces(batches, this.#propose);
+    proposeInGroups(batches, this.#propose);
   }
 
   /**
@@ -233,7 +233,7 @@ export class Pending {
   }
 
   /**
-   * Called when a snapshot has replaced the state. Refuses the batches up to the last one of this
+   * Called when a snapshot has replaced the state. Rejects the batches up to the last one of this
    * member in the snapshot, since it is unknown whether they were applied or skipped. Later ones
    * continue to wait.
    */
@@ -261,7 +261,7 @@ export class Pending {
   }
 
   /**
-   * Called once per tick. Refuses batches after their timeout, and repeats unanswered ones, oldest
+   * Called once per tick. Rejects batches after their timeout, and repeats unanswered ones, oldest
    * first.
    */
   tick(): void {
@@ -285,7 +285,7 @@ export class Pending {
     }
   }
 
-  /** Refuses all commands, including those not proposed yet. */
+  /** Rejects all commands, including those not proposed yet. */
   rejectAll(error: EtcdError): void {
     if (this.#builder.count > 0) this.#seal();
     const batches = [...this.#waiting.values(), ...this.#sealed];
@@ -299,7 +299,7 @@ export class Pending {
   #hasSpace(sinceMs: number): boolean {
     if (this.#waiting.size < batchesInFlightMax) return true;
     if (this.#waiting.size >= batchesOverlappingMax) return false;
-    return sinceMs >= overlapsAfterMs(this.#openBodyBytes, this.underWayBytes);
+    return sinceMs >= overlapsAfterMs(this.#openBodyBytes, this.inFlightBytes);
   }
 
   #seal(): void {
@@ -355,7 +355,7 @@ export class Pending {
 
   #proposeAgain(batches: readonly Batch[]): void {
     for (const batch of batches) batch.sentTick = this.#tick;
-    proposeInPieces(batches, this.#propose);
+    proposeInGroups(batches, this.#propose);
   }
 
   #timeoutError(batch: Batch): EtcdError {
@@ -363,24 +363,24 @@ export class Pending {
   }
 }
 
-function proposeInPieces(batches: readonly Batch[], propose: ProposeBatches): void {
-  let piece: Batch[] = [];
+function proposeInGroups(batches: readonly Batch[], propose: ProposeBatches): void {
+  let group: Batch[] = [];
   let bytes = 0;
-  const proposePiece = (): void => {
-    const isKept = propose(piece.map(({ data }) => data));
-    for (const batch of piece) batch.isKept = isKept;
+  const proposeGroup = (): void => {
+    const isKept = propose(group.map(({ data }) => data));
+    for (const batch of group) batch.isKept = isKept;
   };
   for (const batch of batches) {
     const { length } = batch.data;
-    if (piece.length > 0 && bytes + length > proposalBytesMax) {
-      proposePiece();
-      piece = [];
+    if (group.length > 0 && bytes + length > proposalBytesMax) {
+      proposeGroup();
+      group = [];
       bytes = 0;
     }
-    piece.push(batch);
+    group.push(batch);
     bytes += length;
   }
-  if (piece.length > 0) proposePiece();
+  if (group.length > 0) proposeGroup();
 }
 
 /** Passes the outcomes to the callers, which are in the same order. */

@@ -83,7 +83,7 @@ export class Pump {
         this.#hooks.wake();
         return;
       }
-      this.#carryOut(this.#raft.ready());
+      this.#execute(this.#raft.ready());
       this.#releaseSaved();
     }
   }
@@ -93,7 +93,7 @@ export class Pump {
     this.#isHeld = false;
   }
 
-  #carryOut(ready: Ready): void {
+  #execute(ready: Ready): void {
     if (ready.snapshot !== undefined) this.#isHeld = true;
     this.#outbox.add(ready.messages);
     this.#persist(ready);

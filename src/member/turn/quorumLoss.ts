@@ -14,23 +14,23 @@ export interface QuorumLossParts {
 
 export class QuorumLoss {
   readonly #parts: QuorumLossParts;
-  #isOn = false;
+  #isQuorumLost = false;
 
   constructor(parts: QuorumLossParts) {
     this.#parts = parts;
   }
 
-  get isOn(): boolean {
-    return this.#isOn;
+  get isQuorumLost(): boolean {
+    return this.#isQuorumLost;
   }
 
   /** @param isLeaderLost whether there has been no leader for a while. */
-  judge(isLeaderLost: boolean): void {
-    const isOn = isLeaderLost && !this.#canElect();
-    if (isOn === this.#isOn) return;
-    this.#isOn = isOn;
-    if (isOn) this.#parts.onBegin();
-    const message = isOn
+  update(isLeaderLost: boolean): void {
+    const isQuorumLost = isLeaderLost && !this.#canElect();
+    if (isQuorumLost === this.#isQuorumLost) return;
+    this.#isQuorumLost = isQuorumLost;
+    if (isQuorumLost) this.#parts.onBegin();
+    const message = isQuorumLost
       ? "quorum lost: too few members are connected; rejecting requests that require a leader"
       : "quorum restored: enough members are connected again";
     this.#parts.log.warn(message, {});

@@ -6,7 +6,7 @@ import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
 import type { ReadCompletion } from "../service.ts";
 
-/** Most unanswered reads; further ones are refused. */
+/** Most unanswered reads; further ones are rejected. */
 const readsMax = 200_000;
 
 /**
@@ -19,7 +19,7 @@ const incarnationsMax = 2 ** 20;
 interface Round {
   readonly completions: readonly ReadCompletion[];
   readonly createdTick: number;
-  askedTick: number;
+  requestedTick: number;
 }
 
 interface Confirmed {
@@ -32,10 +32,10 @@ interface Confirmed {
  * Starts one quorum round. Every attempt needs a new id, since raft never confirms a repeated one
  * (see src/docs/internals/traps.md).
  */
-type AskReadIndex = (requestId: number) => void;
+type RequestReadIndex = (requestId: number) => void;
 
 export class Reads {
-  readonly #askReadIndex: AskReadIndex;
+  readonly #requestReadIndex: RequestReadIndex;
   readonly #waitTicksMax: number;
   readonly #retryTicks: number;
   #collected: ReadCompletion[] = [];
@@ -61,15 +61,15 @@ export class Reads {
     incarnation: number;
     waitTicksMax: number;
     retryTicks: number;
-    ask: AskReadIndex;
+    ask: RequestReadIndex;
   }) {
-    this.#askReadIndex = options.ask;
+    this.#requestReadIndex = options.ask;
     this.#lastRequestId = (options.incarnation % incarnationsMax) * idsPerIncarnation;
     this.#waitTicksMax = options.waitTicksMax;
     this.#retryTicks = options.retryTicks;
   }
 
-  /** Reads refused since the start of the member. */
+  /** Reads rejected since the start of the member. */
   get failedCount(): number {
     return this.#failedCount;
   }
@@ -84,7 +84,7 @@ export class Reads {
     return this.#long.length > 0;
   }
 
-  /** Rounds that were repeated because no answer came in time. */
+  /** Rounds that were repeated because no response came in time. */
   get slowCount(): number {
     return this.#slowCount;
   }
@@ -118,7 +118,7 @@ export class Reads {
     if (this.#collected.length === 0) return;
     const completions = this.#collected;
     this.#collected = [];
-    this.#ask({ completions, createdTick: this.#tick, askedTick: this.#tick });
+    this.#ask({ completions, createdTick: this.#tick, requestedTick: this.#tick });
   }
 
   /** Called when a round has succeeded. Its reads can be served when its index is applied. */
@@ -137,7 +137,7 @@ export class Reads {
    */
   onLost(requestId: number): void {
     const round = this.#rounds.get(requestId);
-    if (round !== undefined) round.askedTick = this.#tick - this.#retryTicks;
+    if (round !== undefined) round.requestedTick = this.#tick - this.#retryTicks;
   }
 
   onApplied(applied: LogIndex): void {
@@ -180,7 +180,7 @@ export class Reads {
   }
 
   /**
-   * Called once per tick. Refuses reads after their timeout and repeats unanswered rounds with a
+   * Called once per tick. Rejects reads after their timeout and repeats unanswered rounds with a
    * new id.
    */
   tick(): void {
@@ -190,7 +190,7 @@ export class Reads {
       if (this.#isLate(round)) {
         this.#rounds.delete(requestId);
         this.#reject(round.completions, errTimeout);
-      } else if (this.#tick - round.askedTick >= this.#retryTicks) {
+      } else if (this.#tick - round.requestedTick >= this.#retryTicks) {
         this.#rounds.delete(requestId);
         this.#slowCount++;
         this.#ask(round);
@@ -199,7 +199,7 @@ export class Reads {
   }
 
   /**
-   * Refuses the reads that wait for a quorum round, except patient ones, since no round can succeed
+   * Rejects the reads that wait for a quorum round, except patient ones, since no round can succeed
    * at the moment.
    */
   rejectUnconfirmed(error: EtcdError): void {
@@ -249,7 +249,7 @@ export class Reads {
   }
 
   /**
-   * Refuses confirmed reads after their timeout: a blocked disk may keep their index from being
+   * Rejects confirmed reads after their timeout: a blocked disk may keep their index from being
    * applied.
    */
   #rejectLate(): void {
@@ -261,9 +261,9 @@ export class Reads {
 
   #ask(round: Round): void {
     this.#lastRequestId++;
-    round.askedTick = this.#tick;
+    round.requestedTick = this.#tick;
     this.#rounds.set(this.#lastRequestId, round);
-    this.#askReadIndex(this.#lastRequestId);
+    this.#requestReadIndex(this.#lastRequestId);
   }
 
   // Push one by one, since a round may contain more reads than a call can have arguments.
@@ -280,7 +280,7 @@ export class Reads {
 
 const failsWithoutLeader = ({ waitsForLeader }: ReadCompletion): boolean => waitsForLeader !== true;
 
-/** Serves a read. Errors such as missing permission refuse it. */
+/** Serves a read. Errors such as missing permission reject it. */
 function serve(read: ReadCompletion): void {
   try {
     read.onReady();

@@ -1,4 +1,4 @@
-// Logs slow requests as etcd does, with the request, its duration and the size of the answer.
+// Logs slow requests as etcd does, with the request, its duration and the size of the response.
 // Values are never logged, and the number of lines per second is limited.
 
 import { PacedLog } from "../../base/pacedLog.ts";
@@ -16,7 +16,7 @@ export class RequestTimes implements ReadTimes {
   readonly #log: PacedLog;
   readonly #counters: { slowApplies: number };
   /** Duration of the commands in this group of entries that are already logged. */
-  #toldMs = 0;
+  #loggedMs = 0;
 
   constructor(
     { clock, log }: { clock: Clock; log: Log },
@@ -51,7 +51,7 @@ export class RequestTimes implements ReadTimes {
 
   /** Called for one slow command of the log. */
   onSlow(command: SlowCommand): void {
-    this.#toldMs += command.tookMs;
+    this.#loggedMs += command.tookMs;
     this.logSlow(command.tookMs, () => ({
       prefix: "",
       request: requestTextOf(command),
@@ -64,8 +64,8 @@ export class RequestTimes implements ReadTimes {
    * Called for a group of entries. Logs them together if they were slow and no single command was.
    */
   onRound(entries: number, tookMs: number): void {
-    const restMs = tookMs - this.#toldMs;
-    this.#toldMs = 0;
+    const restMs = tookMs - this.#loggedMs;
+    this.#loggedMs = 0;
     if (restMs <= this.slowMsMin) return;
     this.logSlow(restMs, () => ({ prefix: "", request: `entries:${entries}`, response: "" }));
   }

@@ -30,7 +30,7 @@ export interface RoundsParts {
   >;
   readonly pending: Pending;
   readonly clock: Clock;
-  /** Whether writes must slow down, so that they need not be refused later. */
+  /** Whether writes must slow down, so that they need not be rejected later. */
   readonly isCongested?: () => boolean;
   /** See `deferMsMax`. */
   readonly deferMs: number;
@@ -112,7 +112,7 @@ export class Rounds {
     const { raft, pending, clock, wakeIn } = this.#parts;
     if (this.#deferUntilMs !== undefined) wakeIn?.(this.#deferUntilMs - clock.nowMs());
     if (!this.#isWaiting || wakeIn === undefined) return;
-    const underWay = raft.isCommitting ? raft.uncommittedBytes : pending.underWayBytes;
+    const underWay = raft.isCommitting ? raft.uncommittedBytes : pending.inFlightBytes;
     const ms =
       Math.max(this.#pauseMs, overlapsAfterMs(this.#waitingBytes, underWay)) - this.#sinceMs;
     if (ms > 0 && ms < wakeMsMax) wakeIn(ms);

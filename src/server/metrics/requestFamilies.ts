@@ -17,7 +17,7 @@ const commandNames: Readonly<Record<number, string>> = {
   [CommandKind.leaseExpire]: "LeaseExpire",
   [CommandKind.memberPublish]: "ClusterMemberAttrSet",
   [CommandKind.alarm]: "Alarm",
-  [CommandKind.authenticated]: "Called",
+  [CommandKind.called]: "Called",
   [CommandKind.auth]: "Auth",
   [CommandKind.downgrade]: "DowngradeInfoSet",
 } satisfies Record<CommandKind, string>;

@@ -135,7 +135,7 @@ class PermissionModel {
     this.#last.set(member, [incarnation, sequence]);
     forEachCommand(data, (kind, from, to) => {
       beforeCommand();
-      if (kind !== CommandKind.authenticated) {
+      if (kind !== CommandKind.called) {
         this.#run(
           kind,
           data.subarray(from, to),

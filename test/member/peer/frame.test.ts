@@ -94,7 +94,7 @@ function frameOf(messages: readonly Message[], limits?: FrameLimits): Uint8Array
   return writer.finish();
 }
 
-test("every message comes out as it went in, in order", () => {
+test("all message kinds round-trip through a frame, in order", () => {
   fc.assert(
     fc.property(fc.array(anyMessage, { maxLength: 6 }), (messages) => {
       const decoded = decodeFrame({ from, to, bytes: frameOf(messages) });
@@ -112,7 +112,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, plain(field)]));
 }
 
-test("no damaged frame throws, and none gives more than it holds", () => {
+test("decoding a damaged frame never throws or returns more data than the frame contains", () => {
   const change = fc.record({ at: fc.nat(), byte: fc.nat(255) });
   fc.assert(
     fc.property(
@@ -144,7 +144,7 @@ function rawFrame(header: Uint8Array, options: { claimedBytes?: number; payload?
 const packed = (...numbers: readonly unknown[]): Uint8Array => Buffer.from(pack(numbers));
 const bytes = (...values: readonly number[]): Uint8Array => Buffer.from(values);
 
-test("hostile headers are told apart by a reason", () => {
+test("each malformed frame header is rejected with its own reason", () => {
   const float64 = (value: number): Uint8Array => {
     const number = Buffer.from([0x92, 3, 0xcb, 0, 0, 0, 0, 0, 0, 0, 0]);
     number.writeDoubleBE(value, 3);
@@ -154,8 +154,8 @@ test("hostile headers are told apart by a reason", () => {
     { frame: bytes(), reason: /version/, what: "nothing" },
     { frame: bytes(1, 1, 0), reason: /version/, what: "less than a prefix" },
     { frame: bytes(2, 1, 1, 0, 0, 0, 0x90), reason: /version/, what: "another version" },
-    { frame: bytes(1, 9, 1, 0, 0, 0, 0x90), reason: /version/, what: "an unknown lane" },
-    { frame: bytes(1, 2, 1, 0, 0, 0, 0x90), reason: /version/, what: "the bulk lane" },
+    { frame: bytes(1, 9, 1, 0, 0, 0, 0x90), reason: /version/, what: "an unknown frame kind" },
+    { frame: bytes(1, 2, 1, 0, 0, 0, 0x90), reason: /version/, what: "a bulk frame" },
     {
       frame: rawFrame(bytes(0x90), { claimedBytes: 0xffff_ffff }),
       reason: /truncated/,
@@ -207,7 +207,7 @@ test("hostile headers are told apart by a reason", () => {
   rejectAll(rows);
 });
 
-test("hostile messages are told apart by a reason", () => {
+test("each malformed message is rejected with its own reason", () => {
   const append = (...rest: readonly number[]): Uint8Array => packed(1, 5, 10, 5, 10, ...rest);
   const rows = [
     { frame: rawFrame(packed(10, 1), { payload: [7] }), reason: /after its end/, what: "a tail" },
@@ -215,7 +215,7 @@ test("hostile messages are told apart by a reason", () => {
     {
       frame: rawFrame(packed(12, 1)),
       reason: /unknown message kind 12/,
-      what: "a kind of tomorrow",
+      what: "a future message kind",
     },
     { frame: rawFrame(packed(3, 1, 5)), reason: /truncated/, what: "half a heartbeat" },
     { frame: rawFrame(packed(6, 1, 2, 0)), reason: /flag/, what: "a flag of 2" },
@@ -282,7 +282,7 @@ const forward = (...lengths: readonly number[]): Message => ({
   datas: lengths.map((length) => new Uint8Array(length)),
 });
 
-test("a full frame takes no more, stays whole, and the next one does", () => {
+test("a message that does not fit leaves the frame intact and goes into the next frame", () => {
   const limits = { frameBytesMax: 1_500, sharedBytesMax: 1_000, messagesMax: 3, entriesMax: 4 };
   const rows = [
     { held: [heartbeat, heartbeat, heartbeat], next: heartbeat, reason: "messagesMax" },
@@ -303,7 +303,7 @@ test("a full frame takes no more, stays whole, and the next one does", () => {
   assert.throws(() => new FrameWriter(limits).add(forward(2_000)), /larger than a frame/);
 });
 
-test("a receiver keeps the same limits", () => {
+test("the frame decoder enforces the same limits as the writer", () => {
   const limits = { frameBytesMax: 1_000, sharedBytesMax: 1_000, messagesMax: 3, entriesMax: 4 };
   const rows = [
     { frame: frameOf([heartbeat, heartbeat, heartbeat, heartbeat]), reason: /too many messages/ },

@@ -37,10 +37,10 @@ const state: readonly Mutant[] = [
     trap: "own",
     file: "src/member/store/storeWriter.ts",
     find: `    this.#engine.submit(batch, (error) => {
-      this.#isUnderWay = false;
+      this.#isInProgress = false;
       const tookMs = this.#clock.nowMs() - nowMs;
       this.#flushSec?.observe(tookMs / 1000);
-      this.#restsUntilMs = nowMs + tookMs + Math.min(tookMs, restMsMax);
+      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
       if (error !== undefined && isOutOfSpace(error)) {
         this.#waiting = batch;
         return;
@@ -52,10 +52,10 @@ const state: readonly Mutant[] = [
 `,
     replace: `    this.#source.batchWritten();
     this.#engine.submit(batch, (error) => {
-      this.#isUnderWay = false;
+      this.#isInProgress = false;
       const tookMs = this.#clock.nowMs() - nowMs;
       this.#flushSec?.observe(tookMs / 1000);
-      this.#restsUntilMs = nowMs + tookMs + Math.min(tookMs, restMsMax);
+      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
       if (error !== undefined && isOutOfSpace(error)) {
         this.#waiting = batch;
         return;
@@ -163,7 +163,7 @@ const longDeletions: readonly Mutant[] = [
     name: "keys of a long deletion live until it comes to them",
     trap: "own",
     file: "src/state/mvcc/index.ts",
-    find: `    return this.#table.version(slot) > 0 && !this.#owed.has(slot);`,
+    find: `    return this.#table.version(slot) > 0 && !this.#pendingDeletes.has(slot);`,
     replace: `    return this.#table.version(slot) > 0;`,
     focus: long,
   },
