@@ -344,7 +344,7 @@ export class Cluster implements AsyncDisposable {
     this.#notify(supervisor, "removed", `${supervisor.name} was removed from the cluster`);
   }
 
-  #begunWith(): readonly MemberId[] {
+  #initialVoters(): readonly MemberId[] {
     return this.#seed.members.filter(({ joined }) => !joined).map(({ id }) => id);
   }
 
@@ -422,7 +422,7 @@ export class Cluster implements AsyncDisposable {
       return await supervisor.boot(this.#location, () => ({
         clientUrls: [this.#urlOf(supervisor)],
         members: this.#memberInfos(),
-        begunWith: this.#seeds.get(supervisor.id)?.joined === true ? [] : this.#begunWith(),
+        initialVoters: this.#seeds.get(supervisor.id)?.joined === true ? [] : this.#initialVoters(),
       }));
     } catch (error) {
       supervisor.giveUp(error);
@@ -503,7 +503,7 @@ export class Cluster implements AsyncDisposable {
         this.#notify(supervisor, "failed", reason);
       },
       onRemoved: (supervisor) => this.#dismissLater(supervisor.id),
-      onOrder: (order) => runDashboardAction(this, order),
+      onAction: (order) => runDashboardAction(this, order),
       onOthersRemoved: (ids) => {
         for (const id of ids) this.#dismissLater(MemberId(id));
       },

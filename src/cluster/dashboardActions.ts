@@ -27,7 +27,7 @@ export async function runDashboardAction(
       await execute(cluster, order);
       await cluster.faults.applied();
     }
-    return { kind: "done", harm: cluster.faults.inForce() };
+    return { kind: "done", faults: cluster.faults.inForce() };
   } catch (error) {
     return { kind: "refused", reason: error instanceof Error ? error.message : String(error) };
   }

@@ -43,9 +43,9 @@ export class EmbeddedClients {
     for (const client of [...this.#kinds.keys()]) client.close();
   }
 
-  #join(client: BatchChannel, who: ClientKind, supervisor: Supervisor): void {
+  #join(client: BatchChannel, clientKind: ClientKind, supervisor: Supervisor): void {
     const { port1, port2 } = new MessageChannel();
     client.attach(`${supervisor.id}`, portOfEmbedded(port1), { member: supervisor.id });
-    supervisor.post({ kind: "client", port: port2, who });
+    supervisor.post({ kind: "client", port: port2, clientKind });
   }
 }

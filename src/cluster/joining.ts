@@ -5,7 +5,7 @@ import { MemberId } from "../base/brand.ts";
 import { StartError } from "../base/startError.ts";
 import { linkUrl } from "../server/host/address.ts";
 import type { PeerTls } from "../server/tls/peerTls.ts";
-import { askForMembers } from "../server/transport/fetchMembers.ts";
+import { fetchMembers } from "../server/transport/fetchMembers.ts";
 import { outgoingHint } from "../server/transport/setupHints.ts";
 import { inspectDataDir } from "../storage/directory/dataDir.ts";
 import type { DataMarker } from "../storage/directory/markerFile.ts";
@@ -111,7 +111,7 @@ async function askAll(
   { tls, isBest }: { tls: PeerTls | undefined; isBest: (seed: ClusterSeed) => boolean },
 ): Promise<ClusterSeed> {
   const responses = urls.map(async (url) => {
-    const members = parseMembers(JSON.parse(await askForMembers(url, tls)));
+    const members = parseMembers(JSON.parse(await fetchMembers(url, tls)));
     return members ?? Promise.reject(new Error(`${url} returned no member list`));
   });
   const best = responses.map(async (answer) => {

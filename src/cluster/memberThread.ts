@@ -87,7 +87,7 @@ export class MemberThread {
 
   /** Crashes the member: nothing more is written. Resolves when the thread has ended. */
   async kill(): Promise<void> {
-    this.post({ kind: "die" });
+    this.post({ kind: "crash" });
     await this.#leave();
   }
 

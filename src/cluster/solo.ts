@@ -218,7 +218,7 @@ export class SoloMember {
       clientUrls: this.clientUrls,
       members: this.#memberInfos(),
       // The member can only begin a cluster if it knows all initial members.
-      begunWith: self.joined !== true && isWhole(seed) ? seed.members.map(({ id }) => id) : [],
+      initialVoters: self.joined !== true && isWhole(seed) ? seed.members.map(({ id }) => id) : [],
       // Only at the first start, so that members added later stay.
       forceAlone: this.#options.forceAlone === true && !this.#served,
     }));

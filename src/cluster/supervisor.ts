@@ -40,13 +40,13 @@ export interface SupervisorHooks {
   /** Ids of all removed members that this one knows. */
   onOthersRemoved?(ids: readonly bigint[]): void;
   /** The dashboard asks through this member. Never rejects. */
-  onOrder?(order: DashboardAction | undefined): Promise<ActionOutcome>;
+  onAction?(action: DashboardAction | undefined): Promise<ActionOutcome>;
 }
 
 /** The parameters of a start that are not in `Boot`. */
 export type StartedIncarnation = Pick<
   Extract<ToMember, { kind: "start" }>,
-  "clientUrls" | "members" | "begunWith" | "forceAlone"
+  "clientUrls" | "members" | "initialVoters" | "forceAlone"
 >;
 
 export class Supervisor {
@@ -247,8 +247,8 @@ export class Supervisor {
       case "advanced":
         this.#advances.shift()?.(message.isBehind);
         break;
-      case "order":
-        void this.#onOrder(message);
+      case "actionRequest":
+        void this.#onAction(message);
         break;
       case "fileCreated":
         this.#sharedFiles.set(message.name, message.buffer);
@@ -265,11 +265,15 @@ export class Supervisor {
     }
   }
 
-  async #onOrder({ ticket, order }: Extract<FromMember, { kind: "order" }>): Promise<void> {
+  async #onAction({
+    requestId,
+    action,
+  }: Extract<FromMember, { kind: "actionRequest" }>): Promise<void> {
     const asker = this.#thread;
-    const outcome = await this.#hooks.onOrder?.(order);
-    // The order may have ended the thread that asked, and the next one has its own tickets.
-    if (outcome && asker === this.#thread) this.post({ kind: "ordered", ticket, outcome });
+    const outcome = await this.#hooks.onAction?.(action);
+    // The action may have ended the requesting thread, and the next one has its own request IDs.
+    if (outcome && asker === this.#thread)
+      this.post({ kind: "actionResponse", requestId, outcome });
   }
 
   #onExit(thread: MemberThread, error: Error | undefined): void {

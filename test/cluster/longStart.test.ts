@@ -150,7 +150,7 @@ test("a member that comes back tells how far it is", async () => {
     const fail = (_: Supervisor, reason: string): void => reject(new Error(reason));
     const hooks: SupervisorHooks = {
       onBound: (bound) => {
-        const life = { clientUrls: [], members: [], begunWith: [id] };
+        const life = { clientUrls: [], members: [], initialVoters: [id] };
         bound.boot(location, () => life).catch(reject);
       },
       onServing: resolve,

@@ -47,8 +47,8 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
   const isNeeded =
     given.length > 0 || /\b(https|wss|unixs):/.test(settings.text("initial-cluster"));
   if (!isNeeded) return undefined;
-  const fromAnywhere = settings.bool("peer-skip-client-san-verification");
-  return { ...Object.fromEntries(given), ...(fromAnywhere && { fromAnywhere }), ...limits };
+  const skipAddressCheck = settings.bool("peer-skip-client-san-verification");
+  return { ...Object.fromEntries(given), ...(skipAddressCheck && { skipAddressCheck }), ...limits };
 }
 
 /**

@@ -18,7 +18,7 @@ export interface CallMetadata {
 }
 
 /** Size above which an answer is sent in parts if the listener would otherwise split it. */
-export const wholeBytesMax = 131_072;
+export const singlePartBytesMax = 131_072;
 
 export interface UnaryCall extends CallMetadata {
   /** Size limit of the answer. A read that would exceed it can be refused before it starts. */

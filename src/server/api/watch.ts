@@ -38,7 +38,7 @@ import {
   type StreamCall,
   type StreamHandler,
   type StreamMethod,
-  wholeBytesMax,
+  singlePartBytesMax,
   writeParts,
 } from "./call.ts";
 import type { Headers } from "./header.ts";
@@ -147,7 +147,7 @@ class WatchCall implements StreamHandler, WatchSink {
 
   onEvents(watchId: WatchId, message: EventMessage): boolean {
     try {
-      const isPacked = message.bytes > wholeBytesMax && message.parts !== message.events;
+      const isPacked = message.bytes > singlePartBytesMax && message.parts !== message.events;
       if (isPacked) return writeParts(this.#call, this.#responses.eventParts(watchId, message));
       return this.#call.write(this.#responses.events(watchId, message));
     } catch (error) {

@@ -61,7 +61,7 @@ export interface GatewayLimits {
   /** Longest answer message as protobuf. */
   readonly responseBytesMax: number;
   /** Longest answer whose JSON is created at once; only messages in parts may be longer. */
-  readonly wholeResponseBytesMax: number;
+  readonly bufferedResponseBytesMax: number;
   /** Time without the client reading anything of its answer. */
   readonly responseStallMsMax: number;
   /** Queued bytes of one answer above which `write` returns false. */
@@ -83,7 +83,7 @@ export const defaultGatewayLimits: GatewayLimits = {
   heldBytesMax: 512 * mib,
   messageBytesMax: 2 * mib,
   responseBytesMax: 256 * mib,
-  wholeResponseBytesMax: 64 * mib,
+  bufferedResponseBytesMax: 64 * mib,
   responseStallMsMax: 600_000,
   streamBacklogBytesMax: mib,
   streamBacklogBytesEnd: 64 * mib,

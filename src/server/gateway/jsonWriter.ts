@@ -23,7 +23,7 @@ export interface JsonWriteOptions {
 }
 
 /** Converts a whole message, unless it is too long; `JsonParts` writes longer ones. */
-export function writeWholeJson(
+export function writeBufferedJson(
   bytes: Uint8Array,
   type: MessageDescriptor,
   { bytesMax, ...options }: JsonWriteOptions & { readonly bytesMax: number },

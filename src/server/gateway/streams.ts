@@ -15,7 +15,7 @@ import { errContextCanceled, rejectRequest, rejectStream, streamRejection } from
 import { type Fields, GatewayMetadata, responseFields } from "./exchange.ts";
 import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 import { jsonRejection } from "./jsonTokens.ts";
-import { JsonParts, writeWholeJson } from "./jsonWriter.ts";
+import { JsonParts, writeBufferedJson } from "./jsonWriter.ts";
 import { StreamLines } from "./streamLines.ts";
 import type { CallParts } from "./unary.ts";
 
@@ -83,8 +83,8 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     if (this.#over) return false;
     if (this.#lines !== undefined) return this.writeInParts([copyBytes(message)]);
     const { messages, utf8, environment } = this.#parts;
-    const bytesMax = environment.limits.wholeResponseBytesMax;
-    const text = writeWholeJson(message, messages.response, { utf8, bytesMax });
+    const bytesMax = environment.limits.bufferedResponseBytesMax;
+    const text = writeBufferedJson(message, messages.response, { utf8, bytesMax });
     if (text instanceof EtcdError) {
       this.#breakOff(text);
       return false;

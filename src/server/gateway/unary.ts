@@ -9,14 +9,14 @@ import {
   StatusCode,
 } from "../../base/errors.ts";
 import type { MessageDescriptor, MethodDescriptor } from "../../protocol/proto/descriptors.ts";
-import { type UnaryCall, type UnaryMethod, wholeBytesMax } from "../api/call.ts";
+import { singlePartBytesMax, type UnaryCall, type UnaryMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "../grpc/deadlines.ts";
 import type { MethodStats } from "../grpc/stats.ts";
 import { ChunkedResponse } from "./chunkedResponse.ts";
 import type { CallEnvironment } from "./environment.ts";
 import { errContextCanceled, rejectRequest } from "./errors.ts";
 import { GatewayMetadata, type HttpReply, type HttpRequest, responseFields } from "./exchange.ts";
-import { JsonParts, writeWholeJson } from "./jsonWriter.ts";
+import { JsonParts, writeBufferedJson } from "./jsonWriter.ts";
 
 /** The request and the shared parts that a call needs. */
 export interface CallParts {
@@ -113,8 +113,8 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
   respond(message: Uint8Array): void {
     this.#disarm();
     if (this.#reply.isOver) return;
-    const bytesMax = this.#environment.limits.wholeResponseBytesMax;
-    const text = writeWholeJson(message, this.#response, { utf8: this.#utf8, bytesMax });
+    const bytesMax = this.#environment.limits.bufferedResponseBytesMax;
+    const text = writeBufferedJson(message, this.#response, { utf8: this.#utf8, bytesMax });
     if (text instanceof EtcdError) {
       this.#reject(text);
       return;
@@ -125,7 +125,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
 
   respondInParts(parts: readonly Uint8Array[]): void {
     const length = totalBytes(parts);
-    if (length < wholeBytesMax) {
+    if (length < singlePartBytesMax) {
       this.respond(Buffer.concat(parts));
       return;
     }

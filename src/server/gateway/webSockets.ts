@@ -12,7 +12,7 @@ export interface WebSocketsOptions {
    * Accept the handshake of a refused page and close the socket with the reason, since browsers do
    * not show a page why its handshake failed.
    */
-  readonly tellsStrangers?: boolean;
+  readonly explainsOriginRejection?: boolean;
   /** Chooses one of the protocols that a client offers; missing: the first. */
   readonly handleProtocols?: NonNullable<ServerOptions["handleProtocols"]>;
 }
@@ -27,7 +27,7 @@ const farewellMsMax = 2_000;
 
 export class WebSockets {
   readonly #origins: ReadonlySet<string>;
-  readonly #tellsStrangers: boolean;
+  readonly #explainsOriginRejection: boolean;
   readonly #serverOptions: ServerOptions;
   /** Created for the first client, so that a member starts without loading ws. */
   #server: WebSocketServer | undefined;
@@ -35,10 +35,10 @@ export class WebSockets {
   #isClosed = false;
 
   constructor(options: WebSocketsOptions) {
-    const { origins, messageBytesMax, tellsStrangers = false } = options;
+    const { origins, messageBytesMax, explainsOriginRejection = false } = options;
     const { handleProtocols } = options;
     this.#origins = new Set(origins);
-    this.#tellsStrangers = tellsStrangers;
+    this.#explainsOriginRejection = explainsOriginRejection;
     this.#serverOptions = {
       noServer: true,
       clientTracking: false,
@@ -60,7 +60,7 @@ export class WebSockets {
     onOpen: (opened: WebSocket) => void,
   ): void {
     const isWelcome = this.#isWelcome(request);
-    if (!isWelcome && !this.#tellsStrangers) reject(socket, "403 Forbidden");
+    if (!isWelcome && !this.#explainsOriginRejection) reject(socket, "403 Forbidden");
     else if (this.#isClosed) {
       reject(socket, "503 Service Unavailable");
     } else {

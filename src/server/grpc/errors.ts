@@ -38,7 +38,7 @@ export const errTooManyStreams = new EtcdError(
 export const errNotUnary = new EtcdError(unimplemented, "grpc: the method is a stream");
 export const errNotStream = new EtcdError(unimplemented, "grpc: the method is not a stream");
 
-export const errUnfoldsTooLarge = (bytesMax: number): EtcdError =>
+export const errDecompressedTooLarge = (bytesMax: number): EtcdError =>
   new EtcdError(
     resourceExhausted,
     `grpc: received message after decompression larger than max ${bytesMax}`,

@@ -6,9 +6,9 @@ import type { Http2Stream } from "../../protocol/http2/stream.ts";
 import {
   errCompressedFlag,
   errDecompress,
+  errDecompressedTooLarge,
   errPayloadFormat,
   errRequestBacklog,
-  errUnfoldsTooLarge,
 } from "./errors.ts";
 
 export const messagePrefixBytes = 5;
@@ -118,7 +118,7 @@ export class MessageReader {
       return gunzipSync(message, { maxOutputLength: this.#messageBytesMax });
     } catch (error) {
       const isBomb = error instanceof RangeError;
-      return isBomb ? errUnfoldsTooLarge(this.#messageBytesMax) : errDecompress(error);
+      return isBomb ? errDecompressedTooLarge(this.#messageBytesMax) : errDecompress(error);
     }
   }
 

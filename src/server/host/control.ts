@@ -110,7 +110,7 @@ export interface MemberThreadData {
 }
 
 export type ActionOutcome =
-  | { readonly kind: "done"; readonly harm: ActiveFaults }
+  | { readonly kind: "done"; readonly faults: ActiveFaults }
   | { readonly kind: "refused"; readonly reason: string };
 
 export type ToMember =
@@ -132,20 +132,20 @@ export type ToMember =
        * The initial voters of the cluster; empty for a member that was added, which learns them
        * from the log.
        */
-      readonly begunWith: readonly bigint[];
+      readonly initialVoters: readonly bigint[];
       /** Continue without all other members, whatever their state. */
       readonly forceAlone?: boolean;
     }
   /** A channel to a peer; replaces an earlier one. */
   | { readonly kind: "peer"; readonly peer: bigint; readonly port: MessagePort }
   /** A channel to an embedded client. */
-  | { readonly kind: "client"; readonly port: MessagePort; readonly who: ClientKind }
+  | { readonly kind: "client"; readonly port: MessagePort; readonly clientKind: ClientKind }
   | { readonly kind: "campaign" }
   /** Block the thread for `ms`, or until `gate` is opened. */
   | { readonly kind: "pause"; readonly ms: number; readonly gate: Int32Array }
   /** Advances the member's clock. It answers with "advanced". */
   | { readonly kind: "advance"; readonly ms: number }
-  | { readonly kind: "ordered"; readonly ticket: number; readonly outcome: ActionOutcome }
+  | { readonly kind: "actionResponse"; readonly requestId: number; readonly outcome: ActionOutcome }
   /** Delay all frames to these peers, and to no others. */
   | { readonly kind: "slowLinks"; readonly peers: ReadonlyMap<bigint, LinkConditions> }
   | { readonly kind: "diskFault"; readonly fault: DiskFault }
@@ -159,7 +159,7 @@ export type ToMember =
   /** Accept no more requests, finish the open ones, and then send "drained". */
   | { readonly kind: "drain" }
   /** Crash: exit without writing anything more. */
-  | { readonly kind: "die" };
+  | { readonly kind: "crash" };
 
 export type FromMember =
   | { readonly kind: "bound"; readonly port: number }
@@ -175,7 +175,11 @@ export type FromMember =
   /** `isBehind`: something that has expired has not ended yet, so ask again. */
   | { readonly kind: "advanced"; readonly isBehind: boolean }
   /** From the dashboard; answered by "ordered". Without an order it asks for the faults in force. */
-  | { readonly kind: "order"; readonly ticket: number; readonly order: DashboardAction | undefined }
+  | {
+      readonly kind: "actionRequest";
+      readonly requestId: number;
+      readonly action: DashboardAction | undefined;
+    }
   | { readonly kind: "drained" }
   | { readonly kind: "fileCreated"; readonly name: string; readonly buffer: SharedArrayBuffer }
   | { readonly kind: "fileRemoved"; readonly name: string }

@@ -60,9 +60,9 @@ export class DashboardRoutes {
     return new Map([["/ui/ws", upgrade]]);
   }
 
-  onOutcome(ticket: number, outcome: ActionOutcome): void {
-    this.#orders.get(ticket)?.(outcome);
-    this.#orders.delete(ticket);
+  onOutcome(requestId: number, outcome: ActionOutcome): void {
+    this.#orders.get(requestId)?.(outcome);
+    this.#orders.delete(requestId);
   }
 
   close(): void {
@@ -73,7 +73,7 @@ export class DashboardRoutes {
   /** Code that does not load, as after an upgrade under a running process, must not stop the member. */
   #withSite(use: (site: Site) => void | Promise<void>, giveUp: () => void): void {
     const { post, onInternalError } = this.#parts;
-    const askOwner = post && ((order: DashboardAction | undefined) => this.#ask(order));
+    const askOwner = post && ((action: DashboardAction | undefined) => this.#ask(action));
     this.#site ??= import("../inspect/site.ts").then(
       ({ Site }) => new Site({ ...this.#parts, askOwner }),
     );
@@ -86,15 +86,15 @@ export class DashboardRoutes {
       .catch(onInternalError);
   }
 
-  async #ask(order: DashboardAction | undefined): Promise<ActiveFaults> {
+  async #ask(action: DashboardAction | undefined): Promise<ActiveFaults> {
     if (this.#orders.size >= openOrdersMax) throw errTooManyRequests;
-    const ticket = ++this.#lastTicket;
-    this.#parts.post?.({ kind: "order", ticket, order });
+    const requestId = ++this.#lastTicket;
+    this.#parts.post?.({ kind: "actionRequest", requestId, action });
     const outcome = await new Promise<ActionOutcome>((resolve) =>
-      this.#orders.set(ticket, resolve),
+      this.#orders.set(requestId, resolve),
     );
     if (outcome.kind === "refused")
       throw new EtcdError(StatusCode.failedPrecondition, outcome.reason);
-    return outcome.harm;
+    return outcome.faults;
   }
 }

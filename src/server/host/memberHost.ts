@@ -75,7 +75,7 @@ export class MemberHost implements Lifecycle {
 
   onMessage(message: ToMember): void {
     if (this.#isClosed) return;
-    if (this.#held !== undefined && message.kind !== "stop" && message.kind !== "die") {
+    if (this.#held !== undefined && message.kind !== "stop" && message.kind !== "crash") {
       this.#held.push(message);
       return;
     }
@@ -91,7 +91,7 @@ export class MemberHost implements Lifecycle {
         peers.attach(MemberId(message.peer), message.port);
         break;
       case "client":
-        embedded.attach(overMessagePort(message.port, message.who === "owner"));
+        embedded.attach(overMessagePort(message.port, message.clientKind === "owner"));
         break;
       case "campaign":
         running?.member.handle({ kind: "campaign" });
@@ -114,8 +114,8 @@ export class MemberHost implements Lifecycle {
       case "mute":
         peers.mute(new Set(message.peers.map(MemberId)));
         break;
-      case "ordered":
-        running?.dashboard?.onOutcome(message.ticket, message.outcome);
+      case "actionResponse":
+        running?.dashboard?.onOutcome(message.requestId, message.outcome);
         break;
       case "drain":
         void Promise.resolve(this.#shutdown?.drain()).then(() => post({ kind: "drained" }));
@@ -123,7 +123,7 @@ export class MemberHost implements Lifecycle {
       case "stop":
         void this.#stop(message);
         break;
-      case "die":
+      case "crash":
         this.#close(1);
         break;
     }

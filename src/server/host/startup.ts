@@ -123,7 +123,7 @@ function openLog(
   guard: IncarnationGuard | undefined,
 ): Pick<OpenData, "raftLog" | "logDisk"> {
   const { id, clusterId } = host.data;
-  const { folders, members, begunWith, mayCreate } = message;
+  const { folders, members, initialVoters, mayCreate } = message;
   const logDisk = folders && new FsLogDisk(folders.log, () => guard?.check());
   const raftLog = openRaftLog({
     disk: host.pages.watchDisk(logDisk ?? sharedDisk(host)),
@@ -134,10 +134,10 @@ function openLog(
     defer: (run) => void setImmediate(run),
     segmentBytesMax: folders === undefined ? memorySegmentBytesMax : segmentBytesMax,
     sync: folders === undefined ? "inline" : "auto",
-    membership: { voters: begunWith.map(MemberId), outgoing: [], learners: [] },
+    membership: { voters: initialVoters.map(MemberId), outgoing: [], learners: [] },
     mayCreate,
     mayRepair:
-      begunWith.length === 0 || members.some((member) => member.id !== id && !member.isLearner),
+      initialVoters.length === 0 || members.some((member) => member.id !== id && !member.isLearner),
     recentBytesMax: recentLogBytesMax,
     onRead: reports.of("log"),
   });

@@ -26,10 +26,10 @@ export interface ClientSocketLimits {
   readonly backlogBytesMax: number;
   /**
    * A client without unsent data is pinged at this interval, and disconnected after
-   * `silentBeatsMax` intervals without a byte from it.
+   * `missedHeartbeatsMax` intervals without a byte from it.
    */
-  readonly beatMs: number;
-  readonly silentBeatsMax: number;
+  readonly heartbeatMs: number;
+  readonly missedHeartbeatsMax: number;
   /** Time without the client reading any of its unsent data. */
   readonly stallMsMax: number;
   readonly session: SessionLimits;
@@ -39,8 +39,8 @@ export const defaultClientSocketLimits: ClientSocketLimits = {
   frameBytesMax: 8 << 20,
   pauseBytes: 4 << 20,
   backlogBytesMax: 256 << 20,
-  beatMs,
-  silentBeatsMax: 3,
+  heartbeatMs: beatMs,
+  missedHeartbeatsMax: 3,
   stallMsMax: 600_000,
   session: {
     ...defaultSessionLimits,
@@ -84,7 +84,7 @@ export class ClientSocketServer {
     this.#sockets = new WebSockets({
       origins: options.origins ?? [],
       messageBytesMax: this.#limits.frameBytesMax,
-      tellsStrangers: true,
+      explainsOriginRejection: true,
     });
   }
 
@@ -125,7 +125,7 @@ export class ClientSocketServer {
     const session = this.#options.attach(port, this.#limits.session);
     this.#connections.set(socket, { session, stream, bytesRead: 0, silentBeats: 0 });
     socket.on("close", () => this.#connections.delete(socket));
-    this.#heartbeat ??= setInterval(() => this.#beat(), this.#limits.beatMs).unref();
+    this.#heartbeat ??= setInterval(() => this.#beat(), this.#limits.heartbeatMs).unref();
   }
 
   #beat(): void {
@@ -135,7 +135,7 @@ export class ClientSocketServer {
       connection.bytesRead = bytesRead;
       // A ping would wait behind the unsent data of a slow client.
       if (socket.bufferedAmount > 0) connection.silentBeats = 0;
-      else if (connection.silentBeats >= this.#limits.silentBeatsMax) socket.terminate();
+      else if (connection.silentBeats >= this.#limits.missedHeartbeatsMax) socket.terminate();
       else {
         socket.ping();
         // A program in a browser does not see pings, so send it a message as well.

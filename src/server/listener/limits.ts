@@ -68,7 +68,7 @@ function gatewayLimitsFor(
     requestMsMax: Math.ceil(usual.requestMsMax * Math.max(1, times)),
     heldBytesMax: atLeast(usual.heldBytesMax),
     responseBytesMax: atLeast(usual.responseBytesMax),
-    wholeResponseBytesMax: atLeast(usual.wholeResponseBytesMax),
+    bufferedResponseBytesMax: atLeast(usual.bufferedResponseBytesMax),
     streamBacklogBytesEnd: atLeast(usual.streamBacklogBytesEnd),
   };
 }

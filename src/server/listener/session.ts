@@ -27,8 +27,8 @@ import {
 import {
   type MethodTable,
   type StreamMethod,
+  singlePartBytesMax,
   type UnaryMethod,
-  wholeBytesMax,
 } from "../api/call.ts";
 import { isFiniteMethod } from "../api/finiteMethods.ts";
 import { errNotStream, errNotUnary, errResponseBacklog } from "../grpc/errors.ts";
@@ -234,7 +234,7 @@ export class Session implements CallVisitor, CallOwner {
   onAnsweredInParts(id: number, parts: readonly Uint8Array[]): void {
     const bytes = totalBytes(parts);
     if (this.#isFull(bytes)) this.onFailed(id, errResponseBacklog);
-    else if (bytes < wholeBytesMax) this.onAnswered(id, Buffer.concat(parts));
+    else if (bytes < singlePartBytesMax) this.onAnswered(id, Buffer.concat(parts));
     else {
       this.#calls.delete(id);
       this.#sendInParts(id, "answer", parts);

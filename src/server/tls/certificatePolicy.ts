@@ -26,7 +26,7 @@ const clientUsages: readonly string[] = ["1.3.6.1.5.5.7.3.2", "2.5.29.37.0"];
 const invalidPurpose = "INVALID_PURPOSE";
 
 /** Whether callers must show a certificate: any rule about certificates implies it. */
-export function asksCallers(rules: CertificatePolicy): boolean {
+export function requiresClientCert(rules: CertificatePolicy): boolean {
   const { clientCertAuth, trustedCaFile, allowedCn, allowedHostname } = rules;
   return clientCertAuth === true || Boolean(trustedCaFile || allowedCn || allowedHostname);
 }

@@ -15,7 +15,7 @@ export interface PeerTlsSettings extends ServerTlsSettings {
   readonly clientCertFile?: string;
   readonly clientKeyFile?: string;
   /** Accept callers' certificates from any address, whatever hosts and addresses they name. */
-  readonly fromAnywhere?: boolean;
+  readonly skipAddressCheck?: boolean;
 }
 
 const skipFlag = "--experimental-peer-skip-client-san-verification";
@@ -24,7 +24,7 @@ export class PeerTls {
   /** For incoming connections. */
   readonly gate: TlsAcceptor;
   readonly #isAuto: boolean;
-  readonly #fromAnywhere: boolean;
+  readonly #skipAddressCheck: boolean;
   readonly #hasTrustedCa: boolean;
   /** For outgoing connections. */
   readonly #files: TlsFiles;
@@ -32,7 +32,7 @@ export class PeerTls {
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
   constructor(settings: PeerTlsSettings | AutoTls, log: Log) {
     this.#isAuto = "auto" in settings;
-    this.#fromAnywhere = "fromAnywhere" in settings && settings.fromAnywhere === true;
+    this.#skipAddressCheck = "skipAddressCheck" in settings && settings.skipAddressCheck === true;
     this.#hasTrustedCa = "trustedCaFile" in settings && settings.trustedCaFile !== undefined;
     this.gate = new TlsAcceptor({ settings, log, clock: steadyClock });
     this.#files = new TlsFiles(forCalls(settings), log);
@@ -43,7 +43,7 @@ export class PeerTls {
    * @returns why the certificate does not fit the caller's address.
    */
   async addressFault(socket: Socket): Promise<string | undefined> {
-    const isAsked = this.gate.asksCallers && !this.#fromAnywhere;
+    const isAsked = this.gate.requiresClientCert && !this.#skipAddressCheck;
     if (!isAsked || !(socket instanceof TLSSocket)) return undefined;
     const { remoteAddress } = socket;
     const certificate = remoteCertificate(socket);

@@ -7,7 +7,11 @@ import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { incomingHint } from "../transport/setupHints.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
-import { asksCallers, type CertificatePolicy, certificateError } from "./certificatePolicy.ts";
+import {
+  type CertificatePolicy,
+  certificateError,
+  requiresClientCert,
+} from "./certificatePolicy.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
 import { commonNameOf } from "./remoteCertificate.ts";
 import { TlsFiles } from "./tlsFiles.ts";
@@ -44,12 +48,12 @@ export class TlsAcceptor {
 
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
   constructor({ settings, log, clock }: TlsAcceptorOptions) {
-    this.#rules = "auto" in settings || !asksCallers(settings) ? undefined : settings;
-    this.#files = new TlsFiles({ ...settings, verifiesRemote: this.asksCallers }, log);
+    this.#rules = "auto" in settings || !requiresClientCert(settings) ? undefined : settings;
+    this.#files = new TlsFiles({ ...settings, verifiesRemote: this.requiresClientCert }, log);
     this.#rejections = new RateLimitedLog(log, clock);
   }
 
-  get asksCallers(): boolean {
+  get requiresClientCert(): boolean {
     return this.#rules !== undefined;
   }
 
@@ -63,7 +67,7 @@ export class TlsAcceptor {
   get serverOptions(): TlsOptions {
     return {
       ...this.#files.settings,
-      requestCert: this.asksCallers,
+      requestCert: this.requiresClientCert,
       // `guard` rejects the caller: Node would close the connection without a log line.
       rejectUnauthorized: false,
     };

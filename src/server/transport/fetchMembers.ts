@@ -14,7 +14,7 @@ const responseMsMax = 5_000;
 const responseLengthMax = 1 << 20;
 
 /** @returns the peer's JSON; rejects if there is no valid response. */
-export function askForMembers(peerUrl: string, tls: PeerTls | undefined): Promise<string> {
+export function fetchMembers(peerUrl: string, tls: PeerTls | undefined): Promise<string> {
   const unix = parseUnixUrl(peerUrl);
   const url = `${unix?.origin ?? peerUrl.replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
   return new Promise((resolve, reject) => {

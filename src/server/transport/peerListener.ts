@@ -79,7 +79,7 @@ export async function listenForPeers(
       return link.enroll(
         request,
         response,
-        tls?.gate.asksCallers === true && !joiners.has(request.socket),
+        tls?.gate.requiresClientCert === true && !joiners.has(request.socket),
       );
     }
     if (joiners.has(request.socket)) return void request.socket.destroy();

@@ -54,8 +54,8 @@ export const defaultSocketLinkLimits: SocketLinkLimits = {
   redialMsMin: 25,
   redialMsMax: 5_000,
   heartbeatMs: 1_000,
-  silentBeatsMax: 3,
-  goneAfterMs: 80,
+  missedHeartbeatsMax: 3,
+  exitReportDelayMs: 80,
 };
 
 export interface SocketLinkOptions {

@@ -7,12 +7,12 @@ import { type DialLimits, type DialTarget, PeerDialler } from "./peerDialler.ts"
 
 export interface PeerLimits extends DialLimits {
   /** A connection is closed after this many pings without a byte from the peer. */
-  readonly silentBeatsMax: number;
+  readonly missedHeartbeatsMax: number;
   /**
    * Time for a peer that refuses connections to dial this member before it is reported as gone. It
    * does so if only the proxy in front of it has stopped.
    */
-  readonly goneAfterMs: number;
+  readonly exitReportDelayMs: number;
 }
 
 interface PeerEvents {
@@ -105,7 +105,7 @@ export class SocketPeer {
       const { socket, stream } = lane.connection;
       if (stream.bytesRead !== lane.bytesRead) lane.silentBeats = 0;
       lane.bytesRead = stream.bytesRead;
-      if (lane.silentBeats++ >= this.#limits.silentBeatsMax) socket.terminate();
+      if (lane.silentBeats++ >= this.#limits.missedHeartbeatsMax) socket.terminate();
       // Part of a long frame is not enough: the peer's pings wait behind it, so it needs ours.
       else if (!lane.hasReceived || stream.bytesWritten === lane.bytesWritten) socket.ping();
       lane.bytesWritten = stream.bytesWritten;
@@ -190,7 +190,7 @@ export class SocketPeer {
       if (this.bulk.connection !== undefined) return;
       this.#isSuspect = false;
       this.#events.onExited();
-    }, this.#limits.goneAfterMs);
+    }, this.#limits.exitReportDelayMs);
   }
 
   #endSuspicion(): void {

@@ -8,7 +8,7 @@ import { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { PeerTls } from "../../../src/server/tls/peerTls.ts";
-import { askForMembers } from "../../../src/server/transport/fetchMembers.ts";
+import { fetchMembers } from "../../../src/server/transport/fetchMembers.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { CertificateFolder, hasOpenssl } from "../../support/certificates.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
@@ -107,7 +107,7 @@ for (const section of ["nginx, HTTP", "HAProxy, HTTP", "HAProxy, TCP"]) {
     );
     const anonymous = new PeerTls({ trustedCaFile: first.ca }, silentLog);
     await assert.rejects(
-      askForMembers(first.url, anonymous),
+      fetchMembers(first.url, anonymous),
       /with 40[03]|certificate required|hang up|ECONNRESET|EPIPE/,
     );
   });

@@ -419,9 +419,9 @@ test("who takes its answer slowly is not idle", async (t) => {
 
 test("an answer whose text would be too long for a string is refused", async (t) => {
   const { port, hung, streams, events } = await openListener(t);
-  const { wholeResponseBytesMax } = defaultGatewayLimits;
-  const tooLong = Buffer.alloc(wholeResponseBytesMax + 1);
-  const rejection = `larger than max \\(${tooLong.length} vs. ${wholeResponseBytesMax}\\)`;
+  const { bufferedResponseBytesMax } = defaultGatewayLimits;
+  const tooLong = Buffer.alloc(bufferedResponseBytesMax + 1);
+  const rejection = `larger than max \\(${tooLong.length} vs. ${bufferedResponseBytesMax}\\)`;
   const raw = new Raw(port);
   raw.send(request("POST /v3/kv/range", "{}"));
   await settled(() => hung.length === 1);

@@ -12,7 +12,7 @@ import {
 import type { SessionPort } from "../../../src/server/listener/sessionPort.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-const limits = { beatMs: 5, silentBeatsMax: 3 };
+const limits = { heartbeatMs: 5, missedHeartbeatsMax: 3 };
 const longBytes = 32 << 20;
 
 async function openListener(t: TestContext, more: Partial<ClientSocketLimits> = {}) {
@@ -50,7 +50,7 @@ test("a client that is slow to take an answer is not taken for silent", async (t
   const other = await dial();
   let pings = 0;
   other.on("ping", () => pings++);
-  await turnsUntil(() => pings > 3 * limits.silentBeatsMax, "many beats");
+  await turnsUntil(() => pings > 3 * limits.missedHeartbeatsMax, "many beats");
   const message = once(slow, "message");
   slow.resume();
   const [data] = await message;

@@ -230,7 +230,7 @@ test("names of hosts that callers must have, one of several", { skip }, async (t
     ["x.a.b.c,10.0.0.1", ["address"]],
     ["d.b.c, fd00:0::1, fe80::1%eth0", ["star", "address6"]],
   ];
-  const rules = { trustedCaFile: folder.ca.cert, fromAnywhere: true };
+  const rules = { trustedCaFile: folder.ca.cert, skipAddressCheck: true };
   for (const [allowedHostname, wanted] of rows) {
     const acceptedOf = await openListeners(t, callers.name, { ...rules, allowedHostname });
     assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), allowedHostname);

@@ -9,7 +9,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { PeerTls, type PeerTlsSettings } from "../../../src/server/tls/peerTls.ts";
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
 import type { AutoTls } from "../../../src/server/tls/tlsAcceptor.ts";
-import { askForMembers } from "../../../src/server/transport/fetchMembers.ts";
+import { fetchMembers } from "../../../src/server/transport/fetchMembers.ts";
 import { listenForPeers, membersPath } from "../../../src/server/transport/peerListener.ts";
 import { SocketLink } from "../../../src/server/transport/socket.ts";
 import {
@@ -99,8 +99,8 @@ test("members with certificates of one issuer talk", { skip }, async (t) => {
   await turnsUntil(() => got.length === 1, "a frame arrives");
   assert.deepEqual([...(got[0] ?? [])], [7]);
   const asking = new PeerTls(own("three"), silentLog);
-  assert.equal(await askForMembers(url, asking), "[]", "whoever joins may ask");
-  await assert.rejects(askForMembers(url, undefined), "but not without a certificate");
+  assert.equal(await fetchMembers(url, asking), "[]", "whoever joins may ask");
+  await assert.rejects(fetchMembers(url, undefined), "but not without a certificate");
 });
 
 test("bad peer: a missing or untrusted client certificate is rejected", { skip }, async (t) => {
@@ -166,7 +166,7 @@ test("the name or host that callers must have lets them in", { skip }, async (t)
   const issued = folder.issue("one", { extensions: "subjectAltName=IP:10.9.9.9,DNS:one" });
   const caller = { ...files(issued), trustedCaFile };
   for (const name of [{ allowedCn: "one" }, { allowedHostname: "one" }]) {
-    const allowed = { ...name, fromAnywhere: true };
+    const allowed = { ...name, skipAddressCheck: true };
     const called = { ...files(folder.issue("two")), trustedCaFile, ...allowed };
     const opened = await open(t, { caller, called });
     await turnsUntil(() => opened.called.connected(one), JSON.stringify(allowed));

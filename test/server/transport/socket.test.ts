@@ -275,7 +275,7 @@ test("what is no frame, or too large a one, ends the connection only", async (t)
 });
 
 test("a peer that went silent is dropped", async (t) => {
-  const { link, address } = await acceptor(t, { heartbeatMs: 2, silentBeatsMax: 30 });
+  const { link, address } = await acceptor(t, { heartbeatMs: 2, missedHeartbeatsMax: 30 });
   const dead = await dialByHand(address, { autoPong: false });
   assert.ok(dead instanceof WebSocket);
   await turnsUntil(() => !link.connected(one), "the half-open connection dies");
@@ -289,7 +289,7 @@ test("a peer that went silent is dropped", async (t) => {
 });
 
 test("a peer whose frame takes many beats to arrive is not silent", async (t) => {
-  const { link, address } = await acceptor(t, { heartbeatMs: 2, silentBeatsMax: 30 });
+  const { link, address } = await acceptor(t, { heartbeatMs: 2, missedHeartbeatsMax: 30 });
   const slow = await dialByHand(address, { autoPong: false });
   assert.ok(slow instanceof WebSocket);
   const frames: Uint8Array[] = [];

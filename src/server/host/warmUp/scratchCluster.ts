@@ -44,7 +44,7 @@ export class ScratchCluster {
 
   close(): void {
     for (const { socket } of this.callers) socket.destroy();
-    for (const host of this.#hosts) host.onMessage({ kind: "die" });
+    for (const host of this.#hosts) host.onMessage({ kind: "crash" });
   }
 }
 
@@ -69,7 +69,7 @@ function startMember(id: MemberId, post: (message: FromMember) => void): MemberH
     mayCreate: true,
     clientUrls: [],
     members: ids.map((id) => ({ id, name: "", peerUrls: [], clientUrls: [], isLearner: false })),
-    begunWith: ids,
+    initialVoters: ids,
   });
   return host;
 }
