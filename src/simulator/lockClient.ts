@@ -124,12 +124,12 @@ export class LockClient {
         service.readIndex(completion);
       },
     });
-    const soon = (run: () => void): void =>
+    const defer = (run: () => void): void =>
       member.later(0, () => {
         waiting.looks++;
         run();
       });
-    const line = new WaitQueue(asking, new QueueCommands(asking, this.#self.writer), { soon });
+    const line = new WaitQueue(asking, new QueueCommands(asking, this.#self.writer), { defer });
     const onCancel = (cancel: () => void): void => {
       waiting.cancel = () => member.later(0, cancel);
     };

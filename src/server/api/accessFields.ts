@@ -9,15 +9,15 @@ import {
 } from "../../protocol/proto/descriptors.ts";
 import { Reader, WireType } from "../../protocol/proto/reader.ts";
 
-export type Fact = string | number | boolean | Facts | readonly Fact[];
-export interface Facts {
-  readonly [name: string]: Fact;
+export type LogField = string | number | boolean | LogFields | readonly LogField[];
+export interface LogFields {
+  readonly [name: string]: LogField;
 }
 
 /** Longer keys are cut off. */
 export const keyBytesMax = 1_024;
 /** Most facts of one request. If there are more, the last fact is `"cut": true`. */
-export const factsMax = 1_000;
+export const fieldValuesMax = 1_000;
 
 /** Fields with users' data or credentials, which are left out. */
 const secrets: ReadonlySet<string> = new Set(["value", "password", "hashedPassword"]);
@@ -29,12 +29,12 @@ interface Budget {
 }
 
 /** @param message of a client. If it is damaged, the facts contain the fields before the damage. */
-export function factsOf(message: Uint8Array, type: MessageDescriptor): Facts {
-  return readFacts(new Reader(message), type, { left: factsMax });
+export function logFieldsOf(message: Uint8Array, type: MessageDescriptor): LogFields {
+  return readLogFields(new Reader(message), type, { left: fieldValuesMax });
 }
 
-function readFacts(reader: Reader, type: MessageDescriptor, budget: Budget): Facts {
-  const facts: Record<string, Fact> = {};
+function readLogFields(reader: Reader, type: MessageDescriptor, budget: Budget): LogFields {
+  const facts: Record<string, LogField> = {};
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     const field = type.byNumber.get(tag >>> 3);
     if (field === undefined || secrets.has(field.name) || isPacked(field, tag)) {
@@ -45,11 +45,11 @@ function readFacts(reader: Reader, type: MessageDescriptor, budget: Budget): Fac
       facts.cut = true;
       break;
     }
-    const fact = readFact(reader, field, budget);
+    const logField = readLogField(reader, field, budget);
     const known = facts[field.name];
-    if (!field.repeated) facts[field.name] = fact;
-    else if (Array.isArray(known)) known.push(fact);
-    else facts[field.name] = [fact];
+    if (!field.repeated) facts[field.name] = logField;
+    else if (Array.isArray(known)) known.push(logField);
+    else facts[field.name] = [logField];
   }
   return facts;
 }
@@ -58,11 +58,11 @@ function readFacts(reader: Reader, type: MessageDescriptor, budget: Budget): Fac
 const isPacked = ({ repeated, kind }: FieldDescriptor, tag: number): boolean =>
   repeated && kind === FieldKind.enumeration && (tag & 7) === WireType.bytes;
 
-function readFact(reader: Reader, field: FieldDescriptor, budget: Budget): Fact {
+function readLogField(reader: Reader, field: FieldDescriptor, budget: Budget): LogField {
   switch (field.kind) {
     case FieldKind.message: {
       const outer = reader.enter();
-      const facts = field.message === undefined ? {} : readFacts(reader, field.message, budget);
+      const facts = field.message === undefined ? {} : readLogFields(reader, field.message, budget);
       reader.leave(outer);
       return facts;
     }

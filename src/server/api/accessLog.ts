@@ -4,7 +4,7 @@ import { utf8Text } from "../../base/bytes.ts";
 import { type EtcdError, statusNames } from "../../base/errors.ts";
 import { findMethod, type MessageDescriptor } from "../../protocol/proto/descriptors.ts";
 import { Reader } from "../../protocol/proto/reader.ts";
-import { type Fact, type Facts, factsOf, keyBytesMax } from "./accessFields.ts";
+import { keyBytesMax, type LogField, type LogFields, logFieldsOf } from "./accessFields.ts";
 import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "./call.ts";
 import {
   LoggedCall,
@@ -28,8 +28,8 @@ interface Line {
   readonly remote?: string;
   /** For example "KV/Put". */
   readonly method: string;
-  readonly request?: Facts;
-  /** Revision of the store at the time of the answer. */
+  readonly request?: LogFields;
+  /** Revision of the store at the time of the response. */
   readonly revision?: number;
   /**
    * The number of deleted keys, the branch that a transaction executed, and the id of a new lease.
@@ -45,8 +45,8 @@ interface Line {
 type NameOf = (call: CallMetadata) => string;
 
 /** Calls that are not logged, since they change nothing and reveal no keys or values. */
-const untold = /^\/grpc\.|\/LeaseKeepAlive$|\.Inspect\/(Hello|Harm)$/;
-/** Calls of the dashboard. All but the orders only read. */
+const unloggedPaths = /^\/grpc\.|\/LeaseKeepAlive$|\.Inspect\/(Hello|Harm)$/;
+/** Calls of the dashboard. All except the actions are read-only. */
 const pageReads = /\.Inspect\/(?!Order$)/;
 const reads: ReadonlySet<string> = new Set([
   "/etcdserverpb.KV/Range",
@@ -68,23 +68,23 @@ export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: Name
   const stream = new Map(methods.stream);
   for (const [path, method] of methods.unary) {
     const isRead = reads.has(path) || pageReads.test(path);
-    const isTold = !untold.test(path) && (log.hasReads || !isRead);
-    if (isTold) unary.set(path, toldUnary(new MethodLogger(path, log, nameOf), method));
+    const isTold = !unloggedPaths.test(path) && (log.hasReads || !isRead);
+    if (isTold) unary.set(path, loggedUnary(new MethodLogger(path, log, nameOf), method));
   }
   for (const [path, method] of methods.stream) {
-    if (log.hasReads && !untold.test(path)) {
-      stream.set(path, toldStream(new MethodLogger(path, log, nameOf), path, method));
+    if (log.hasReads && !unloggedPaths.test(path)) {
+      stream.set(path, loggedStream(new MethodLogger(path, log, nameOf), path, method));
     }
   }
   return { unary, stream };
 }
 
-const toldUnary =
+const loggedUnary =
   (logger: MethodLogger, method: UnaryMethod): UnaryMethod =>
   (call, message) =>
     method(new LoggedCall(call, logger.begin(call, message)), message);
 
-function toldStream(logger: MethodLogger, path: string, method: StreamMethod): StreamMethod {
+function loggedStream(logger: MethodLogger, path: string, method: StreamMethod): StreamMethod {
   const tellingOf = path.endsWith("/Watch") ? watchLogger : plainStreamLogger;
   return (call) =>
     new LoggedStream(
@@ -109,22 +109,22 @@ class MethodLogger {
   }
 
   begin(call: CallMetadata, message: Uint8Array): LoggedRequest {
-    const facts = this.#factsOf(message);
+    const facts = this.#logFieldsOf(message);
     // For a watch, log the fields of the inner request.
-    const request = isFacts(facts.create_request) ? facts.create_request : facts;
+    const request = isLogFields(facts.create_request) ? facts.create_request : facts;
     return new PendingRequest(this, { call, request, user: this.#nameOf(call) });
   }
 
-  #factsOf(message: Uint8Array): Facts {
-    if (this.#request !== undefined) return factsOf(message, this.#request);
+  #logFieldsOf(message: Uint8Array): LogFields {
+    if (this.#request !== undefined) return logFieldsOf(message, this.#request);
     // The requests of the dashboard are JSON. A search may hold a part of a value.
     const isTold = /^Inspect\/(?!Search)/.test(this.#method) && message.length > 0;
     return isTold ? { json: utf8Text(message.subarray(0, keyBytesMax)) } : {};
   }
 
-  tell({ call, request, user }: RequestInfo, answer: ResultFields): void {
+  logResult({ call, request, user }: RequestInfo, response: ResultFields): void {
     if (!this.#log.hasReads && isTxn.test(this.#method) && !hasChange(request)) return;
-    // Look again: this member may not have known the token at the start of the call.
+    // Check again: this member may not have known the token at the start of the call.
     const name = user || this.#nameOf(call);
     const line: Line = {
       time: new Date().toISOString(),
@@ -132,12 +132,12 @@ class MethodLogger {
       ...(call.address && { remote: call.address }),
       method: this.#method,
       ...(Object.keys(request).length > 0 && { request }),
-      ...answer,
+      ...response,
     };
     this.#log.write(`${JSON.stringify(line)}\n`);
   }
 
-  /** Reads the start of an answer: its header and the first number after it. */
+  /** Reads the start of a response: its header and the first number after it. */
   read(message: Uint8Array | undefined): Omit<ResultFields, "outcome"> {
     if (message === undefined) return {};
     const reader = new Reader(message);
@@ -148,10 +148,10 @@ class MethodLogger {
       tag = reader.tag();
     }
     const number = tag === secondNumberTag ? reader.uint64Text() : "0";
-    return { ...(revision > 0 && { revision }), ...this.#secondOf(number) };
+    return { ...(revision > 0 && { revision }), ...this.#secondField(number) };
   }
 
-  #secondOf(number: string): Omit<ResultFields, "outcome"> {
+  #secondField(number: string): Omit<ResultFields, "outcome"> {
     switch (this.#method) {
       case "KV/DeleteRange":
         return { deleted: Number(number) };
@@ -182,7 +182,7 @@ function readRevision(reader: Reader): number {
 
 interface RequestInfo {
   readonly call: CallMetadata;
-  readonly request: Facts;
+  readonly request: LogFields;
   readonly user: string;
 }
 
@@ -195,17 +195,17 @@ const isTxn = /Txn$/;
 const changes: ReadonlySet<string> = new Set(["request_put", "request_delete_range", "cut"]);
 
 /** @param fact content of a transaction, which may contain nested ones. */
-function hasChange(fact: Fact | undefined): boolean {
-  if (typeof fact !== "object") return false;
-  return Object.entries(fact).some(([name, inner]) => changes.has(name) || hasChange(inner));
+function hasChange(logField: LogField | undefined): boolean {
+  if (typeof logField !== "object") return false;
+  return Object.entries(logField).some(([name, inner]) => changes.has(name) || hasChange(inner));
 }
 
-const isFacts = (fact: Fact | undefined): fact is Facts =>
-  typeof fact === "object" && !Array.isArray(fact);
+const isLogFields = (logField: LogField | undefined): logField is LogFields =>
+  typeof logField === "object" && !Array.isArray(logField);
 
 class PendingRequest implements LoggedRequest {
   readonly #logger: MethodLogger;
-  /** undefined after the answer. */
+  /** undefined after the response. */
   #info: RequestInfo | undefined;
 
   constructor(logger: MethodLogger, info: RequestInfo) {
@@ -213,17 +213,17 @@ class PendingRequest implements LoggedRequest {
     this.#info = info;
   }
 
-  answered(message?: Uint8Array): void {
-    if (this.#info !== undefined) this.#tell({ ...this.#logger.read(message), outcome: "OK" });
+  onSuccess(message?: Uint8Array): void {
+    if (this.#info !== undefined) this.#logResult({ ...this.#logger.read(message), outcome: "OK" });
   }
 
   failed({ code, message }: Pick<EtcdError, "code" | "message">): void {
-    this.#tell({ outcome: statusNames[code] ?? `${code}`, error: message });
+    this.#logResult({ outcome: statusNames[code] ?? `${code}`, error: message });
   }
 
-  #tell(answer: ResultFields): void {
+  #logResult(response: ResultFields): void {
     const info = this.#info;
     this.#info = undefined;
-    if (info !== undefined) this.#logger.tell(info, answer);
+    if (info !== undefined) this.#logger.logResult(info, response);
   }
 }

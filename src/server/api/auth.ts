@@ -1,5 +1,5 @@
 // The Auth service. A change of users or roles enters the log unless the state after a quorum round
-// already shows that it would be refused or have no effect.
+// already shows that it would be rejected or have no effect.
 
 import {
   EtcdError,
@@ -41,7 +41,7 @@ import { isBcryptHash, type Passwords } from "./passwords.ts";
 import type { Tokens } from "./tokens.ts";
 
 /** How often a password is checked if users or roles change during the check. */
-const logInsMax = 10;
+const loginsMax = 10;
 export interface AuthParts {
   readonly passwords: Passwords;
   readonly tokens: Tokens;
@@ -65,9 +65,9 @@ export class AuthService {
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
     this.#read(call, () => {
       const { isEnabled, revision } = this.#member.auth;
-      const answer = { enabled: isEnabled, authRevision: revision };
+      const response = { enabled: isEnabled, authRevision: revision };
       const header = this.#headers.current();
-      return this.#access.root() ?? encodeAuthStatusResponse(this.#writer, header, answer);
+      return this.#access.root() ?? encodeAuthStatusResponse(this.#writer, header, response);
     });
   };
 
@@ -146,7 +146,7 @@ export class AuthService {
   readonly authenticate: UnaryMethod = (call, message) => {
     const request = decodePairRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    this.#logIn(call, request, logInsMax);
+    this.#logIn(call, request, loginsMax);
   };
 
   get #access(): MemberService["access"] {
@@ -226,9 +226,9 @@ export class AuthService {
   #read(call: UnaryCall, responseOf: () => Uint8Array | EtcdError): void {
     this.#member.readIndex({
       onReady: () => {
-        const answer = responseOf();
-        if (answer instanceof EtcdError) call.fail(answer);
-        else call.respond(answer);
+        const response = responseOf();
+        if (response instanceof EtcdError) call.fail(response);
+        else call.respond(response);
       },
       onRejected: (error) => call.fail(error),
     });

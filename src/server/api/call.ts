@@ -17,18 +17,18 @@ export interface CallMetadata {
   readonly address?: string;
 }
 
-/** Size above which an answer is sent in parts if the listener would otherwise split it. */
+/** Size above which a response is sent in parts if the listener would otherwise split it. */
 export const singlePartBytesMax = 131_072;
 
 export interface UnaryCall extends CallMetadata {
-  /** Size limit of the answer. A read that would exceed it can be refused before it starts. */
+  /** Size limit of the response. A read that would exceed it can be rejected before it starts. */
   readonly responseBytesMax: number;
   /**
    * True once the client has cancelled the call, its deadline has passed or the connection is lost.
    */
   readonly cancelled: boolean;
   /**
-   * Call it before a read starts. A further answer might have to be refused if too many bytes are
+   * Call it before a read starts. A further answer might have to be rejected if too many bytes are
    * waiting for the client.
    * @returns whether the read has to wait. Then `read.onRoom` is called when it can ask again,
    * unless the call has ended.

@@ -19,10 +19,10 @@ import type { Tokens } from "./tokens.ts";
 const callersMax = 1_000;
 /**
  * Most messages of a stream that are kept while its token is checked. A client usually sends one or
- * two before it expects an answer.
+ * two before it expects a response.
  */
-const earlyMessagesMax = 1_000;
-const earlyBytesMax = 1 << 20;
+const bufferedMessagesMax = 1_000;
+const bufferedBytesMax = 1 << 20;
 
 /** Paths that need no user and accept an expired token. */
 const openPaths: ReadonlySet<string> = new Set([
@@ -89,7 +89,7 @@ export class Callers {
         this.#validateMessages(call, (table?.stream.get(path) ?? open)(call));
       const table = this.#tableOf(call);
       if (table !== "later") return start(table);
-      const early = new EarlyStream(call);
+      const early = new BufferedStream(call);
       this.#whenCurrent(call, () => early.start(() => start(this.#tableNow(call))));
       return early;
     };
@@ -214,12 +214,12 @@ function tokenOf(call: CallMetadata): string | undefined {
 const bearer = "Bearer ";
 
 /** Keeps the messages of a client until its user is known. */
-class EarlyStream implements StreamHandler {
+class BufferedStream implements StreamHandler {
   readonly #call: StreamCall;
   readonly #messages: Uint8Array[] = [];
   #bytes = 0;
   #isHalfClosed = false;
-  #isOver = false;
+  #isEnded = false;
   #handler: StreamHandler | undefined;
 
   constructor(call: StreamCall) {
@@ -227,7 +227,7 @@ class EarlyStream implements StreamHandler {
   }
 
   start(method: StreamMethod): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     const handler = method(this.#call);
     this.#handler = handler;
     for (const message of this.#messages.splice(0)) handler.onMessage(message);
@@ -235,13 +235,13 @@ class EarlyStream implements StreamHandler {
   }
 
   onMessage(message: Uint8Array): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     if (this.#handler !== undefined) {
       this.#handler.onMessage(message);
       return;
     }
     this.#bytes += message.length;
-    if (this.#messages.length < earlyMessagesMax && this.#bytes <= earlyBytesMax) {
+    if (this.#messages.length < bufferedMessagesMax && this.#bytes <= bufferedBytesMax) {
       this.#messages.push(Buffer.from(message));
     } else this.#reject(errInvalidAuthToken);
   }
@@ -256,12 +256,12 @@ class EarlyStream implements StreamHandler {
   }
 
   onCancel(): void {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#handler?.onCancel();
   }
 
   #reject(error: EtcdError): void {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#call.fail(error);
   }
 }

@@ -33,9 +33,9 @@ export class ClusterService {
   readonly memberList: UnaryMethod = (call, message) => {
     const request = decodeMemberListRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    if (!request.linearizable) return this.#answer(call, this.#member.members());
+    if (!request.linearizable) return this.#respond(call, this.#member.members());
     const completion: ReadCompletion = {
-      onReady: () => this.#answer(call, this.#member.members()),
+      onReady: () => this.#respond(call, this.#member.members()),
       onRejected: (error: EtcdError) => call.fail(error),
     };
     this.#member.readIndex(completion);
@@ -51,7 +51,7 @@ export class ClusterService {
     this.#member.changeMembership(
       { kind, id, peerUrls },
       {
-        onResult: (members) => this.#answerAdd(call, id, members),
+        onResult: (members) => this.#respondToAdd(call, id, members),
         onRejected: (error: EtcdError) => call.fail(error),
       },
     );
@@ -78,25 +78,25 @@ export class ClusterService {
 
   #change(call: UnaryCall, request: ChangeRequest): void {
     const completion: Completion<readonly MemberInfo[]> = {
-      onResult: (members) => this.#answer(call, members),
+      onResult: (members) => this.#respond(call, members),
       onRejected: (error: EtcdError) => call.fail(error),
     };
     this.#member.changeMembership(request, completion);
   }
 
-  #answer(call: UnaryCall, members: readonly MemberInfo[]): void {
+  #respond(call: UnaryCall, members: readonly MemberInfo[]): void {
     const header = this.#headers.withoutRevision();
-    const answer = { members: members.toSorted(byId) };
-    call.respond(encodeMemberListResponse(this.#writer, header, answer));
+    const respond = { members: members.toSorted(byId) };
+    call.respond(encodeMemberListResponse(this.#writer, header, respond));
   }
 
-  #answerAdd(call: UnaryCall, id: MemberId, members: readonly MemberInfo[]): void {
+  #respondToAdd(call: UnaryCall, id: MemberId, members: readonly MemberInfo[]): void {
     const member = members.find((one) => one.id === id);
     // The member was removed again in the meantime. Answer with the data from the request.
     const added = member ?? { id, name: "", peerUrls: [], clientUrls: [], isLearner: false };
     const header = this.#headers.withoutRevision();
-    const answer = { member: added, members: members.toSorted(byId) };
-    call.respond(encodeMemberAddResponse(this.#writer, header, answer));
+    const respond = { member: added, members: members.toSorted(byId) };
+    call.respond(encodeMemberAddResponse(this.#writer, header, respond));
   }
 }
 

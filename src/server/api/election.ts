@@ -26,7 +26,7 @@ import type { Writer } from "../../protocol/proto/writer.ts";
 import type { StreamHandler, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
 import { firstOf, ObserveCall } from "./observe.ts";
-import { type KeyGeneration, letOut } from "./queueCommands.ts";
+import { type KeyGeneration, toClientError } from "./queueCommands.ts";
 import type { WaitQueue } from "./waitQueue.ts";
 
 export class ElectionService {
@@ -74,10 +74,10 @@ export class ElectionService {
     const { leader, value } = request;
     if (leader === undefined) return call.fail(errNoLeaderKey);
     if (leader.lease !== noLease) return this.#proclaim(call, leader, value);
-    // As in etcd, a proclamation without a lease gets one that nobody renews.
+    // As in etcd, a proclamation without a lease gets one that is never renewed.
     this.#queue.commands.grant({
       onDone: ({ id: lease }) => this.#proclaim(call, { ...leader, lease }, value),
-      onRejected: (error) => call.fail(letOut(error)),
+      onRejected: (error) => call.fail(toClientError(error)),
     });
   };
 
@@ -88,9 +88,9 @@ export class ElectionService {
       onReady: () => {
         const first = firstOf(this.#member.state, request.name);
         if (first === undefined) call.fail(errElectionNoLeader);
-        else this.#answerLeader(call, first);
+        else this.#respondWithLeader(call, first);
       },
-      onRejected: (error) => call.fail(letOut(error)),
+      onRejected: (error) => call.fail(toClientError(error)),
     });
   };
 
@@ -99,9 +99,9 @@ export class ElectionService {
     const request = decodeResignRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     if (request.leader === undefined) return call.fail(errNoLeaderKey);
-    this.#queue.commands.stepOut(lifeOf(request.leader), {
+    this.#queue.commands.dequeue(generationOf(request.leader), {
       onDone: ({ revision }) => this.#responseHeader(call, revision),
-      onRejected: (error) => call.fail(letOut(error)),
+      onRejected: (error) => call.fail(toClientError(error)),
     });
   };
 
@@ -117,24 +117,27 @@ export class ElectionService {
 
   #proclaim(call: UnaryCall, leader: LeaderKey, value: Uint8Array): void {
     const { lease } = leader;
-    this.#queue.commands.say(
-      lifeOf(leader),
+    this.#queue.commands.setValue(
+      generationOf(leader),
       { value, lease },
       {
         onDone: ({ succeeded, revision }) => {
           if (succeeded) this.#responseHeader(call, revision);
           else call.fail(errElectionNotLeader);
         },
-        onRejected: (error) => call.fail(letOut(error)),
+        onRejected: (error) => call.fail(toClientError(error)),
       },
     );
   }
 
-  #answerLeader(call: UnaryCall, { row, revision }: { row: Uint8Array; revision: number }): void {
+  #respondWithLeader(
+    call: UnaryCall,
+    { row, revision }: { row: Uint8Array; revision: number },
+  ): void {
     try {
       call.respond(encodeLeaderResponse(this.#writer, this.#headers.at(revision), row));
     } catch (error) {
-      // The answer exceeds the send limit.
+      // The response exceeds the send limit.
       if (!(error instanceof EtcdError)) throw error;
       call.fail(error);
     }
@@ -147,4 +150,7 @@ export class ElectionService {
 
 const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
 
-const lifeOf = ({ key, revision }: LeaderKey): KeyGeneration => ({ key, createRevision: revision });
+const generationOf = ({ key, revision }: LeaderKey): KeyGeneration => ({
+  key,
+  createRevision: revision,
+});

@@ -10,7 +10,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { StreamCall, StreamMethod, UnaryMethod } from "./call.ts";
 
-const wholeServer = "";
+const overallService = "";
 
 export class HealthService {
   readonly #writer: Writer;
@@ -22,12 +22,12 @@ export class HealthService {
   readonly check: UnaryMethod = (call, message) => {
     const request = decodeHealthCheckRequest(message);
     if (request instanceof Malformed) call.fail(errMalformed(request.reason));
-    else if (request.service !== wholeServer) call.fail(errUnknownService);
+    else if (request.service !== overallService) call.fail(errUnknownService);
     else call.respond(encodeHealthCheckResponse(this.#writer, ServingStatus.serving));
   };
 
   readonly list: UnaryMethod = (call) => {
-    call.respond(encodeHealthListResponse(this.#writer, wholeServer, ServingStatus.serving));
+    call.respond(encodeHealthListResponse(this.#writer, overallService, ServingStatus.serving));
   };
 
   /** Sends the status once. It does not change while the member runs. */
@@ -51,7 +51,7 @@ export class HealthService {
       call.fail(errMalformed(request.reason));
       return;
     }
-    const known = request.service === wholeServer;
+    const known = request.service === overallService;
     const status = known ? ServingStatus.serving : ServingStatus.serviceUnknown;
     call.write(encodeHealthCheckResponse(this.#writer, status));
   }

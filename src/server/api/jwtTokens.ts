@@ -17,7 +17,7 @@ export interface JwtOptions {
   readonly nowMs?: () => number;
 }
 
-/** Longer tokens are refused. A user name has at most 500 bytes, so a valid token is shorter. */
+/** Longer tokens are rejected. A user name has at most 500 bytes, so a valid token is shorter. */
 const tokenCharsMax = 4_096;
 
 /** Most tokens whose verified signature is cached. */

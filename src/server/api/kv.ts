@@ -46,14 +46,14 @@ import { CheckedTxn } from "./checkedTxn.ts";
 import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
-import { type Reading, readNow, rejectionOf } from "./read.ts";
+import { type ReadContext, readNow, rejectionOf } from "./read.ts";
 import { type RowsCallback, UnreadOutcome } from "./unreadOutcome.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
 
 export class KvService {
   readonly #member: MemberService;
   readonly #responses: ResponseEncoder;
-  readonly #reading: Reading;
+  readonly #readContext: ReadContext;
   readonly #limits: RequestLimits;
 
   constructor(
@@ -64,8 +64,8 @@ export class KvService {
   ) {
     this.#member = member;
     this.#limits = limits;
-    this.#reading = { member, headers, writer };
-    this.#responses = new ResponseEncoder(this.#reading);
+    this.#readContext = { member, headers, writer };
+    this.#responses = new ResponseEncoder(this.#readContext);
   }
 
   readonly range: UnaryMethod = (call, message) => {
@@ -74,13 +74,13 @@ export class KvService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = checkRange(request);
     if (rejection !== undefined) return call.fail(rejection);
-    const read = new RangeRead(this.#reading, call, request);
-    if (request.serializable) readNow(read, this.#reading);
+    const read = new RangeRead(this.#readContext, call, request);
+    if (request.serializable) readNow(read, this.#readContext);
     else if (this.#member.rejectsClients) call.fail(errLearnerRejects);
     else this.#member.readIndex(read);
   };
 
-  readonly rangeStream: StreamMethod = (call) => new RangeStream(this.#reading, call);
+  readonly rangeStream: StreamMethod = (call) => new RangeStream(this.#readContext, call);
 
   readonly put: UnaryMethod = (call, message) => {
     const request = decodePutRequest(message);
@@ -104,9 +104,9 @@ export class KvService {
     if (!isReadOnly(request)) {
       this.#proposeTxn(call, request, message);
     } else if (isSerializable(request)) {
-      readNow(new TxnRead(this.#reading, call, Buffer.from(message)), this.#reading);
+      readNow(new TxnRead(this.#readContext, call, Buffer.from(message)), this.#readContext);
     } else {
-      this.#member.readIndex(new TxnRead(this.#reading, call, Buffer.from(message)));
+      this.#member.readIndex(new TxnRead(this.#readContext, call, Buffer.from(message)));
     }
   };
 
@@ -200,7 +200,7 @@ class ResponseEncoder {
   readonly #headers: Headers;
   readonly #writer: Writer;
 
-  constructor({ member, headers, writer }: Reading) {
+  constructor({ member, headers, writer }: ReadContext) {
     this.#member = member;
     this.#headers = headers;
     this.#writer = writer;
@@ -208,12 +208,12 @@ class ResponseEncoder {
 
   outcome(call: UnaryCall, outcome: Outcome): void {
     const hasRows = outcome.kind === "deleteRange" || outcome.kind === "txn";
-    if (hasRows && unreadOf(outcome) !== undefined) this.#inSteps(call, outcome);
-    else this.#whole(call, outcome);
+    if (hasRows && unreadOf(outcome) !== undefined) this.#respondInSteps(call, outcome);
+    else this.#respondAtOnce(call, outcome);
   }
 
-  #inSteps(call: UnaryCall, outcome: DeleteRangeOutcome | TxnOutcome): void {
-    const tell: RowsCallback = (rows) => {
+  #respondInSteps(call: UnaryCall, outcome: DeleteRangeOutcome | TxnOutcome): void {
+    const onRows: RowsCallback = (rows) => {
       const parts = encodeWriteParts(
         this.#writer,
         this.#headers.at(outcome.revision),
@@ -224,10 +224,10 @@ class ResponseEncoder {
       if (bytes > call.responseBytesMax) throw errResponseTooLarge(bytes, call.responseBytesMax);
       call.respondInParts(parts);
     };
-    this.#member.readOn(new UnreadOutcome(call, outcome, tell));
+    this.#member.readOn(new UnreadOutcome(call, outcome, onRows));
   }
 
-  #whole(call: UnaryCall, outcome: Outcome): void {
+  #respondAtOnce(call: UnaryCall, outcome: Outcome): void {
     try {
       if (outcome.kind === "rejected") {
         call.fail(outcome.error);

@@ -16,31 +16,31 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import { rangeText, txnText } from "../../protocol/proto/requestText.ts";
 import type { OpOutcome, RangeOutcome, TxnOutcome } from "../../state/apply/outcome.ts";
 import type { UnaryCall } from "./call.ts";
-import { type LongRead, Read, type Reading, type ReadReply } from "./read.ts";
+import { type LongRead, Read, type ReadContext, type ReadReply } from "./read.ts";
 
 export class RangeRead extends Read {
   readonly #request: RangeRequest;
 
-  constructor(reading: Reading, call: UnaryCall, request: RangeRequest) {
-    super(reading, call);
+  constructor(readContext: ReadContext, call: UnaryCall, request: RangeRequest) {
+    super(readContext, call);
     this.#request = request;
   }
 
   protected override begin(): ReadReply | LongRead {
-    const { headers, writer, member } = this.reading;
-    const begun = member.state.beginRange(this.#request, this.call.responseBytesMax);
-    if ("kind" in begun) return this.#encode(begun);
+    const { headers, writer, member } = this.readContext;
+    const started = member.state.beginRange(this.#request, this.call.responseBytesMax);
+    if ("kind" in started) return this.#encode(started);
     const step = (): ReadReply | undefined => {
-      const result = member.state.step(begun);
+      const result = member.state.step(started);
       if (result === undefined) return undefined;
       const parts = encodeRangeParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countText(result.rowCount) };
     };
-    return { step, end: () => begun.end() };
+    return { step, end: () => started.end() };
   }
 
   protected override count(isDone: boolean, tookMs: number, readMs: number | undefined): void {
-    const { ranges, rangeReads } = this.reading.member.times.requests;
+    const { ranges, rangeReads } = this.readContext.member.times.requests;
     ranges.observe(tookMs, isDone);
     if (readMs !== undefined) rangeReads.observe(readMs, isDone);
   }
@@ -50,7 +50,7 @@ export class RangeRead extends Read {
   }
 
   #encode(outcome: RangeOutcome): ReadReply {
-    const { headers, writer } = this.reading;
+    const { headers, writer } = this.readContext;
     const { rows, revision } = outcome;
     const header = headers.at(revision);
     const counts = (): string => countText(rows.length);
@@ -66,25 +66,25 @@ export class TxnRead extends Read {
   readonly #message: Uint8Array;
 
   /** @param message the valid request. The read must own the bytes, since it may have to wait. */
-  constructor(reading: Reading, call: UnaryCall, message: Uint8Array) {
-    super(reading, call);
+  constructor(readContext: ReadContext, call: UnaryCall, message: Uint8Array) {
+    super(readContext, call);
     this.#message = message;
   }
 
   protected override begin(): ReadReply | LongRead {
-    const { member, headers, writer } = this.reading;
-    const begun = member.state.beginTxn(this.#decoded(), this.call.responseBytesMax);
-    if ("kind" in begun) {
-      const bytes = encodeTxnResponse(writer, headers.at(begun.revision), begun);
-      return { bytes, counts: () => countsText(txnCounts(begun)) };
+    const { member, headers, writer } = this.readContext;
+    const started = member.state.beginTxn(this.#decoded(), this.call.responseBytesMax);
+    if ("kind" in started) {
+      const bytes = encodeTxnResponse(writer, headers.at(started.revision), started);
+      return { bytes, counts: () => countsText(txnCounts(started)) };
     }
     const step = (): ReadReply | undefined => {
-      const result = member.state.step(begun);
+      const result = member.state.step(started);
       if (result === undefined) return undefined;
       const parts = encodeTxnParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countsText(result.results.map(({ rowCount }) => rowCount)) };
     };
-    return { step, end: () => begun.end() };
+    return { step, end: () => started.end() };
   }
 
   protected override text(): Pick<RequestDetails, "prefix" | "request"> {
@@ -92,7 +92,7 @@ export class TxnRead extends Read {
   }
 
   protected override count(isDone: boolean, tookMs: number): void {
-    this.reading.member.times.requests.readOnlyTxns.observe(tookMs, isDone);
+    this.readContext.member.times.requests.readOnlyTxns.observe(tookMs, isDone);
   }
 
   #decoded(): TxnRequest {

@@ -24,20 +24,20 @@ import { CommandKind } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
 import type { StreamCall, StreamHandler, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
-import { LeaseKeysRead, LeaseListRead, rejectUnread } from "./leaseReads.ts";
-import { type Reading, readNow } from "./read.ts";
+import { LeaseKeysRead, LeaseListRead, rejectBeforeRead } from "./leaseReads.ts";
+import { type ReadContext, readNow } from "./read.ts";
 
 export class LeaseService {
   readonly #member: MemberService;
   readonly #headers: Headers;
   readonly #writer: Writer;
-  readonly #reading: Reading;
+  readonly #readContext: ReadContext;
 
   constructor(member: MemberService, headers: Headers, writer: Writer) {
     this.#member = member;
     this.#headers = headers;
     this.#writer = writer;
-    this.#reading = { member, headers, writer };
+    this.#readContext = { member, headers, writer };
   }
 
   readonly grant: UnaryMethod = (call, message) => {
@@ -61,12 +61,15 @@ export class LeaseService {
     const request = decodeLeaseTimeToLiveRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const { id, keys } = request;
-    const { access, leases } = this.#reading.member;
+    const { access, leases } = this.#readContext.member;
     const onRejected = (error: EtcdError): void => call.fail(error);
     const onResponse = ({ manyKeys, ...times }: LeaseTimeToLive): void => {
       if (manyKeys !== undefined) {
-        const answer = { id, ...times };
-        readNow(new LeaseKeysRead(this.#reading, call, { answer, keys: manyKeys }), this.#reading);
+        const response = { id, ...times };
+        readNow(
+          new LeaseKeysRead(this.#readContext, call, { answer: response, keys: manyKeys }),
+          this.#readContext,
+        );
         return;
       }
       // Check again: keys may have been attached or permissions revoked in the meantime.
@@ -88,27 +91,27 @@ export class LeaseService {
   readonly leases: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
-    const { access, leases } = this.#reading.member;
+    const { access, leases } = this.#readContext.member;
     const many = leases.longList();
     if (many !== undefined) {
-      readNow(new LeaseListRead(this.#reading, call, () => many), this.#reading);
+      readNow(new LeaseListRead(this.#readContext, call, () => many), this.#readContext);
       return;
     }
     respond(call, () => {
       const ids = leases.list();
-      rejectUnread(access, ids);
+      rejectBeforeRead(access, ids);
       return encodeLeaseLeasesResponse(this.#writer, this.#headers.current(), ids);
     });
   };
 
   readonly keepAlive: StreamMethod = (call) => {
     if (!this.#member.rejectsClients)
-      return new KeepAliveCall(call, this.#member, this.#answerRenewal);
+      return new KeepAliveCall(call, this.#member, this.#respondToRenewal);
     call.fail(errLearnerRejects);
     return deaf;
   };
 
-  readonly #answerRenewal: EncodeRenewal = (id, { ttlSec, revision }) =>
+  readonly #respondToRenewal: EncodeRenewal = (id, { ttlSec, revision }) =>
     encodeLeaseTtlResponse(this.#writer, this.#headers.at(revision), { id, ttlSec });
 
   #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array): void {
@@ -134,7 +137,7 @@ type Renewal = Parameters<RenewSink["onRenewed"]>[1];
 /** The bytes are valid until the next call. */
 type EncodeRenewal = (id: LeaseId, renewal: Renewal) => Uint8Array;
 
-/** Sends an answer, or refuses the call if the answer exceeds the send limit. */
+/** Sends a response, or refuses the call if the response exceeds the send limit. */
 function respond(call: UnaryCall, encode: () => Uint8Array): void {
   try {
     call.respond(encode());
@@ -147,14 +150,14 @@ function respond(call: UnaryCall, encode: () => Uint8Array): void {
 const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
 
 /**
- * Renewals of one stream. The answers keep the order of the requests, except for leases that are
+ * Renewals of one stream. The responses keep the order of the requests, except for leases that are
  * about to end.
  */
 class KeepAliveCall implements StreamHandler, RenewSink {
   readonly #call: StreamCall;
   readonly #member: MemberService;
   readonly #encode: EncodeRenewal;
-  #unanswered = 0;
+  #pendingRenewals = 0;
   #isHalfClosed = false;
   #isOver = false;
 
@@ -176,17 +179,17 @@ class KeepAliveCall implements StreamHandler, RenewSink {
       this.#end(denied);
       return;
     }
-    this.#unanswered++;
+    this.#pendingRenewals++;
     this.#member.leases.renew(request.id, this);
   }
 
-  /** Ends the call after the last answer. */
+  /** Ends the call after the last response. */
   onHalfClose(): void {
     this.#isHalfClosed = true;
     this.#endIfDone();
   }
 
-  /** Nothing to do: a client that does not read its answers is not read from either. */
+  /** Nothing to do: a client that does not read its responses is not read from either. */
   onDrain(): void {}
 
   onCancel(): void {
@@ -194,19 +197,19 @@ class KeepAliveCall implements StreamHandler, RenewSink {
   }
 
   onRenewed(id: LeaseId, renewal: { readonly ttlSec: number; readonly revision: Revision }): void {
-    this.#unanswered--;
+    this.#pendingRenewals--;
     if (this.#isOver) return;
     this.#call.write(this.#encode(id, renewal));
     this.#endIfDone();
   }
 
   onRejected(error: EtcdError): void {
-    this.#unanswered--;
+    this.#pendingRenewals--;
     if (!this.#isOver) this.#end(error);
   }
 
   #endIfDone(): void {
-    if (this.#isOver || !this.#isHalfClosed || this.#unanswered > 0) return;
+    if (this.#isOver || !this.#isHalfClosed || this.#pendingRenewals > 0) return;
     this.#isOver = true;
     this.#call.end();
   }

@@ -14,13 +14,13 @@ import {
 } from "../../protocol/proto/leaseCodec.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type { UnaryCall } from "./call.ts";
-import { type LongRead, Read, type Reading, type ReadReply } from "./read.ts";
+import { type LongRead, Read, type ReadContext, type ReadReply } from "./read.ts";
 
 /** About a millisecond of work. */
 const listedPerStep = 1_024;
 
 /** @throws {EtcdError} if the caller may not read the keys of all these leases. */
-export function rejectUnread(access: Access, ids: readonly LeaseId[]): void {
+export function rejectBeforeRead(access: Access, ids: readonly LeaseId[]): void {
   if (access.isOpen) return;
   for (const id of ids) {
     const denied = access.readLease(id);
@@ -32,8 +32,8 @@ abstract class ListRead<T> extends Read {
   readonly #open: () => SortSteps<T>;
 
   /** @param open called when it is its turn. */
-  constructor(reading: Reading, call: UnaryCall, open: () => SortSteps<T>) {
-    super(reading, call);
+  constructor(readContext: ReadContext, call: UnaryCall, open: () => SortSteps<T>) {
+    super(readContext, call);
     this.#open = open;
   }
 
@@ -62,14 +62,14 @@ abstract class ListRead<T> extends Read {
 
 export class LeaseListRead extends ListRead<LeaseEnd> {
   protected override head(): Uint8Array {
-    const { writer, headers } = this.reading;
+    const { writer, headers } = this.readContext;
     return encodeLeaseLeasesResponse(writer, headers.current(), []);
   }
 
   protected override part(items: readonly LeaseEnd[]): Uint8Array {
-    const { writer, member } = this.reading;
+    const { writer, member } = this.readContext;
     const ids = items.map(({ id }) => id);
-    rejectUnread(member.access, ids);
+    rejectBeforeRead(member.access, ids);
     return encodeLeases(writer, ids);
   }
 }
@@ -78,24 +78,24 @@ export class LeaseKeysRead extends ListRead<string> {
   readonly #answer: LeaseTimeToLiveReply;
 
   constructor(
-    reading: Reading,
+    readContext: ReadContext,
     call: UnaryCall,
     {
-      answer,
+      answer: response,
       keys,
     }: { readonly answer: LeaseTimeToLiveReply; readonly keys: () => SortSteps<string> },
   ) {
-    super(reading, call, keys);
-    this.#answer = answer;
+    super(readContext, call, keys);
+    this.#answer = response;
   }
 
   protected override head(): Uint8Array {
-    const { writer, headers } = this.reading;
+    const { writer, headers } = this.readContext;
     return encodeLeaseTimeToLiveResponse(writer, headers.current(), this.#answer);
   }
 
   protected override part(items: readonly string[]): Uint8Array {
-    const { writer, member } = this.reading;
+    const { writer, member } = this.readContext;
     const keys = items.map(fromLatin1);
     for (const key of keys) {
       const denied = member.access.read({ key, rangeEnd: emptyBytes });

@@ -10,7 +10,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
-import { letOut } from "./queueCommands.ts";
+import { toClientError } from "./queueCommands.ts";
 import type { WaitQueue } from "./waitQueue.ts";
 
 export class LockService {
@@ -41,14 +41,14 @@ export class LockService {
     });
   };
 
-  /** Deletes the key, whoever owns it. Succeeds even if the key does not exist, as in etcd. */
+  /** Deletes the key regardless of its owner. Succeeds even if the key does not exist, as in etcd. */
   readonly unlock: UnaryMethod = (call, message) => {
     const request = decodeUnlockRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     this.#queue.commands.remove(request.key, {
       onDone: ({ revision }) =>
         call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision))),
-      onRejected: (error) => call.fail(letOut(error)),
+      onRejected: (error) => call.fail(toClientError(error)),
     });
   };
 }

@@ -13,7 +13,7 @@ import {
 
 /** A logged request. Only the first result counts. */
 export interface LoggedRequest {
-  answered(message?: Uint8Array): void;
+  onSuccess(message?: Uint8Array): void;
   failed(error: Pick<EtcdError, "code" | "message">): void;
 }
 
@@ -42,11 +42,11 @@ class CallWrapper<Call extends CallMetadata> implements CallMetadata {
 }
 
 export class LoggedCall extends CallWrapper<UnaryCall> implements UnaryCall {
-  readonly #asked: LoggedRequest;
+  readonly #logged: LoggedRequest;
 
-  constructor(call: UnaryCall, asked: LoggedRequest) {
+  constructor(call: UnaryCall, logged: LoggedRequest) {
     super(call);
-    this.#asked = asked;
+    this.#logged = logged;
   }
 
   get responseBytesMax(): number {
@@ -67,36 +67,36 @@ export class LoggedCall extends CallWrapper<UnaryCall> implements UnaryCall {
 
   /** Logs the outcome even if the call is cancelled, since the change remains. */
   respond(message: Uint8Array): void {
-    this.#asked.answered(message);
+    this.#logged.onSuccess(message);
     this.call.respond(message);
   }
 
   respondInParts(parts: readonly Uint8Array[]): void {
-    this.#asked.answered(parts[0]);
+    this.#logged.onSuccess(parts[0]);
     this.call.respondInParts(parts);
   }
 
   fail(error: EtcdError): void {
-    this.#asked.failed(error);
+    this.#logged.failed(error);
     this.call.fail(error);
   }
 }
 
-/** Most unanswered requests of one stream. Above this, the oldest is logged without its answer. */
-const askedMax = 1_000;
+/** Most unanswered requests of one stream. Above this, the oldest is logged without its response. */
+const pendingMax = 1_000;
 
 /** undefined if the message does not answer a request. */
 export type ResponseStatus = "OK" | Pick<EtcdError, "code" | "message"> | undefined;
 
 export interface StreamLogger {
   /** @returns undefined if the request is not logged. */
-  ask(message: Uint8Array): LoggedRequest | undefined;
-  statusOf(answer: Uint8Array): ResponseStatus;
+  begin(message: Uint8Array): LoggedRequest | undefined;
+  statusOf(response: Uint8Array): ResponseStatus;
 }
 
 export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall {
   readonly #streamLogger: StreamLogger;
-  readonly #asked: LoggedRequest[] = [];
+  readonly #logged: LoggedRequest[] = [];
 
   constructor(call: StreamCall, streamLogger: StreamLogger) {
     super(call);
@@ -107,9 +107,9 @@ export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall 
     const handler = method(this);
     return {
       onMessage: (message) => {
-        if (this.#asked.length >= askedMax) this.#asked.shift()?.answered();
-        const asked = this.#streamLogger.ask(message);
-        if (asked !== undefined) this.#asked.push(asked);
+        if (this.#logged.length >= pendingMax) this.#logged.shift()?.onSuccess();
+        const logged = this.#streamLogger.begin(message);
+        if (logged !== undefined) this.#logged.push(logged);
         handler.onMessage(message);
       },
       onHalfClose: () => handler.onHalfClose(),
@@ -130,7 +130,7 @@ export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall 
   }
 
   write(message: Uint8Array): boolean {
-    if (this.#asked.length > 0) this.#onResponse(message);
+    if (this.#logged.length > 0) this.#onResponse(message);
     return this.call.write(message);
   }
 
@@ -140,7 +140,7 @@ export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall 
   }
 
   end(): void {
-    for (const asked of this.#asked.splice(0)) asked.answered();
+    for (const logged of this.#logged.splice(0)) logged.onSuccess();
     this.call.end();
   }
 
@@ -150,34 +150,34 @@ export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall 
   }
 
   #onResponse(message: Uint8Array): void {
-    const verdict = this.#streamLogger.statusOf(message);
-    if (verdict === undefined) return;
-    const asked = this.#asked.shift();
-    if (verdict === "OK") asked?.answered(message);
-    else asked?.failed(verdict);
+    const status = this.#streamLogger.statusOf(message);
+    if (status === undefined) return;
+    const logged = this.#logged.shift();
+    if (status === "OK") logged?.onSuccess(message);
+    else logged?.failed(status);
   }
 
   #endAll(error: EtcdError): void {
-    for (const asked of this.#asked.splice(0)) asked.failed(error);
+    for (const logged of this.#logged.splice(0)) logged.failed(error);
   }
 }
 
 /** For streams whose first message answers the first request. */
-export const plainStreamLogger = (ask: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
-  ask,
+export const plainStreamLogger = (begin: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
+  begin,
   statusOf: () => "OK",
 });
 
 /** For watches: each request to create one has its own answer, and events may come in between. */
-export const watchLogger = (ask: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
-  ask: (message) => (message[0] === createTag ? ask(message) : undefined),
-  statusOf: watchVerdict,
+export const watchLogger = (begin: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
+  begin: (message) => (message[0] === createTag ? begin(message) : undefined),
+  statusOf: watchStatus,
 });
 
 const createTag = 0x0a;
 
-function watchVerdict(answer: Uint8Array): ResponseStatus {
-  const reader = new Reader(answer);
+function watchStatus(response: Uint8Array): ResponseStatus {
+  const reader = new Reader(response);
   let [isCreated, isCanceled, reason] = [false, false, ""];
   for (let tag = reader.tag(); tag !== 0 && tag !== eventsTag; tag = reader.tag()) {
     if (tag === 0x18) isCreated = reader.bool();

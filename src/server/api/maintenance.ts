@@ -59,7 +59,7 @@ export class MaintenanceService {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
     const status = this.#member.status();
-    const answer = {
+    const response = {
       version: etcdVersion,
       dbSizeBytes: status.dbSizeBytes,
       leader: status.leader,
@@ -73,11 +73,11 @@ export class MaintenanceService {
       dbQuotaBytes: status.dbQuotaBytes,
       downgradeTarget: undefined,
     };
-    call.respond(encodeStatusResponse(this.#writer, this.#headers.current(), answer));
+    call.respond(encodeStatusResponse(this.#writer, this.#headers.current(), response));
   };
 
   /**
-   * Queries for alarms also enter the log, as in etcd, so the answer reflects that position of the
+   * Queries for alarms also enter the log, as in etcd, so the response reflects that position of the
    * log.
    */
   readonly alarm: UnaryMethod = (call, message) => {
@@ -95,7 +95,7 @@ export class MaintenanceService {
     });
   };
 
-  /** Works only on the leader. As in etcd, the answer is empty and has no header. */
+  /** Works only on the leader. As in etcd, the response is empty and has no header. */
   readonly moveLeader: UnaryMethod = (call, message) => {
     const target = decodeMoveLeaderRequest(message);
     if (target instanceof Malformed) return call.fail(errMalformed(target.reason));
@@ -105,7 +105,7 @@ export class MaintenanceService {
     });
   };
 
-  /** Affects only this member. As in etcd, the answer is empty and has no header. */
+  /** Affects only this member. As in etcd, the response is empty and has no header. */
   readonly defragment: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
@@ -136,7 +136,7 @@ export class MaintenanceService {
   readonly snapshot: StreamMethod = (call) =>
     new SnapshotCall(this.#member.backups, call, this.#writer);
 
-  /** Queries for downgrades also enter the log, so the answer reflects that position of the log. */
+  /** Queries for downgrades also enter the log, so the response reflects that position of the log. */
   readonly downgrade: UnaryMethod = (call, message) => {
     const request = decodeDowngradeRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));

@@ -20,7 +20,7 @@ import { LockService } from "./lock.ts";
 import { MaintenanceService } from "./maintenance.ts";
 import { noPasswords, type Passwords } from "./passwords.ts";
 import { QueueCommands } from "./queueCommands.ts";
-import { ledStream } from "./requireLeader.ts";
+import { leaderBoundStream } from "./requireLeader.ts";
 import { SimpleTokens } from "./simpleTokens.ts";
 import type { Tokens } from "./tokens.ts";
 import { WaitQueue } from "./waitQueue.ts";
@@ -60,7 +60,7 @@ export function bindMethods(
   limits: RequestLimits = defaultRequestLimits,
   { passwords = noPasswords, tokensOf = simpleTokensOf, accessLog }: AuthOptions = {},
 ): BoundMethods {
-  // All calls of a member run in one thread and copy their answers, so they can share a writer.
+  // All calls of a member run in one thread and copy their responses, so they can share a writer.
   const writer = new Writer();
   const auth = { passwords, tokens: tokensOf(member) };
   const bindMore: BoundMethods["bindMore"] = (methodsOf) => {
@@ -136,7 +136,7 @@ function methodsFor(
     ["/grpc.health.v1.Health/Watch", health.watch],
   ]);
   stream.set(snapshotPath, forRoot(member, maintenance.snapshot));
-  for (const [path, method] of stream) stream.set(path, ledStream(member, method));
+  for (const [path, method] of stream) stream.set(path, leaderBoundStream(member, method));
   return { unary, stream };
 }
 
@@ -180,7 +180,7 @@ function withLearnerRule(member: MemberService, method: UnaryMethod): UnaryMetho
   };
 }
 
-/** Refuses a call with the header `hasleader: true` if the member knows no leader. */
+/** Rejects a call with the header `hasleader: true` if the member knows no leader. */
 function withLeaderRule(member: MemberService, method: UnaryMethod): UnaryMethod {
   return (call, message) => {
     if (call.metadata("hasleader") === "true" && member.status().leader === noMember) {

@@ -14,7 +14,7 @@ import { eventRow } from "../../protocol/proto/watchCodec.ts";
 import type { EventMessage } from "../../state/watch/message.ts";
 import type { WatchSink, WatchSpec } from "../../state/watch/stream.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
-import { letOut, plainRange } from "./queueCommands.ts";
+import { plainRange, toClientError } from "./queueCommands.ts";
 
 /** The bytes are valid until the next call. */
 export type EncodeLeader = (row: Uint8Array, revision: number) => Uint8Array;
@@ -36,7 +36,7 @@ export function firstOf(
   return row === undefined ? undefined : { row, revision };
 }
 
-const everything = {
+const watchAllOptions = {
   prevKv: false,
   noPut: false,
   noDelete: false,
@@ -72,8 +72,8 @@ export class ObserveCall implements StreamHandler, WatchSink {
     }
     this.#name = copyBytes(request.name);
     this.#member.readIndex({
-      onReady: () => this.#look(),
-      onRejected: (error) => this.#end(letOut(error)),
+      onReady: () => this.#check(),
+      onRejected: (error) => this.#end(toClientError(error)),
     });
   }
 
@@ -94,7 +94,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
       // After a change of leader, the remaining events are read again by a new watcher.
       if (id !== this.#watchId) break;
       const { isDelete, row } = eventRow(event);
-      if (isDelete) this.#leave(() => this.#look());
+      if (isDelete) this.#leave(() => this.#check());
       else if (this.#leader !== undefined) isTaken = this.#write(row, revision) && isTaken;
       else {
         const modRevision = rowModRevision(row);
@@ -108,7 +108,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
 
   /** The end of the leader may be among the compacted revisions, so look for the leader again. */
   onCompacted(id: WatchId): boolean {
-    if (id === this.#watchId) this.#leave(() => this.#look());
+    if (id === this.#watchId) this.#leave(() => this.#check());
     return true;
   }
 
@@ -118,7 +118,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
 
   /** End the call later, since the hub is still running. */
   onDenied(_id: WatchId, error: EtcdError): void {
-    queueMicrotask(() => this.#end(letOut(error)));
+    queueMicrotask(() => this.#end(toClientError(error)));
   }
 
   onStopped(): void {
@@ -126,24 +126,24 @@ export class ObserveCall implements StreamHandler, WatchSink {
     this.#call.fail(errStopped);
   }
 
-  #look(): void {
+  #check(): void {
     const name = this.#name;
     if (this.#isOver || name === undefined) return;
     try {
-      this.#lookFor(name);
+      this.#findLeader(name);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      this.#end(letOut(error));
+      this.#end(toClientError(error));
     }
   }
 
   /** @throws {EtcdError} if the caller may not read the election's keys. */
-  #lookFor(name: Uint8Array): void {
+  #findLeader(name: Uint8Array): void {
     const first = firstOf(this.#member.state, name);
     if (first === undefined) {
       this.#leader = undefined;
       const range = { key: queuePrefix(name), rangeEnd: queueEnd(name) };
-      this.#watch({ ...range, start: 0, wants: { ...everything, noDelete: true } });
+      this.#watch({ ...range, start: 0, wants: { ...watchAllOptions, noDelete: true } });
       return;
     }
     if (!this.#write(first.row, first.revision)) this.#stream.stall();
@@ -152,7 +152,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
 
   #follow(leader: Uint8Array, from: number): void {
     this.#leader = leader;
-    this.#watch({ key: leader, rangeEnd: emptyBytes, start: from, wants: everything });
+    this.#watch({ key: leader, rangeEnd: emptyBytes, start: from, wants: watchAllOptions });
   }
 
   #watch(spec: Omit<WatchSpec, "id">): void {
@@ -177,7 +177,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
     try {
       return this.#call.write(this.#encode(row, revision));
     } catch (error) {
-      // The answer exceeds the send limit.
+      // The response exceeds the send limit.
       if (!(error instanceof EtcdError)) throw error;
       queueMicrotask(() => this.#end(error));
       return false;

@@ -1,7 +1,7 @@
 // Hashing of passwords. It takes tens of milliseconds, so another thread does it.
 import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
 
-/** The client that waits for the result. Work for a client that has gone is skipped. */
+/** The client that waits for the result. Work for a cancelled request is skipped. */
 export interface Requester {
   readonly cancelled: boolean;
 }
@@ -15,7 +15,7 @@ export interface PasswordCheck {
 export interface Passwords {
   /**
    * @param done may be called within the call. Receives an error if too many hashes are waiting or
-   * the client has gone.
+   * the client has disconnected.
    */
   hash(password: string, by: Requester, done: (hash: string | EtcdError) => void): void;
   check(asked: PasswordCheck, by: Requester, done: (isRight: boolean | EtcdError) => void): void;

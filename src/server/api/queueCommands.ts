@@ -24,10 +24,10 @@ import type { Outcome } from "../../state/apply/outcome.ts";
 import { internalCaller } from "../../state/auth/access.ts";
 import { checkDeleteRange, checkSize } from "./validate.ts";
 
-/** TTL of the lease that is granted if a call has none, as in etcd. Nobody renews it. */
+/** TTL of the lease that is granted if a call has none, as in etcd. It is never renewed. */
 const sessionTtlSec = 60;
 
-/** Exactly one of the two methods is called, once. Errors are those of the member; see `letOut`. */
+/** Exactly one of the two methods is called, once. Errors are those of the member; see `toClientError`. */
 export interface CommandCompletion<Kind extends Outcome["kind"]> {
   onDone(outcome: OutcomeOf<Kind>): void;
   onRejected(error: EtcdError): void;
@@ -66,32 +66,32 @@ export class QueueCommands {
   grant(completion: CommandCompletion<"leaseGrant">): void {
     const request = { id: this.#member.leases.pickId(), ttlSec: sessionTtlSec };
     const body = encodeLeaseGrantRequest(this.#writer, request);
-    this.#propose(CommandKind.leaseGrant, body, only("leaseGrant", completion));
+    this.#propose(CommandKind.leaseGrant, body, expectOutcome("leaseGrant", completion));
   }
 
   revoke(id: LeaseId, completion: CommandCompletion<"leaseRevoke">): void {
     const body = encodeLeaseIdRequest(this.#writer, { id });
-    this.#propose(CommandKind.leaseRevoke, body, only("leaseRevoke", completion));
+    this.#propose(CommandKind.leaseRevoke, body, expectOutcome("leaseRevoke", completion));
   }
 
   /** Puts the key if it does not exist. Otherwise the result contains its row. */
-  stepIn({ key, value, lease }: PutFields, completion: CommandCompletion<"txn">): void {
-    const life = { key, createRevision: 0 };
+  enqueue({ key, value, lease }: PutFields, completion: CommandCompletion<"txn">): void {
+    const generation = { key, createRevision: 0 };
     const get = { kind: "range", request: { ...plainRange, key } } as const;
-    this.#txn(life, [putOf({ key, value, lease })], [get], completion);
+    this.#txn(generation, [putOf({ key, value, lease })], [get], completion);
   }
 
-  say(
-    life: KeyGeneration,
-    said: Omit<PutFields, "key">,
+  setValue(
+    generation: KeyGeneration,
+    messages: Omit<PutFields, "key">,
     completion: CommandCompletion<"txn">,
   ): void {
-    this.#txn(life, [putOf({ ...said, key: life.key })], [], completion);
+    this.#txn(generation, [putOf({ ...messages, key: generation.key })], [], completion);
   }
 
-  stepOut(life: KeyGeneration, completion: CommandCompletion<"txn">): void {
-    const request = { key: life.key, rangeEnd: emptyBytes, prevKv: false };
-    this.#txn(life, [{ kind: "deleteRange", request }], [], completion);
+  dequeue(generation: KeyGeneration, completion: CommandCompletion<"txn">): void {
+    const request = { key: generation.key, rangeEnd: emptyBytes, prevKv: false };
+    this.#txn(generation, [{ kind: "deleteRange", request }], [], completion);
   }
 
   /** Deletes the key, whichever revision created it. */
@@ -103,20 +103,20 @@ export class QueueCommands {
       return;
     }
     const body = encodeDeleteRangeRequest(this.#writer, request);
-    this.#propose(CommandKind.deleteRange, body, only("deleteRange", completion));
+    this.#propose(CommandKind.deleteRange, body, expectOutcome("deleteRange", completion));
   }
 
   #txn(
-    life: KeyGeneration,
+    generation: KeyGeneration,
     success: readonly RequestOp[],
     failure: readonly RequestOp[],
     completion: CommandCompletion<"txn">,
   ): void {
-    const request = { compare: [isCreated(life)], success, failure };
+    const request = { compare: [isCreated(generation)], success, failure };
     this.#propose(
       CommandKind.txn,
       encodeTxnRequest(this.#writer, request),
-      only("txn", completion),
+      expectOutcome("txn", completion),
     );
   }
 
@@ -130,21 +130,21 @@ export class QueueCommands {
 type PutFields = Pick<PutRequest, "key" | "value" | "lease">;
 type OutcomeOf<Kind extends Outcome["kind"]> = Extract<Outcome, { readonly kind: Kind }>;
 
-function only<Kind extends Outcome["kind"]>(
+function expectOutcome<Kind extends Outcome["kind"]>(
   kind: Kind,
   completion: CommandCompletion<Kind>,
 ): ProposalCompletion {
   return {
     onOutcome: (outcome) => {
       if (outcome.kind === "rejected") completion.onRejected(outcome.error);
-      else if (isOf(kind, outcome)) completion.onDone(outcome);
+      else if (isOutcome(kind, outcome)) completion.onDone(outcome);
       else unreachable("outcome does not match the command");
     },
     onRejected: (error) => completion.onRejected(error),
   };
 }
 
-function isOf<Kind extends Outcome["kind"]>(
+function isOutcome<Kind extends Outcome["kind"]>(
   kind: Kind,
   outcome: Outcome,
 ): outcome is OutcomeOf<Kind> {
@@ -155,7 +155,7 @@ function isOf<Kind extends Outcome["kind"]>(
  * Converts a member's error to the one that the services return. `errStopped` stays unchanged, so
  * that clients try another member.
  */
-export function letOut(error: EtcdError): EtcdError {
+export function toClientError(error: EtcdError): EtcdError {
   return error === errStopped || error.code === StatusCode.unknown ? error : errInside(error);
 }
 

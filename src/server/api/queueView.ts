@@ -10,7 +10,7 @@ interface QueueNode {
   readonly key: string;
   readonly createRevision: number;
   before: QueueNode | undefined;
-  behind: QueueNode | undefined;
+  next: QueueNode | undefined;
 }
 
 /**
@@ -19,22 +19,22 @@ interface QueueNode {
  * - `later`: the view does not contain its revision yet
  * - `gone`: the key was deleted
  */
-export type QueueStanding = "first" | "waits" | "later" | "gone";
+export type QueuePosition = "first" | "waits" | "later" | "gone";
 
 export class QueueView<Waiter> {
-  readonly #spots = new Map<string, QueueNode>();
+  readonly #nodes = new Map<string, QueueNode>();
   /** Waiting calls, by key. */
   readonly #waiters = new Map<string, Set<Waiter>>();
   readonly #onResult: (waiter: Waiter) => void;
   #last: QueueNode | undefined;
-  #heard: number;
+  #seenRevision: number;
 
   /**
    * @param heard the revision of the state whose keys are added first.
    * @param onResult called when the waiter's key was added, became the first or was deleted.
    */
-  constructor(heard: number, onResult: (waiter: Waiter) => void) {
-    this.#heard = heard;
+  constructor(seenRevision: number, onResult: (waiter: Waiter) => void) {
+    this.#seenRevision = seenRevision;
     this.#onResult = onResult;
   }
 
@@ -49,39 +49,39 @@ export class QueueView<Waiter> {
 
   /** Number of keys in the queue. */
   get length(): number {
-    return this.#spots.size;
+    return this.#nodes.size;
   }
 
   /** Adds a key that was put or read. Call it in the order of revisions. */
   add(key: Uint8Array, createRevision: number): void {
     const text = toLatin1(key);
-    const known = this.#spots.get(text);
+    const known = this.#nodes.get(text);
     // A key that is put again without a delete keeps its place.
     if (known?.createRevision === createRevision) return;
     if (known !== undefined) this.#unlink(known);
-    const spot = { key: text, createRevision, before: this.#last, behind: undefined };
-    if (this.#last !== undefined) this.#last.behind = spot;
-    this.#last = spot;
-    this.#spots.set(text, spot);
-    this.#tell(text);
+    const node = { key: text, createRevision, before: this.#last, next: undefined };
+    if (this.#last !== undefined) this.#last.next = node;
+    this.#last = node;
+    this.#nodes.set(text, node);
+    this.#notify(text);
   }
 
   remove(key: Uint8Array): void {
-    const spot = this.#spots.get(toLatin1(key));
-    if (spot !== undefined) this.#unlink(spot);
+    const node = this.#nodes.get(toLatin1(key));
+    if (node !== undefined) this.#unlink(node);
   }
 
   /** Called when all events up to `revision` were received. */
-  heardUpTo(revision: number): void {
-    this.#heard = Math.max(this.#heard, revision);
+  advanceTo(revision: number): void {
+    this.#seenRevision = Math.max(this.#seenRevision, revision);
   }
 
-  standing({ key, createRevision }: { key: Uint8Array; createRevision: number }): QueueStanding {
-    const spot = this.#spots.get(toLatin1(key));
-    if (spot?.createRevision === createRevision) {
-      return spot.before === undefined ? "first" : "waits";
+  positionOf({ key, createRevision }: { key: Uint8Array; createRevision: number }): QueuePosition {
+    const node = this.#nodes.get(toLatin1(key));
+    if (node?.createRevision === createRevision) {
+      return node.before === undefined ? "first" : "waits";
     }
-    return this.#heard >= createRevision ? "gone" : "later";
+    return this.#seenRevision >= createRevision ? "gone" : "later";
   }
 
   join(key: Uint8Array, waiter: Waiter): void {
@@ -97,17 +97,17 @@ export class QueueView<Waiter> {
     if (waiters?.delete(waiter) && waiters.size === 0) this.#waiters.delete(text);
   }
 
-  #unlink(spot: QueueNode): void {
-    const { key, before, behind } = spot;
-    this.#spots.delete(key);
-    if (before !== undefined) before.behind = behind;
-    if (behind === undefined) this.#last = before;
-    else behind.before = before;
-    this.#tell(key);
-    if (before === undefined && behind !== undefined) this.#tell(behind.key);
+  #unlink(node: QueueNode): void {
+    const { key, before, next } = node;
+    this.#nodes.delete(key);
+    if (before !== undefined) before.next = next;
+    if (next === undefined) this.#last = before;
+    else next.before = before;
+    this.#notify(key);
+    if (before === undefined && next !== undefined) this.#notify(next.key);
   }
 
-  #tell(key: string): void {
+  #notify(key: string): void {
     for (const waiter of this.#waiters.get(key) ?? []) this.#onResult(waiter);
   }
 }

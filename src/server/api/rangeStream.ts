@@ -1,4 +1,4 @@
-// KV.RangeStream of etcd 3.7: sends the answer to a range in several messages. Each is read when
+// KV.RangeStream of etcd 3.7: sends the response to a range in several messages. Each is read when
 // the client has received the previous ones.
 
 import {
@@ -17,11 +17,11 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import type { RangePart } from "../../state/apply/outcome.ts";
 import { StreamedRange } from "../../state/apply/streamedRange.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
-import { type Reading, rejectionOf } from "./read.ts";
+import { type ReadContext, rejectionOf } from "./read.ts";
 import { checkRange } from "./validate.ts";
 
 export class RangeStream implements StreamHandler, ReadCompletion {
-  readonly #reading: Reading;
+  readonly #readContext: ReadContext;
   readonly #call: StreamCall;
   /** undefined until the request has arrived. */
   #next: (() => RangePart) | undefined;
@@ -29,15 +29,15 @@ export class RangeStream implements StreamHandler, ReadCompletion {
   #isWaiting = false;
   hasMore = false;
 
-  constructor(reading: Reading, call: StreamCall) {
-    this.#reading = reading;
+  constructor(readContext: ReadContext, call: StreamCall) {
+    this.#readContext = readContext;
     this.#call = call;
   }
 
   onMessage(message: Uint8Array): void {
     // Accept one request. grpc-go's server also ignores further ones.
     if (this.#next !== undefined || this.#isOver) return;
-    const { member } = this.#reading;
+    const { member } = this.#readContext;
     const request = decodeRangeRequest(Buffer.from(message));
     const rejection = member.rejectsClients ? errLearnerRejectsStream : rejectionOfStream(request);
     if (rejection !== undefined) this.onRejected(rejection);
@@ -52,10 +52,10 @@ export class RangeStream implements StreamHandler, ReadCompletion {
   onReady(): void {
     this.hasMore = false;
     if (this.#isOver || this.#next === undefined) return;
-    const { times } = this.#reading.member;
+    const { times } = this.#readContext.member;
     const sinceMs = times.nowMs();
     try {
-      this.#tell(this.#next());
+      this.#sendPart(this.#next());
       times.requests.rangeReads.observe(times.nowMs() - sinceMs, true);
     } catch (error) {
       times.requests.rangeReads.observe(times.nowMs() - sinceMs, false);
@@ -66,7 +66,7 @@ export class RangeStream implements StreamHandler, ReadCompletion {
   onDrain(): void {
     if (!this.#isWaiting || this.#isOver) return;
     this.#isWaiting = false;
-    this.#reading.member.readOn(this);
+    this.#readContext.member.readOn(this);
   }
 
   onHalfClose(): void {}
@@ -81,8 +81,8 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     this.#call.fail(error);
   }
 
-  #tell({ rows, end }: RangePart): void {
-    const { writer, headers } = this.#reading;
+  #sendPart({ rows, end }: RangePart): void {
+    const { writer, headers } = this.#readContext;
     const last = end && { ...end, header: headers.at(end.revision) };
     // Do not send a message for a step that has only counted.
     const isEmpty = rows.length === 0 && last === undefined;

@@ -7,31 +7,31 @@ import type { Writer } from "../../protocol/proto/writer.ts";
 import type { UnaryCall } from "./call.ts";
 import type { Headers } from "./header.ts";
 
-export interface Reading {
+export interface ReadContext {
   readonly member: MemberService;
   readonly headers: Headers;
   readonly writer: Writer;
 }
 
-/** A read. Subclasses find the answer and describe the request for the log. */
+/** A read. Subclasses find the response and describe the request for the log. */
 export abstract class Read implements ReadCompletion {
-  protected readonly reading: Reading;
+  protected readonly readContext: ReadContext;
   protected readonly call: UnaryCall;
   readonly #sinceMs: number;
   /** When the waiting was over. */
-  #begunMs: number | undefined;
+  #startedMs: number | undefined;
   hasMore = false;
   /**
    * The state of a long read. Long reads run one after the other, so that at most one holds partial
    * results.
    */
-  #long: LongRead | undefined;
-  #hasBegun = false;
+  #longRead: LongRead | undefined;
+  #hasStarted = false;
 
-  constructor(reading: Reading, call: UnaryCall) {
-    this.reading = reading;
+  constructor(readContext: ReadContext, call: UnaryCall) {
+    this.readContext = readContext;
     this.call = call;
-    this.#sinceMs = reading.member.times.nowMs();
+    this.#sinceMs = readContext.member.times.nowMs();
   }
 
   /** @throws {EtcdError} */
@@ -54,21 +54,21 @@ export abstract class Read implements ReadCompletion {
     this.hasMore = false;
     // Do not read if the caller has cancelled.
     if (this.call.cancelled) {
-      this.#long?.end();
+      this.#longRead?.end();
       this.call.fail(errCanceled);
       return;
     }
-    if (!this.#hasBegun && this.call.mustWait(this.#long !== undefined, this)) return;
-    this.#begunMs ??= this.reading.member.times.nowMs();
+    if (!this.#hasStarted && this.call.mustWait(this.#longRead !== undefined, this)) return;
+    this.#startedMs ??= this.readContext.member.times.nowMs();
     try {
-      const answer = this.#answer();
-      if (answer === undefined) {
+      const response = this.#answer();
+      if (response === undefined) {
         this.hasMore = true;
         return;
       }
-      const { parts, counts } = answer;
-      const size = parts === undefined ? answer.bytes.length : totalBytes(parts);
-      if (parts === undefined) this.call.respond(answer.bytes);
+      const { parts, counts } = response;
+      const size = parts === undefined ? response.bytes.length : totalBytes(parts);
+      if (parts === undefined) this.call.respond(response.bytes);
       else this.call.respondInParts(parts);
       this.#finish(true, () => ({ response: `${counts()} size:${size}` }));
     } catch (error) {
@@ -77,47 +77,47 @@ export abstract class Read implements ReadCompletion {
   }
 
   onCapacity(): void {
-    if (this.#long === undefined) this.onReady();
-    if (this.#long !== undefined) this.reading.member.readOn(this);
+    if (this.#longRead === undefined) this.onReady();
+    if (this.#longRead !== undefined) this.readContext.member.readOn(this);
   }
 
   onRejected(error: EtcdError): void {
-    this.#long?.end();
+    this.#longRead?.end();
     this.call.fail(error);
     this.#finish(false, () => ({ response: "", error: error.message }));
   }
 
   /** @returns undefined if not everything is read yet. */
   #answer(): ReadReply | undefined {
-    if (this.#long === undefined) {
-      const begun = this.begin();
-      if (!("step" in begun)) return begun;
-      this.#long = begun;
+    if (this.#longRead === undefined) {
+      const started = this.begin();
+      if (!("step" in started)) return started;
+      this.#longRead = started;
       return undefined;
     }
-    this.#hasBegun = true;
-    const answer = this.#long.step();
-    if (answer !== undefined) this.#long.end();
-    return answer;
+    this.#hasStarted = true;
+    const response = this.#longRead.step();
+    if (response !== undefined) this.#longRead.end();
+    return response;
   }
 
   #finish(isDone: boolean, more: () => Pick<RequestDetails, "response" | "error">): void {
-    const { times } = this.reading.member;
+    const { times } = this.readContext.member;
     const nowMs = times.nowMs();
     const tookMs = nowMs - this.#sinceMs;
-    this.count(isDone, tookMs, this.#begunMs === undefined ? undefined : nowMs - this.#begunMs);
+    this.count(isDone, tookMs, this.#startedMs === undefined ? undefined : nowMs - this.#startedMs);
     const text = tookMs > times.slowMsMin ? this.text() : undefined;
     if (text !== undefined) times.logSlow(tookMs, () => ({ ...text, ...more() }));
   }
 }
 
 /** Starts a read that needs no quorum round. */
-export function readNow(read: Read, { member }: Reading): void {
+export function readNow(read: Read, { member }: ReadContext): void {
   read.onReady();
   if (read.hasMore) member.readOn(read);
 }
 
-/** `counts` describes the answer for the log. */
+/** `counts` describes the response for the log. */
 export type ReadReply = { readonly counts: () => string } & (
   | { readonly bytes: Uint8Array; readonly parts?: undefined }
   | { readonly parts: readonly Uint8Array[] }
@@ -131,7 +131,7 @@ export interface LongRead {
 }
 
 /**
- * @returns the error if it refuses a read, for example because the answer is too large. Rethrows
+ * @returns the error if it refuses a read, for example because the response is too large. Rethrows
  * all others.
  */
 export function rejectionOf(error: unknown): EtcdError {

@@ -1,14 +1,14 @@
-// Streams with the header `hasleader: true`. They are refused if there is no leader, and ended if
+// Streams with the header `hasleader: true`. They are rejected if there is no leader, and ended if
 // there is none for some time.
 import { noMember } from "../../base/brand.ts";
 import { type EtcdError, errNoLeader } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { type StreamCall, type StreamHandler, type StreamMethod, writeParts } from "./call.ts";
 
-export function ledStream(member: MemberService, method: StreamMethod): StreamMethod {
+export function leaderBoundStream(member: MemberService, method: StreamMethod): StreamMethod {
   return (call) => {
     if (call.metadata("hasleader") !== "true") return method(call);
-    if (member.status().leader !== noMember) return new LedStream(member, call, method);
+    if (member.status().leader !== noMember) return new LeaderBoundStream(member, call, method);
     call.fail(errNoLeader);
     return deaf;
   };
@@ -17,11 +17,11 @@ export function ledStream(member: MemberService, method: StreamMethod): StreamMe
 const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
 
 /** Connects the call with its method, so that both can end the stream. */
-class LedStream implements StreamCall, StreamHandler {
+class LeaderBoundStream implements StreamCall, StreamHandler {
   readonly #call: StreamCall;
   readonly #withdraw: () => void;
   readonly #handler: StreamHandler;
-  #over = false;
+  #isEnded = false;
 
   constructor(member: MemberService, call: StreamCall, method: StreamMethod) {
     this.#call = call;
@@ -34,7 +34,7 @@ class LedStream implements StreamCall, StreamHandler {
   }
 
   get cancelled(): boolean {
-    return this.#over || this.#call.cancelled;
+    return this.#isEnded || this.#call.cancelled;
   }
 
   get backlogBytes(): number {
@@ -50,11 +50,11 @@ class LedStream implements StreamCall, StreamHandler {
   }
 
   write(message: Uint8Array): boolean {
-    return !this.#over && this.#call.write(message);
+    return !this.#isEnded && this.#call.write(message);
   }
 
   writeInParts(parts: readonly Uint8Array[]): boolean {
-    return !this.#over && writeParts(this.#call, parts);
+    return !this.#isEnded && writeParts(this.#call, parts);
   }
 
   end(): void {
@@ -66,19 +66,19 @@ class LedStream implements StreamCall, StreamHandler {
   }
 
   onMessage(message: Uint8Array): void {
-    if (!this.#over) this.#handler.onMessage(message);
+    if (!this.#isEnded) this.#handler.onMessage(message);
   }
 
   onUnauthenticated(message: Uint8Array, error: EtcdError): boolean {
-    return this.#over || this.#handler.onUnauthenticated?.(message, error) === true;
+    return this.#isEnded || this.#handler.onUnauthenticated?.(message, error) === true;
   }
 
   onHalfClose(): void {
-    if (!this.#over) this.#handler.onHalfClose();
+    if (!this.#isEnded) this.#handler.onHalfClose();
   }
 
   onDrain(): void {
-    if (!this.#over) this.#handler.onDrain();
+    if (!this.#isEnded) this.#handler.onDrain();
   }
 
   onCancel(): void {
@@ -92,8 +92,8 @@ class LedStream implements StreamCall, StreamHandler {
   }
 
   #finish(): boolean {
-    if (this.#over) return false;
-    this.#over = true;
+    if (this.#isEnded) return false;
+    this.#isEnded = true;
     this.#withdraw();
     return true;
   }

@@ -1,4 +1,4 @@
-// The answer to a write with very many or large rows, from `prev_kv` or the ranges of a txn. The rows
+// The response to a write with very many or large rows, from `prev_kv` or the ranges of a txn. The rows
 // are read and encoded in steps after the write.
 
 import { type EtcdError, errCanceled, errResponseTooLarge } from "../../base/errors.ts";
@@ -18,15 +18,15 @@ export type RowsCallback = (rows: RowParts) => void;
 export class UnreadOutcome implements ReadCompletion {
   readonly #call: UnaryCall;
   readonly #outcome: Outcome;
-  readonly #tell: RowsCallback;
+  readonly #onRows: RowsCallback;
   readonly #parts = new Map<OpOutcome, Uint8Array[]>();
   #bytes = 0;
   hasMore = false;
 
-  constructor(call: UnaryCall, outcome: Outcome, tell: RowsCallback) {
+  constructor(call: UnaryCall, outcome: Outcome, onRows: RowsCallback) {
     this.#call = call;
     this.#outcome = outcome;
-    this.#tell = tell;
+    this.#onRows = onRows;
   }
 
   onReady(): void {
@@ -34,7 +34,7 @@ export class UnreadOutcome implements ReadCompletion {
       // Do not read if the caller has cancelled.
       if (this.#call.cancelled) throw errCanceled;
       this.hasMore = this.#read();
-      if (!this.hasMore) this.#tell(this.#parts);
+      if (!this.hasMore) this.#onRows(this.#parts);
     } catch (error) {
       this.onRejected(rejectionOf(error));
     }

@@ -42,7 +42,7 @@ export function checkSize(
 }
 
 /**
- * An unknown sort order means no order, as in etcd 3.5. An unknown sort target is refused, as in
+ * An unknown sort order means no order, as in etcd 3.5. An unknown sort target is rejected, as in
  * etcd 3.6; 3.5 crashes.
  */
 export function checkRange(request: RangeRequest): EtcdError | undefined {

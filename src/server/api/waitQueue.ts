@@ -4,9 +4,9 @@
 // callers of
 // the services wait for each other.
 //
-//   lease ─► step in ─► look ──────────► someone is before us: join the view of the queue ─► look again
-//                        ├─ nobody, at the first look ─────────────────────────────────► ours
-//                        └─ nobody, after a wait ─► read round ─► our key is still there ─► ours
+//   lease ─► enqueue ─► check ─────────► a key is ahead of ours: join the view of the queue ─► check again
+//                        ├─ none, at the first check ──────────────────────────────────► acquired
+//                        └─ none, after a wait ─► read round ─► our key still exists ──► acquired
 //
 // The queue is read locally: this member has applied our own key, so it knows all keys before it,
 // and a
@@ -39,10 +39,15 @@ import type { TxnOutcome } from "../../state/apply/outcome.ts";
 import type { EventMessage } from "../../state/watch/message.ts";
 import type { WatchSink } from "../../state/watch/stream.ts";
 import type { UnaryCall } from "./call.ts";
-import { type KeyGeneration, letOut, plainRange, type QueueCommands } from "./queueCommands.ts";
-import { type QueueStanding, QueueView } from "./queueView.ts";
+import {
+  type KeyGeneration,
+  plainRange,
+  type QueueCommands,
+  toClientError,
+} from "./queueCommands.ts";
+import { type QueuePosition, QueueView } from "./queueView.ts";
 
-/** Most waiting calls on one member; further ones are refused. */
+/** Most waiting calls on one member; further ones are rejected. */
 const waitingCallsMax = 100_000;
 
 const changes = {
@@ -56,7 +61,7 @@ const changes = {
 export interface QueueOptions {
   readonly waitingMax?: number;
   /** Runs a function after the member has finished its current work. */
-  readonly soon?: (run: () => void) => void;
+  readonly defer?: (run: () => void) => void;
 }
 
 export interface QueueSpec {
@@ -91,10 +96,10 @@ export class WaitQueue implements WatchSink {
   readonly member: MemberService;
   readonly commands: QueueCommands;
   readonly #waitingMax: number;
-  readonly #soon: (run: () => void) => void;
+  readonly #defer: (run: () => void) => void;
   readonly #waiters = new Set<Waiter>();
   /** Calls that have ended but whose keys are not deleted yet. */
-  #leaving = 0;
+  #pendingDeletes = 0;
   /** Views of the queues in which calls are waiting on this member, by name. */
   readonly #views = new Map<string, WatchedView>();
   readonly #watched = new Map<WatchId, WatchedView>();
@@ -102,16 +107,16 @@ export class WaitQueue implements WatchSink {
   #due: Waiter[] = [];
 
   constructor(member: MemberService, commands: QueueCommands, options: QueueOptions = {}) {
-    const { waitingMax = waitingCallsMax, soon = queueMicrotask } = options;
+    const { waitingMax = waitingCallsMax, defer = queueMicrotask } = options;
     this.member = member;
     this.commands = commands;
     this.#waitingMax = waitingMax;
-    this.#soon = soon;
+    this.#defer = defer;
   }
 
   /** Calls that are waiting, entering or leaving. */
   get waitingCalls(): number {
-    return this.#waiters.size + this.#leaving;
+    return this.#waiters.size + this.#pendingDeletes;
   }
 
   /** @param spec is kept, so it must own its bytes. */
@@ -127,13 +132,13 @@ export class WaitQueue implements WatchSink {
   }
 
   /** Checks the queue for this call after the member has finished its current work. */
-  lookSoon(waiter: Waiter): void {
+  scheduleCheck(waiter: Waiter): void {
     this.#due.push(waiter);
-    if (this.#due.length === 1) this.#soon(() => this.#lookAll());
+    if (this.#due.length === 1) this.#defer(() => this.#checkAll());
   }
 
   /** @returns the place of a key in its queue; undefined if there are too many watchers. */
-  standing(waiter: Waiter, place: QueuePlace): QueueStanding | undefined {
+  positionOf(waiter: Waiter, place: QueuePlace): QueuePosition | undefined {
     const name = toLatin1(waiter.name);
     let found = this.#views.get(name);
     if (found === undefined) {
@@ -145,7 +150,7 @@ export class WaitQueue implements WatchSink {
       if (found === undefined) return undefined;
     }
     found.view.join(place.key, waiter);
-    return found.view.standing(place);
+    return found.view.positionOf(place);
   }
 
   /** Called when a call has ended. The last one of a queue also removes its view. */
@@ -168,17 +173,17 @@ export class WaitQueue implements WatchSink {
    * Repeats a command until it is written or permanently refused. An abandoned key must not block
    * the queue, and its lease may last long. Each attempt takes at most as long as a request may.
    */
-  insist(attempt: (completion: Attempt) => void): void {
-    this.#leaving++;
-    const onDone = (): void => void this.#leaving--;
+  retry(attempt: (completion: Attempt) => void): void {
+    this.#pendingDeletes++;
+    const onDone = (): void => void this.#pendingDeletes--;
     const again = (): void => attempt({ onDone, onRejected });
     const onRejected = (error: EtcdError): void => {
-      if (isPassing(error)) again();
+      if (isTransient(error)) again();
       else if (error !== errTooManyRequests && error !== errNoLeader) onDone();
       // The member is overloaded or has no connection. Try again after a quorum round.
       else this.member.readIndex({ waitsForLeader: true, onReady: again, onRejected: onUnheard });
     };
-    const onUnheard = (error: EtcdError): void => (isPassing(error) ? again() : onDone());
+    const onUnheard = (error: EtcdError): void => (isTransient(error) ? again() : onDone());
     again();
   }
 
@@ -192,7 +197,7 @@ export class WaitQueue implements WatchSink {
         found.view.add(rowKey(row), rowCreateRevision(row));
       }
     }
-    found.view.heardUpTo(last);
+    found.view.advanceTo(last);
     return true;
   }
 
@@ -202,12 +207,12 @@ export class WaitQueue implements WatchSink {
     if (found === undefined) return true;
     this.#views.delete(found.name);
     this.#watched.delete(id);
-    this.#soon(() => this.#stream?.cancel(id));
-    for (const waiter of found.view.waiters) this.lookSoon(waiter);
+    this.#defer(() => this.#stream?.cancel(id));
+    for (const waiter of found.view.waiters) this.scheduleCheck(waiter);
     return true;
   }
 
-  /** All waiting calls read the queue again, and are refused then. */
+  /** All waiting calls read the queue again, and are rejected then. */
   onDenied(id: WatchId): void {
     this.onCompacted(id);
   }
@@ -240,7 +245,7 @@ export class WaitQueue implements WatchSink {
     const range = { key: queuePrefix(name), rangeEnd: queueEnd(name) };
     const id = this.#stream.create({ ...range, start: revision + 1, wants: changes, id: 0 });
     if (typeof id === "string") return undefined;
-    const view = new QueueView<Waiter>(revision, (waiter) => this.lookSoon(waiter));
+    const view = new QueueView<Waiter>(revision, (waiter) => this.scheduleCheck(waiter));
     for (const row of rows) view.add(rowKey(row), rowCreateRevision(row));
     const found = { name: toLatin1(name), view, id };
     this.#views.set(found.name, found);
@@ -248,10 +253,10 @@ export class WaitQueue implements WatchSink {
     return found;
   }
 
-  #lookAll(): void {
+  #checkAll(): void {
     const waiters = this.#due;
     this.#due = [];
-    for (const waiter of waiters) waiter.look();
+    for (const waiter of waiters) waiter.check();
   }
 }
 
@@ -297,7 +302,7 @@ class Waiter {
   }
 
   start(): void {
-    if (this.#lease !== noLease) this.#stepIn();
+    if (this.#lease !== noLease) this.#enqueue();
     else {
       this.#queue.commands.grant({
         onDone: ({ id }) => this.#onGranted(id),
@@ -316,11 +321,11 @@ class Waiter {
     if (this.#finish()) this.#completion.onRejected(errStopped);
   }
 
-  look(): void {
+  check(): void {
     const place = this.#place;
     if (this.#isOver || place === undefined) return;
     try {
-      this.#lookAt(place);
+      this.#checkPlace(place);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       this.#reject(error);
@@ -328,11 +333,11 @@ class Waiter {
   }
 
   /** @throws {EtcdError} if the caller may not read the queue's keys. */
-  #lookAt(place: QueuePlace): void {
-    const standing = this.#queue.standing(this, place);
-    if (standing === undefined) this.#reject(errTooManyRequests);
-    else if (standing === "gone") this.#reject(this.#spec.errExpired);
-    else if (standing !== "first") this.#hasWaited = true;
+  #checkPlace(place: QueuePlace): void {
+    const positionOf = this.#queue.positionOf(this, place);
+    if (positionOf === undefined) this.#reject(errTooManyRequests);
+    else if (positionOf === "gone") this.#reject(this.#spec.errExpired);
+    else if (positionOf !== "first") this.#hasWaited = true;
     else if (this.#hasWaited) this.#confirm(place);
     else this.#take(place);
   }
@@ -340,46 +345,46 @@ class Waiter {
   #onGranted(id: LeaseId): void {
     this.#lease = id;
     if (this.#isOver) this.#leave();
-    else this.#stepIn();
+    else this.#enqueue();
   }
 
-  #stepIn(): void {
+  #enqueue(): void {
     const { name, value = emptyBytes } = this.#spec;
     const key = placeKey(name, this.#lease);
-    this.#queue.commands.stepIn(
+    this.#queue.commands.enqueue(
       { key, value, lease: this.#lease },
       {
-        onDone: (result) => this.#onSteppedIn(key, result),
+        onDone: (result) => this.#onEnqueued(key, result),
         onRejected: (error) => this.#reject(error),
       },
     );
   }
 
-  #onSteppedIn(key: Uint8Array, result: TxnOutcome): void {
-    const found = result.succeeded ? undefined : foundRow(result);
+  #onEnqueued(key: Uint8Array, result: TxnOutcome): void {
+    const found = result.succeeded ? undefined : existingRow(result);
     const createRevision = found === undefined ? result.revision : rowCreateRevision(found);
     const place = { key, createRevision, lease: this.#lease, enteredRevision: result.revision };
     if (this.#isOver) {
       // Keep a key that existed before this call, since it may be a lock that is held. A lease that
       // we granted is already revoked.
-      if (found === undefined && this.#spec.lease !== noLease) this.#stepOut(place);
+      if (found === undefined && this.#spec.lease !== noLease) this.#dequeue(place);
       return;
     }
     this.#place = place;
     const { value } = this.#spec;
     if (found === undefined || value === undefined || equalBytes(rowValue(found), value)) {
-      this.#queue.lookSoon(this);
-    } else this.#say(place, value);
+      this.#queue.scheduleCheck(this);
+    } else this.#setValue(place, value);
   }
 
   /** Updates the value if the same caller enters again with a different one. */
-  #say(place: QueuePlace, value: Uint8Array): void {
-    this.#queue.commands.say(
+  #setValue(place: QueuePlace, value: Uint8Array): void {
+    this.#queue.commands.setValue(
       place,
       { value, lease: this.#lease },
       {
         onDone: ({ succeeded }) => {
-          if (succeeded) this.#queue.lookSoon(this);
+          if (succeeded) this.#queue.scheduleCheck(this);
           else this.#reject(errElectionNotLeader);
         },
         onRejected: (error) => this.#reject(error),
@@ -388,7 +393,7 @@ class Waiter {
   }
 
   /** Whether the key still exists, and thus its lease. */
-  #isThere({ key, createRevision }: QueuePlace): boolean {
+  #keyExists({ key, createRevision }: QueuePlace): boolean {
     const { rows } = this.#queue.member.state.range({ ...plainRange, key, keysOnly: true });
     const [row] = rows;
     return row !== undefined && rowCreateRevision(row) === createRevision;
@@ -401,14 +406,14 @@ class Waiter {
       waitsForLeader: true,
       onReady: () => {
         if (this.#isOver) return;
-        if (this.#isThere(place)) this.#take(place);
+        if (this.#keyExists(place)) this.#take(place);
         else this.#reject(this.#spec.errExpired);
       },
       onRejected: (error) => {
         if (this.#isOver) return;
         this.#isConfirming = false;
         // Continue to wait after a change of leader, as long as the caller does.
-        if (isPassing(error)) this.#confirm(place);
+        if (isTransient(error)) this.#confirm(place);
         else this.#reject(error);
       },
     });
@@ -421,7 +426,7 @@ class Waiter {
   #reject(error: EtcdError): void {
     if (!this.#finish()) return;
     this.#leave();
-    this.#completion.onRejected(letOut(error));
+    this.#completion.onRejected(toClientError(error));
   }
 
   #finish(): boolean {
@@ -437,23 +442,22 @@ class Waiter {
     const { commands } = this.#queue;
     const lease = this.#lease;
     if (this.#spec.lease === noLease) {
-      if (lease !== noLease)
-        this.#queue.insist((done) => commands.forCleanup().revoke(lease, done));
-    } else if (this.#place !== undefined) this.#stepOut(this.#place);
+      if (lease !== noLease) this.#queue.retry((done) => commands.forCleanup().revoke(lease, done));
+    } else if (this.#place !== undefined) this.#dequeue(this.#place);
   }
 
-  #stepOut(place: QueuePlace): void {
-    this.#queue.insist((done) => this.#queue.commands.forCleanup().stepOut(place, done));
+  #dequeue(place: QueuePlace): void {
+    this.#queue.retry((done) => this.#queue.commands.forCleanup().dequeue(place, done));
   }
 }
 
-function foundRow({ results }: TxnOutcome): Uint8Array {
+function existingRow({ results }: TxnOutcome): Uint8Array {
   const [first] = results;
   const row = first?.kind === "range" ? first.rows[0] : undefined;
   return row ?? unreachable("a key with a create revision must exist");
 }
 
-const passing: ReadonlySet<EtcdError> = new Set([
+const transientErrors: ReadonlySet<EtcdError> = new Set([
   errLeaderChanged,
   errTimeout,
   errTimeoutConnectionLost,
@@ -461,4 +465,4 @@ const passing: ReadonlySet<EtcdError> = new Set([
 ]);
 
 /** Only errors that come after a delay, so that repeating the request cannot loop. */
-const isPassing = (error: EtcdError): boolean => passing.has(error);
+const isTransient = (error: EtcdError): boolean => transientErrors.has(error);

@@ -44,7 +44,7 @@ import {
 import type { Headers } from "./header.ts";
 
 /** Watch id for messages about the whole stream. */
-const wholeStream = -1;
+const allWatchesId = -1;
 
 const cancelReasons: Readonly<Record<CreateRejection, string>> = {
   emptyRange: reasonEmptyRange,
@@ -86,7 +86,7 @@ class WatchCall implements StreamHandler, WatchSink {
   readonly #access: Access;
   readonly #times: ReadTimes;
   readonly #stream: WatchCalls;
-  #over = false;
+  #isEnded = false;
 
   constructor(member: MemberService, responses: WatchResponses, call: StreamCall) {
     this.#responses = responses;
@@ -101,7 +101,7 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   onMessage(message: Uint8Array): void {
-    if (this.#over) return;
+    if (this.#isEnded) return;
     const request = decodeWatchRequest(message);
     if (request instanceof Malformed) {
       this.#end(errMalformed(request.reason));
@@ -113,7 +113,7 @@ class WatchCall implements StreamHandler, WatchSink {
         break;
       case "cancel":
         if (this.#stream.cancel(request.watchId)) {
-          this.#say({ ...plainHead, watchId: request.watchId, canceled: true });
+          this.#sendControl({ ...plainHead, watchId: request.watchId, canceled: true });
         }
         break;
       case "progress":
@@ -129,7 +129,7 @@ class WatchCall implements StreamHandler, WatchSink {
   onUnauthenticated(message: Uint8Array, error: EtcdError): boolean {
     const request = decodeWatchRequest(message);
     if (request instanceof Malformed || request.kind !== "create") this.onMessage(message);
-    else if (!this.#over) this.#reject(statusText(error));
+    else if (!this.#isEnded) this.#reject(statusText(error));
     return true;
   }
 
@@ -137,11 +137,11 @@ class WatchCall implements StreamHandler, WatchSink {
   onHalfClose(): void {}
 
   onDrain(): void {
-    if (!this.#over) this.#stream.drained();
+    if (!this.#isEnded) this.#stream.drained();
   }
 
   onCancel(): void {
-    this.#over = true;
+    this.#isEnded = true;
     this.#stream.close();
   }
 
@@ -151,7 +151,7 @@ class WatchCall implements StreamHandler, WatchSink {
       if (isPacked) return writeParts(this.#call, this.#responses.eventParts(watchId, message));
       return this.#call.write(this.#responses.events(watchId, message));
     } catch (error) {
-      // The answer exceeds the send limit. End the call later, since the hub is still running.
+      // The response exceeds the send limit. End the call later, since the hub is still running.
       if (!(error instanceof EtcdError)) throw error;
       queueMicrotask(() => this.#end(error));
       return false;
@@ -164,16 +164,16 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   onProgress(watchId: WatchId | undefined, revision: number): boolean {
-    const head = { ...plainHead, watchId: watchId ?? wholeStream };
+    const head = { ...plainHead, watchId: watchId ?? allWatchesId };
     return this.#writeTimed("progress", this.#responses.at(revision, head));
   }
 
   onDenied(watchId: WatchId, error: EtcdError): void {
-    this.#say({ ...plainHead, watchId, canceled: true, cancelReason: statusText(error) });
+    this.#sendControl({ ...plainHead, watchId, canceled: true, cancelReason: statusText(error) });
   }
 
   onStopped(): void {
-    this.#over = true;
+    this.#isEnded = true;
     this.#call.fail(errStopped);
   }
 
@@ -192,18 +192,24 @@ class WatchCall implements StreamHandler, WatchSink {
       key,
       rangeEnd: create.rangeEnd,
       start: create.startRevision,
-      wants: wantsOf(create),
+      wants: watchOptionsOf(create),
       id: create.watchId,
     });
     if (typeof id === "string") this.#reject(cancelReasons[id]);
-    else this.#say({ ...plainHead, watchId: id, created: true });
+    else this.#sendControl({ ...plainHead, watchId: id, created: true });
   }
 
   #reject(cancelReason: string): void {
-    this.#say({ ...plainHead, watchId: wholeStream, created: true, canceled: true, cancelReason });
+    this.#sendControl({
+      ...plainHead,
+      watchId: allWatchesId,
+      created: true,
+      canceled: true,
+      cancelReason,
+    });
   }
 
-  #say(head: WatchHead): void {
+  #sendControl(head: WatchHead): void {
     if (!this.#writeTimed("control", this.#responses.now(head))) this.#stream.stall();
   }
 
@@ -215,17 +221,17 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   #end(error: EtcdError): void {
-    this.#over = true;
+    this.#isEnded = true;
     this.#stream.close();
     this.#call.fail(error);
   }
 }
 
-/** Formats an error as Go's gRPC does. etcd uses this as the reason why a watch was refused. */
+/** Formats an error as Go's gRPC does. etcd uses this as the reason why a watch was rejected. */
 const statusText = ({ code, message }: EtcdError): string =>
   `rpc error: code = ${statusNames[code]} desc = ${message}`;
 
-function wantsOf(create: WatchCreateRequest): WatchFlags {
+function watchOptionsOf(create: WatchCreateRequest): WatchFlags {
   const { prevKv, filters, fragment } = create;
   return {
     prevKv,

@@ -9,8 +9,8 @@ import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { checkPeerUrls } from "../api/peerUrls.ts";
 import type { EnrollmentSettings } from "../host/control.ts";
-import { Admission } from "./admission.ts";
 import { AttemptLimiter } from "./attemptLimiter.ts";
+import { JoinController } from "./joinController.ts";
 import { authorityNames, PkiDirectory } from "./pkiDirectory.ts";
 import {
   EnrollmentError,
@@ -48,7 +48,7 @@ export class EnrollmentService {
   readonly #caCertificate: string;
   readonly #tokens: TokenStore;
   readonly #exchange: TokenExchange;
-  readonly #admission: Admission;
+  readonly #joinController: JoinController;
   readonly #attempts = new AttemptLimiter(systemClock);
   readonly #timer: NodeJS.Timeout;
   #isClosed = false;
@@ -61,7 +61,7 @@ export class EnrollmentService {
     this.#caCertificate = this.#pki.read("peer-ca").cert;
     this.#tokens = new TokenStore(this.#pki.file("tokens.json"));
     this.#exchange = new TokenExchange(member.service, link, this.#tokens);
-    this.#admission = new Admission(member, this.#exchange);
+    this.#joinController = new JoinController(member, this.#exchange);
     const { onFrame } = link;
     link.onFrame = (from, bytes) => {
       if (!isTokenFrame(bytes)) return onFrame?.(from, bytes);
@@ -110,7 +110,7 @@ export class EnrollmentService {
     }
     const token = await this.#authenticate(textField(body, "secret"), address);
     const name = textField(body, "name", /^.{1,255}$/);
-    if (operation === "resolve") return { id: this.#admission.resolve(name).toString(16) };
+    if (operation === "resolve") return { id: this.#joinController.resolve(name).toString(16) };
     const id = idField(body, "id");
     const replaces = body.replaces === undefined ? undefined : idField(body, "replaces");
     const peerUrls = checkPeerUrls(listOf(body.peerUrls).map(String));
@@ -118,7 +118,7 @@ export class EnrollmentService {
       throw new EnrollmentError(Status.invalid, "peer URLs must have the form https://host:port");
     }
     const authorities = Object.fromEntries(authorityNames.map((ca) => [ca, this.#pki.read(ca)]));
-    await this.#admission.admit({ id, name, peerUrls, replaces });
+    await this.#joinController.admit({ id, name, peerUrls, replaces });
     this.#log.info("accepted join request", {
       peer: id,
       "token-id": token,
@@ -130,7 +130,7 @@ export class EnrollmentService {
   /** @returns the ID of the token. */
   async #authenticate(secret: string, address: string): Promise<string> {
     const known = this.#tokens.find(secret);
-    // Valid tokens are exempt, so that nobody can block the joins of others behind the same NAT.
+    // Valid tokens are exempt, so that one host cannot block the joins of others behind its NAT.
     if (known === undefined || tokenState(known) !== "valid") this.#attempts.count(address);
     await this.#synchronize();
     const record = this.#tokens.find(secret);
@@ -143,13 +143,13 @@ export class EnrollmentService {
   async #administer(operation: string, body: Json): Promise<Json> {
     switch (operation) {
       case "members":
-        return { ...this.#members(), isVoter: this.#admission.isVoter };
+        return { ...this.#members(), isVoter: this.#joinController.isVoter };
       case "health":
-        await this.#admission.catchUp();
+        await this.#joinController.catchUp();
         if (this.#member.service.alarms().length === 0) return {};
         throw new EnrollmentError(Status.unavailable, "an alarm is active: run quorlet alarm list");
       case "leave":
-        await this.#admission.leave();
+        await this.#joinController.leave();
         return {};
       case "token-create":
         await this.#createToken(body);
@@ -189,7 +189,7 @@ export class EnrollmentService {
 
   /** The read comes first, so that the majority is one of the current voters. */
   async #synchronize(): Promise<void> {
-    await this.#admission.catchUp();
+    await this.#joinController.catchUp();
     await this.#exchange.withMajority();
   }
 
@@ -205,8 +205,8 @@ export class EnrollmentService {
   async #becomeVoter(electionMs: number): Promise<void> {
     for (;;) {
       await sleep(promotionRetryMs);
-      if (this.#isClosed || this.#admission.isVoter) return;
-      await this.#admission.promote(electionMs).catch((error) => {
+      if (this.#isClosed || this.#joinController.isVoter) return;
+      await this.#joinController.promote(electionMs).catch((error) => {
         this.#warnings.warn("promote", "this member cannot vote yet", { error: reasonOf(error) });
       });
     }

@@ -28,14 +28,14 @@ export class SiteAccess {
     this.#hosts = new Set(rules.hostWhitelist);
   }
 
-  /** @returns the Host name if it is refused, else undefined. */
-  strangeHost(request: HttpRequest): string | undefined {
+  /** @returns the Host name if it is rejected, else undefined. */
+  disallowedHost(request: HttpRequest): string | undefined {
     if (request.isSecure || allows(this.#hosts, "*")) return undefined;
     const host = hostName(request.header("host") ?? "");
     return this.#hosts.has(host) ? undefined : host;
   }
 
-  /** Headers for every answer to the request. */
+  /** Headers for every response to the request. */
   corsFields(request: HttpRequest): Fields {
     if (allows(this.#origins, "*")) return this.#forAll;
     const origin = request.header("origin");
@@ -43,7 +43,7 @@ export class SiteAccess {
   }
 }
 
-export const strangeHostText = (host: string): string =>
+export const disallowedHostText = (host: string): string =>
   [
     "",
     "etcd received your request, but the Host header was unrecognized.",

@@ -1,4 +1,4 @@
-// Sends a long answer as JSON: one part per turn, as fast as the client reads. The complete text
+// Sends a long response as JSON: one part per turn, as fast as the client reads. The complete text
 // never exists in memory, and sent parts are released.
 import type { Deadline, DeadlineWheel, Expiring } from "../grpc/deadlines.ts";
 import { type HttpReply, responseFields } from "./exchange.ts";
@@ -9,7 +9,7 @@ export interface ChunkedResponseParts {
   readonly json: JsonParts;
   readonly message: readonly Uint8Array[];
   readonly deadlines: DeadlineWheel;
-  /** The answer is aborted if the client reads nothing for this long. */
+  /** The response is aborted if the client reads nothing for this long. */
   readonly stallMsMax: number;
 }
 
@@ -32,7 +32,7 @@ export class ChunkedResponse implements Expiring {
     reply.listen({
       onDrain: () => this.#onDrain(),
       onClose: () => this.#disarm(),
-      onSilence: () => {},
+      onIdleTimeout: () => {},
     });
     reply.begin(200, responseFields);
     this.#step();
@@ -40,7 +40,7 @@ export class ChunkedResponse implements Expiring {
 
   onDeadline(): void {
     this.#deadline = undefined;
-    // A slow client still gets the whole answer.
+    // A slow client still gets the whole response.
     if (this.#parts.reply.backlogBytes < this.#backlogBytes) this.#arm();
     else this.#parts.reply.abort();
   }

@@ -10,7 +10,7 @@ export class CallEnvironment {
   /** Counts calls over JSON together with those over gRPC. */
   readonly stats: GrpcStats;
   /**
-   * Receives an error that is not a refusal, thrown by a method. It may throw; never swallow the
+   * Receives an error that is not a rejection, thrown by a method. It may throw; never swallow the
    * error.
    */
   readonly onInternalError: (error: unknown) => void;

@@ -1,4 +1,4 @@
-// Refusals over HTTP: etcd's status codes, and a body that all generations of clients can read.
+// Rejections over HTTP: etcd's status codes, and a body that all generations of clients can read.
 import { STATUS_CODES } from "node:http";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { type Fields, type HttpReply, jsonType } from "./exchange.ts";
@@ -53,23 +53,23 @@ function rejectionBody({ code, message }: EtcdError): string {
 export function streamRejection(error: EtcdError): string {
   const { code, message } = error;
   const status = httpStatusOf(error);
-  const told = {
+  const reported = {
     grpc_code: code,
     http_code: status,
     message,
     http_status: STATUS_CODES[status] ?? "Client Closed Request",
     code,
   };
-  return `${JSON.stringify({ error: told })}\n`;
+  return `${JSON.stringify({ error: reported })}\n`;
 }
 
 export function rejectRequest(reply: HttpReply, error: EtcdError): void {
-  reply.whole(httpStatusOf(error), rejectionFields(error), rejectionBody(error));
+  reply.respond(httpStatusOf(error), rejectionFields(error), rejectionBody(error));
 }
 
 /** For a stream that has not sent anything yet. */
 export function rejectStream(reply: HttpReply, error: EtcdError): void {
-  reply.whole(httpStatusOf(error), rejectionFields(error), streamRejection(error));
+  reply.respond(httpStatusOf(error), rejectionFields(error), streamRejection(error));
 }
 
 function rejectionFields({ code, message }: EtcdError): Fields {

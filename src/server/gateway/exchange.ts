@@ -1,4 +1,4 @@
-// A request and its answer as the gateway sees them, for any version of HTTP.
+// A request and its response as the gateway sees them, for any version of HTTP.
 import type { CallMetadata } from "../api/call.ts";
 
 export interface HttpRequest {
@@ -20,16 +20,16 @@ export interface ReplyEvents {
   readonly onDrain: () => void;
   /** The client disconnected before the end. */
   readonly onClose: () => void;
-  /** The client sends nothing more on this connection. It may still read, or be gone. */
-  readonly onSilence: () => void;
+  /** The client sends nothing more on this connection. It may still read, or have disconnected. */
+  readonly onIdleTimeout: () => void;
 }
 
 export interface HttpReply {
-  /** Whether the client is gone or the answer complete. */
+  /** Whether the call was cancelled or its response is complete. */
   readonly isOver: boolean;
-  /** Sends a complete answer. Does nothing after the end. */
-  whole(status: number, fields: Fields, body: string | Buffer): void;
-  /** Starts an answer that is sent in parts. */
+  /** Sends a complete response. Does nothing after the end. */
+  respond(status: number, fields: Fields, body: string | Buffer): void;
+  /** Starts a response that is sent in parts. */
   begin(status: number, fields: Fields): void;
   /** @returns false if more than the limit is queued: stop until `onDrain`. */
   write(part: string): boolean;
@@ -62,12 +62,12 @@ export interface GatewayLimits {
   readonly responseBytesMax: number;
   /** Longest answer whose JSON is created at once; only messages in parts may be longer. */
   readonly bufferedResponseBytesMax: number;
-  /** Time without the client reading anything of its answer. */
+  /** Time without the client reading anything of its response. */
   readonly responseStallMsMax: number;
-  /** Queued bytes of one answer above which `write` returns false. */
+  /** Queued bytes of one response above which `write` returns false. */
   readonly streamBacklogBytesMax: number;
   /** Queued bytes at which a client that does not read is disconnected. */
-  readonly streamBacklogBytesEnd: number;
+  readonly streamBacklogAbortBytes: number;
 }
 
 const kib = 1024;
@@ -86,7 +86,7 @@ export const defaultGatewayLimits: GatewayLimits = {
   bufferedResponseBytesMax: 64 * mib,
   responseStallMsMax: 600_000,
   streamBacklogBytesMax: mib,
-  streamBacklogBytesEnd: 64 * mib,
+  streamBacklogAbortBytes: 64 * mib,
 };
 
 export const jsonType = ["Content-Type", "application/json"] as const;

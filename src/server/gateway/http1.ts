@@ -63,14 +63,14 @@ export class Http1Server {
     this.#held = new ByteBudget(limits.heldBytesMax);
     this.#server = createServer({
       headersTimeout: limits.headersMsMax,
-      // The client of a stream may send requests for as long as the stream lives.
+      // The client of a stream may send requests for as long as the stream is open.
       requestTimeout: 0,
       keepAliveTimeout: limits.idleMsMax,
       connectionsCheckingInterval: limits.checkEveryMs,
       maxHeaderSize: limits.headerBytesMax,
       noDelay: true,
     });
-    // A client that has sent everything may still wait for its answer.
+    // A client that has sent everything may still wait for its response.
     Object.assign(this.#server, { httpAllowHalfOpen: true });
     this.#server.on("request", (request, response) => this.#onRequest(request, response));
     this.#server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) =>
@@ -112,10 +112,10 @@ export class Http1Server {
       if (this.#sockets.size === 0) this.#onEmpty?.();
     });
     if (pagesOnly) this.#pagesOnly.add(socket);
-    this.#giveToNode(socket, first);
+    this.#passToHttpServer(socket, first);
   }
 
-  #giveToNode(socket: Duplex, first: Buffer): void {
+  #passToHttpServer(socket: Duplex, first: Buffer): void {
     if (socket.readableEnded) {
       // An ended stream accepts no `unshift`.
       const readable = Readable.from([first], { objectMode: false });
@@ -156,30 +156,30 @@ export class Http1Server {
 
   // Node has released the socket, whatever protocol the client requested.
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    const asked = new Http1Request(request);
-    const mayNot = this.#gateway.isStrange(asked) || this.#pagesOnly.has(socket);
+    const httpRequest = new Http1Request(request);
+    const mayNot = this.#gateway.hasDisallowedHost(httpRequest) || this.#pagesOnly.has(socket);
     const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
-    const handler = mayNot || !isWebSocket ? undefined : this.#upgradeOf(asked);
+    const handler = mayNot || !isWebSocket ? undefined : this.#upgradeOf(httpRequest);
     const gone = (): void => void socket.destroy();
     socket.on("error", gone);
-    this.#behindResponses(socket, () => {
+    this.#afterPendingResponses(socket, () => {
       if (handler !== undefined) {
         this.#upgraded.add(socket);
         handler(request, socket, head);
         return;
       }
       socket.off("error", gone);
-      this.#giveToNode(socket, Buffer.concat([headWithoutOffer(request), head]));
+      this.#passToHttpServer(socket, Buffer.concat([headWithoutUpgrade(request), head]));
     });
   }
 
-  #upgradeOf(asked: HttpRequest): UpgradeHandler | undefined {
-    if (!this.#gateway.isCall(asked.path)) return this.#upgrades.get(asked.path);
-    return (request, socket, head) => this.#jsonSockets.accept(asked, request, socket, head);
+  #upgradeOf(httpRequest: HttpRequest): UpgradeHandler | undefined {
+    if (!this.#gateway.isCall(httpRequest.path)) return this.#upgrades.get(httpRequest.path);
+    return (request, socket, head) => this.#jsonSockets.accept(httpRequest, request, socket, head);
   }
 
   /** Calls `run` after all earlier requests on the socket were answered. */
-  #behindResponses(socket: Duplex, run: () => void): void {
+  #afterPendingResponses(socket: Duplex, run: () => void): void {
     const last = this.#lastReplies.get(socket);
     if (last === undefined) {
       run();
@@ -231,22 +231,24 @@ export class Http1Server {
       common: this.#gateway.commonFields(request),
       backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
     });
-    const isHidden = this.#pagesOnly.has(incoming.socket) && !isAboutHealth(request.path);
-    const wanted = isHidden ? this.#gateway.notFound(reply) : this.#gateway.handle(request, reply);
-    if (wanted.kind !== "parts") this.#boundBody(incoming);
-    if (wanted.kind === "none") incoming.resume();
-    else if (wanted.kind === "whole") this.#collect(incoming, reply, wanted.onBody);
+    const isHidden = this.#pagesOnly.has(incoming.socket) && !isHealthOrMetricsPath(request.path);
+    const consumer = isHidden
+      ? this.#gateway.notFound(reply)
+      : this.#gateway.handle(request, reply);
+    if (consumer.kind !== "parts") this.#limitBody(incoming);
+    if (consumer.kind === "none") incoming.resume();
+    else if (consumer.kind === "buffered") this.#collect(incoming, reply, consumer.onBody);
     else {
-      incoming.on("data", (chunk: Buffer) => wanted.onPart(chunk, false));
-      incoming.on("end", () => wanted.onPart(noBytes, true));
+      incoming.on("data", (chunk: Buffer) => consumer.onPart(chunk, false));
+      incoming.on("end", () => consumer.onPart(noBytes, true));
     }
   }
 
-  #boundBody(incoming: IncomingMessage): void {
+  #limitBody(incoming: IncomingMessage): void {
     const onLate = (): void => {
       if (!incoming.complete) this.#onBadRequest(incoming.socket);
     };
-    // If the answer came before the end of the request, `close` may never be emitted.
+    // If the response came before the end of the request, `close` may never be emitted.
     const timer = setTimeout(onLate, this.#gateway.limits.requestMsMax).unref();
     incoming.once("close", () => clearTimeout(timer));
   }
@@ -262,7 +264,8 @@ export class Http1Server {
       // Answer in order, with the same text as `badRequest`.
       last.sendDate = false;
       last.writeHead(400, ["connection", "close", "content-length", "0"]).end();
-    } else this.#behindResponses(socket, () => socket.end(badRequest, () => socket.destroy()));
+    } else
+      this.#afterPendingResponses(socket, () => socket.end(badRequest, () => socket.destroy()));
   }
 
   #collect(incoming: IncomingMessage, reply: HttpReply, onBody: (body: Buffer) => void): void {
@@ -304,12 +307,12 @@ export class Http1Server {
   }
 }
 
-function isAboutHealth(path: string): boolean {
+function isHealthOrMetricsPath(path: string): boolean {
   return /^\/(metrics$|health$|livez|readyz)/.test(path);
 }
 
 /** The original head without the upgrade field. */
-function headWithoutOffer({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
+function headWithoutUpgrade({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
   let text = `${method} ${url} HTTP/${httpVersion}\r\n`;
   for (let i = 0; i < rawHeaders.length; i += 2) {
     if (rawHeaders[i]?.toLowerCase() !== "upgrade")
@@ -377,7 +380,7 @@ class Http1Reply implements HttpReply {
     return this.#response.writableEnded || this.#response.destroyed;
   }
 
-  whole(status: number, fields: Fields, body: string | Buffer): void {
+  respond(status: number, fields: Fields, body: string | Buffer): void {
     if (this.isOver) return;
     const length = Buffer.byteLength(body);
     const head: string[] = [];
@@ -421,7 +424,7 @@ class Http1Reply implements HttpReply {
       events.onDrain();
     });
     const socket = this.#socket;
-    const onEnd = (): void => events.onSilence();
+    const onEnd = (): void => events.onIdleTimeout();
     if (socket.readableEnded) queueMicrotask(onEnd);
     else socket.once("end", onEnd);
     this.#response.on("close", () => {

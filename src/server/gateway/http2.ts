@@ -13,7 +13,7 @@ import {
   type ReplyEvents,
 } from "./exchange.ts";
 import { readTarget } from "./requestTarget.ts";
-import type { BodyWanted, Gateway } from "./server.ts";
+import type { BodyConsumer, Gateway } from "./server.ts";
 
 /**
  * @param origin `isSecure`: the connection uses TLS. As in etcd, the gateway then answers all
@@ -36,7 +36,7 @@ export function gatewayRoute(
 }
 
 const noBytes = Buffer.alloc(0);
-const noBody: BodyWanted = { kind: "none" };
+const noBody: BodyConsumer = { kind: "none" };
 
 class Http2Request implements HttpRequest {
   readonly #head: RequestHead;
@@ -62,13 +62,13 @@ class Http2Request implements HttpRequest {
   }
 }
 
-/** One request and its answer on one stream. */
+/** One request and its response on one stream. */
 class Http2Exchange implements StreamReceiver, HttpReply {
   readonly #gateway: Gateway;
   readonly #request: HttpRequest;
   readonly #stream: Http2Stream;
   readonly #parts: Buffer[] = [];
-  #wanted: BodyWanted = noBody;
+  #consumer: BodyConsumer = noBody;
   #bytes = 0;
   #isOver = false;
   #isFull = false;
@@ -82,16 +82,16 @@ class Http2Exchange implements StreamReceiver, HttpReply {
 
   /** @returns itself, or undefined if the request is already answered. */
   start(ended: boolean): StreamReceiver | undefined {
-    this.#wanted = this.#gateway.handle(this.#request, this);
+    this.#consumer = this.#gateway.handle(this.#request, this);
     if (ended) this.#onEnd();
     return this.#isOver && this.#stream.closed ? undefined : this;
   }
 
   onData(bytes: Buffer, from: number, to: number, ended: boolean): void {
-    if (this.#wanted.kind === "parts") {
+    if (this.#consumer.kind === "parts") {
       // Copy the part, since it is used after this call.
-      if (to > from) this.#wanted.onPart(Buffer.from(bytes.subarray(from, to)), false);
-    } else if (this.#wanted.kind === "whole") this.#take(bytes.subarray(from, to));
+      if (to > from) this.#consumer.onPart(Buffer.from(bytes.subarray(from, to)), false);
+    } else if (this.#consumer.kind === "buffered") this.#take(bytes.subarray(from, to));
     if (ended) this.#onEnd();
     else if (!this.#stream.closed) this.#stream.expect({ haveBytes: 0, missingBytes: 1 });
   }
@@ -115,7 +115,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     return this.#stream.backlogBytes;
   }
 
-  whole(status: number, fields: Fields, body: string | Buffer): void {
+  respond(status: number, fields: Fields, body: string | Buffer): void {
     if (this.#isOver) return;
     const bytes = typeof body === "string" ? Buffer.from(body) : body;
     this.begin(status, [...fields, ["content-length", `${bytes.length}`]]);
@@ -180,15 +180,15 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   }
 
   #rejectBody(error: EtcdError): void {
-    this.#wanted = noBody;
+    this.#consumer = noBody;
     rejectRequest(this, error);
   }
 
   #onEnd(): void {
-    const wanted = this.#wanted;
-    this.#wanted = noBody;
+    const consumer = this.#consumer;
+    this.#consumer = noBody;
     this.#stream.settle();
-    if (wanted.kind === "whole") wanted.onBody(Buffer.concat(this.#parts));
-    else if (wanted.kind === "parts") wanted.onPart(noBytes, true);
+    if (consumer.kind === "buffered") consumer.onBody(Buffer.concat(this.#parts));
+    else if (consumer.kind === "parts") consumer.onPart(noBytes, true);
   }
 }

@@ -6,7 +6,7 @@ const parts = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?/;
 const exponentMax = 5000;
 
 /** @returns a number if that is exact, else a bigint; undefined if the text is no integer. */
-export function wholeNumber(text: string): number | bigint | undefined {
+export function integerText(text: string): number | bigint | undefined {
   if (plain.test(text)) return Number(text);
   const match = parts.exec(text);
   if (match === null || match[0].length !== text.length) return undefined;
@@ -15,7 +15,7 @@ export function wholeNumber(text: string): number | bigint | undefined {
   if (Math.abs(exponent) > exponentMax) return undefined;
   const digits = head + fraction.replace(/0+$/, "");
   const zeros = exponent - (digits.length - head.length);
-  const whole = zeros >= 0 ? digits + "0".repeat(zeros) : cut(digits, -zeros);
+  const whole = zeros >= 0 ? digits + "0".repeat(zeros) : dropZeros(digits, -zeros);
   if (whole === undefined) return undefined;
   return BigInt(`${sign}${whole || "0"}`);
 }
@@ -28,7 +28,7 @@ export function leadingNumber(text: string): string | undefined {
 }
 
 // Removes the last `count` digits if all of them are zeros.
-function cut(digits: string, count: number): string | undefined {
+function dropZeros(digits: string, count: number): string | undefined {
   const padded = digits.padStart(count, "0");
   return /^0*$/.test(padded.slice(-count)) ? padded.slice(0, -count) : undefined;
 }

@@ -6,7 +6,7 @@ import {
   FieldKind,
   type MessageDescriptor,
 } from "../../protocol/proto/descriptors.ts";
-import { leadingNumber, wholeNumber } from "./jsonDecimal.ts";
+import { integerText, leadingNumber } from "./jsonDecimal.ts";
 import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 import { JsonTokens, jsonRejection, type Scalar } from "./jsonTokens.ts";
 import { ProtoBytes } from "./protoBytes.ts";
@@ -270,7 +270,7 @@ function numberOf({ kind, text }: Scalar, wanted: FieldKind): number | bigint | 
     if (text.trim() !== text) return undefined;
     token = leadingNumber(text);
   } else if (kind !== "number") return undefined;
-  const value = token === undefined ? undefined : wholeNumber(token);
+  const value = token === undefined ? undefined : integerText(token);
   const range = bounds.get(wanted);
   if (value === undefined || range === undefined) return undefined;
   return value >= range.min && value <= range.max ? value : undefined;

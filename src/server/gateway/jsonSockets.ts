@@ -10,7 +10,7 @@ import { WebSockets } from "./webSockets.ts";
 /** Pages cannot set headers, so they send their token as a second protocol after this one. */
 const bearer = "Bearer";
 /** RFC 6455, section 7.4.1. */
-const normalEnd = 1000;
+const normalClosure = 1000;
 
 export class JsonSockets {
   readonly #gateway: Gateway;
@@ -29,26 +29,26 @@ export class JsonSockets {
   }
 
   /** @param asked the request as the gateway sees it, to a call's path. */
-  accept(asked: HttpRequest, request: IncomingMessage, socket: Duplex, head: Buffer): void {
+  accept(httpRequest: HttpRequest, request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#sockets.accept(request, socket, head, (opened) => {
       const { streamBacklogBytesMax } = this.#gateway.limits;
       const exchange = new SocketExchange(opened, streamBacklogBytesMax);
-      exchange.start(this.#gateway, asSocketRequest(asked));
-      if (this.#gateway.isFinite(asked.path))
+      exchange.start(this.#gateway, asSocketRequest(httpRequest));
+      if (this.#gateway.isFinite(httpRequest.path))
         opened.once("message", () => this.#finite.add(opened));
     });
   }
 
-  /** Refuses new clients, and closes all sockets that do not wait for a finite method. */
+  /** Rejects new clients, and closes all sockets that do not wait for a finite method. */
   goAway(): void {
     this.#sockets.goAway((socket) => this.#finite.has(socket));
   }
 }
 
 // The handshake is a GET, while the call expects a POST.
-function asSocketRequest(asked: HttpRequest): HttpRequest {
-  const { path, query, isSecure, address } = asked;
-  const offered = asked.header("sec-websocket-protocol")?.split(",") ?? [];
+function asSocketRequest(httpRequest: HttpRequest): HttpRequest {
+  const { path, query, isSecure, address } = httpRequest;
+  const offered = httpRequest.header("sec-websocket-protocol")?.split(",") ?? [];
   const [first, token] = offered.map((protocol) => protocol.trim());
   const authorization = first === bearer && token !== undefined ? `${bearer} ${token}` : undefined;
   return {
@@ -57,7 +57,7 @@ function asSocketRequest(asked: HttpRequest): HttpRequest {
     query,
     isSecure,
     address,
-    header: (name) => (name === "authorization" && authorization) || asked.header(name),
+    header: (name) => (name === "authorization" && authorization) || httpRequest.header(name),
   };
 }
 
@@ -69,8 +69,8 @@ class SocketExchange implements HttpReply {
   #isOver = false;
   #isFull = false;
   /** Whether parts of a message were sent and more follow. */
-  #isWithin = false;
-  #hasAsked = false;
+  #isMidMessage = false;
+  #hasRequest = false;
 
   constructor(socket: WebSocket, backlogBytesMax: number) {
     this.#socket = socket;
@@ -78,12 +78,12 @@ class SocketExchange implements HttpReply {
   }
 
   start(gateway: Gateway, request: HttpRequest): void {
-    const wanted = gateway.handle(request, this);
+    const consumer = gateway.handle(request, this);
     this.#socket.on("message", (message: Buffer) => {
-      if (this.#isOver || wanted.kind === "none") return;
-      if (wanted.kind === "parts") wanted.onPart(message, false);
-      else if (!this.#hasAsked) wanted.onBody(message);
-      this.#hasAsked = true;
+      if (this.#isOver || consumer.kind === "none") return;
+      if (consumer.kind === "parts") consumer.onPart(message, false);
+      else if (!this.#hasRequest) consumer.onBody(message);
+      this.#hasRequest = true;
     });
     this.#socket.on("close", () => {
       if (this.#isOver) return;
@@ -100,8 +100,8 @@ class SocketExchange implements HttpReply {
     return this.#socket.bufferedAmount;
   }
 
-  /** Sends a refusal like any other message. */
-  whole(_status: number, _fields: Fields, body: string | Buffer): void {
+  /** Sends a rejection like any other message. */
+  respond(_status: number, _fields: Fields, body: string | Buffer): void {
     if (this.#isOver) return;
     this.#send(body.toString().trimEnd(), true);
     this.end();
@@ -120,9 +120,9 @@ class SocketExchange implements HttpReply {
 
   end(): void {
     if (this.#isOver) return;
-    if (this.#isWithin) this.#send("", true);
+    if (this.#isMidMessage) this.#send("", true);
     this.#isOver = true;
-    this.#closeIfTaken();
+    this.#closeAfterFlush();
   }
 
   abort(): void {
@@ -135,12 +135,12 @@ class SocketExchange implements HttpReply {
   }
 
   #send(text: string, isLast: boolean): void {
-    this.#isWithin = !isLast;
+    this.#isMidMessage = !isLast;
     this.#socket.send(text, { fin: isLast }, () => this.#onSent());
   }
 
   #onSent(): void {
-    if (this.#isOver) this.#closeIfTaken();
+    if (this.#isOver) this.#closeAfterFlush();
     else if (this.#isFull && this.backlogBytes <= this.#backlogBytesMax / 2) {
       this.#isFull = false;
       this.#events?.onDrain();
@@ -148,7 +148,7 @@ class SocketExchange implements HttpReply {
   }
 
   // After its last message a client has little time.
-  #closeIfTaken(): void {
-    if (this.backlogBytes === 0) this.#socket.close(normalEnd);
+  #closeAfterFlush(): void {
+    if (this.backlogBytes === 0) this.#socket.close(normalClosure);
   }
 }

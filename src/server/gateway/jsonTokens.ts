@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { isDigit, isSpace, scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 
-/** INVALID_ARGUMENT with protojson's text. It has no stack, since it is only an answer. */
+/** INVALID_ARGUMENT with protojson's text. It has no stack, since it is only a response. */
 export function jsonRejection(reason: string): EtcdError {
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 0;

@@ -60,7 +60,7 @@ interface OpenMessage {
 }
 
 /**
- * Writes the same text in pieces, for a message that arrives in parts. Parts consist of whole
+ * Writes the same text in chunks, for a message that arrives in parts. Parts consist of whole
  * fields. Only the first field of a part may be a message that continues in the following parts,
  * which again consist of whole fields.
  */

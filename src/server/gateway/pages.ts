@@ -9,18 +9,18 @@ export function textPage(contentType: string, render: () => string): Page {
   const type = ["Content-Type", contentType] as const;
   return (request, reply) => {
     const text = render();
-    if (!takesGzip(request.header("accept-encoding") ?? "")) reply.whole(200, [type], text);
+    if (!acceptsGzip(request.header("accept-encoding") ?? "")) reply.respond(200, [type], text);
     else {
       // Compress on the pool: a page of a few hundred kilobytes takes milliseconds.
       gzip(text, (error, bytes) => {
         if (error !== null) reply.abort();
-        else reply.whole(200, [type, ["Content-Encoding", "gzip"]], bytes);
+        else reply.respond(200, [type, ["Content-Encoding", "gzip"]], bytes);
       });
     }
   };
 }
 
-export function takesGzip(accepted: string): boolean {
+export function acceptsGzip(accepted: string): boolean {
   return accepted.split(",").some((item) => {
     const match = /^\s*gzip\s*(?:;\s*q\s*=\s*([\d.]+)\s*)?$/i.exec(item);
     return match !== null && Number(match[1] ?? 1) > 0;
@@ -35,5 +35,5 @@ export const versionPage: Page = (_request, reply) => {
     etcdcluster: clusterVersion,
     storage: storageVersion,
   });
-  reply.whole(200, [jsonType], body);
+  reply.respond(200, [jsonType], body);
 };

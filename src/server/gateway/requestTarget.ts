@@ -10,21 +10,21 @@ export interface RequestTarget {
   readonly host: string | undefined;
 }
 
-const usual = /^(?:\/[\w-]+)+$/;
+const simplePath = /^(?:\/[\w-]+)+$/;
 const absolute = /^[a-z][a-z\d+.-]*:\/\/(?:[^/?#]*@)?([^/?#@]*)(.*)$/i;
 const noQuery = new URLSearchParams();
-const firstPrefix = "/v3beta/";
+const legacyPrefix = "/v3beta/";
 const prefix = "/v3/";
 
 export function readTarget(text: string): RequestTarget {
-  if (usual.test(text) && !text.startsWith(firstPrefix))
+  if (simplePath.test(text) && !text.startsWith(legacyPrefix))
     return { path: text, query: noQuery, host: undefined };
   const [, host, rest] = absolute.exec(text) ?? [];
   const own = rest ?? text;
   const mark = own.indexOf("?");
   const path = unescaped(mark < 0 ? own : own.slice(0, mark));
   return {
-    path: path?.startsWith(firstPrefix) ? prefix + path.slice(firstPrefix.length) : (path ?? ""),
+    path: path?.startsWith(legacyPrefix) ? prefix + path.slice(legacyPrefix.length) : (path ?? ""),
     query: mark < 0 ? noQuery : new URLSearchParams(own.slice(mark + 1)),
     host,
   };

@@ -7,7 +7,7 @@ import type { MethodTable } from "../api/call.ts";
 import { isFiniteMethod } from "../api/finiteMethods.ts";
 import { DeadlineWheel, parseTimeoutMs } from "../grpc/deadlines.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
-import { type AccessRules, SiteAccess, strangeHostText } from "./access.ts";
+import { type AccessRules, disallowedHostText, SiteAccess } from "./access.ts";
 import { CallEnvironment } from "./environment.ts";
 import { errBadTimeout, errMethodNotAllowed, errNotFound, rejectRequest } from "./errors.ts";
 import {
@@ -38,13 +38,13 @@ export interface GatewayParts {
 }
 
 /** What to do with the body of a request. */
-export type BodyWanted =
-  /** Ignore it: the answer does not depend on it. */
+export type BodyConsumer =
+  /** Ignore it: the response does not depend on it. */
   | { readonly kind: "none" }
-  | { readonly kind: "whole"; readonly onBody: (body: Buffer) => void }
+  | { readonly kind: "buffered"; readonly onBody: (body: Buffer) => void }
   | { readonly kind: "parts"; readonly onPart: (part: Buffer, ended: boolean) => void };
 
-const noBody: BodyWanted = { kind: "none" };
+const noBody: BodyConsumer = { kind: "none" };
 /** A shorter timeout has already expired. */
 const timeoutMsMin = 0.05;
 const apiPrefix = "/v3/";
@@ -77,14 +77,14 @@ export class Gateway {
     return this.#knownRoutes;
   }
 
-  /** Headers that are added to every answer. */
+  /** Headers that are added to every response. */
   commonFields(request: HttpRequest): Fields {
     return this.#access.corsFields(request);
   }
 
   /** Whether the request uses a Host name that is not allowed. */
-  isStrange(request: HttpRequest): boolean {
-    return this.#access.strangeHost(request) !== undefined;
+  hasDisallowedHost(request: HttpRequest): boolean {
+    return this.#access.disallowedHost(request) !== undefined;
   }
 
   /** Whether the path belongs to a page or to the API. */
@@ -107,21 +107,21 @@ export class Gateway {
    * Starts to answer.
    * @returns what to do with the body.
    */
-  handle(request: HttpRequest, reply: HttpReply): BodyWanted {
-    const strange = this.#access.strangeHost(request);
-    if (strange !== undefined) reply.whole(421, plainType, `${strangeHostText(strange)}\n`);
-    else if (request.path === "") reply.whole(400, plainType, "400 Bad Request");
-    else if (request.method === "OPTIONS") reply.whole(200, [], "");
-    else if (request.path === "*") reply.whole(400, [], "");
+  handle(request: HttpRequest, reply: HttpReply): BodyConsumer {
+    const strange = this.#access.disallowedHost(request);
+    if (strange !== undefined) reply.respond(421, plainType, `${disallowedHostText(strange)}\n`);
+    else if (request.path === "") reply.respond(400, plainType, "400 Bad Request");
+    else if (request.method === "OPTIONS") reply.respond(200, [], "");
+    else if (request.path === "*") reply.respond(400, [], "");
     else if (this.#methods !== undefined && request.path.startsWith(apiPrefix))
       return this.#call(request, reply);
     else this.#page(request, reply);
     return noBody;
   }
 
-  /** The answer for an unknown path. */
-  notFound(reply: HttpReply): BodyWanted {
-    reply.whole(404, plainType, "404 page not found\n");
+  /** The response for an unknown path. */
+  notFound(reply: HttpReply): BodyConsumer {
+    reply.respond(404, plainType, "404 page not found\n");
     return noBody;
   }
 
@@ -130,7 +130,7 @@ export class Gateway {
     if (page === undefined) this.#unknown(request, reply, () => this.notFound(reply));
     // As in etcd, metrics accept any method.
     else if (request.method === "GET" || request.path === "/metrics") page(request, reply);
-    else reply.whole(405, getOnly, "Method Not Allowed\n");
+    else reply.respond(405, getOnly, "Method Not Allowed\n");
   }
 
   // Redirects to the canonical path: some clients append a path to an address that already ends in
@@ -145,10 +145,10 @@ export class Gateway {
     const isRead = method === "GET" || method === "HEAD";
     const shown = to.replaceAll("&", "&amp;");
     const text = isRead ? `<a href="${shown}">Moved Permanently</a>.\n\n` : "";
-    reply.whole(301, [["Location", to], ...(isRead ? [htmlType] : [])], text);
+    reply.respond(301, [["Location", to], ...(isRead ? [htmlType] : [])], text);
   }
 
-  #call(request: HttpRequest, reply: HttpReply): BodyWanted {
+  #call(request: HttpRequest, reply: HttpReply): BodyConsumer {
     const route = this.#routes.get(request.path);
     if (route === undefined) {
       this.#unknown(request, reply, () => rejectRequest(reply, errNotFound));
@@ -190,11 +190,11 @@ function timeoutMsOf(text: string): number | undefined {
   return unit === "" ? undefined : Number(count) * (parseTimeoutMs(`1${unit}`) ?? 0);
 }
 
-function begin(route: GatewayRoute, parts: CallParts): BodyWanted {
+function begin(route: GatewayRoute, parts: CallParts): BodyConsumer {
   switch (route.kind) {
     case "unary": {
       const { method } = route;
-      return { kind: "whole", onBody: (body) => callUnary(method, parts, body) };
+      return { kind: "buffered", onBody: (body) => callUnary(method, parts, body) };
     }
     case "stream": {
       const call = new JsonStreamCall({ ...parts, isEndless: route.isEndless });

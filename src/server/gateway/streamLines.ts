@@ -22,7 +22,7 @@ export class StreamLines {
   #messages: Uint8Array[][] = [];
   #json: JsonParts | undefined;
   #bytes = 0;
-  #planned: NodeJS.Immediate | undefined;
+  #scheduled: NodeJS.Immediate | undefined;
 
   constructor(host: LinesHost) {
     this.#host = host;
@@ -33,7 +33,7 @@ export class StreamLines {
   }
 
   /** Whether only the start of a message was written. */
-  get isWithin(): boolean {
+  get isMidMessage(): boolean {
     return this.#json !== undefined;
   }
 
@@ -44,17 +44,17 @@ export class StreamLines {
   }
 
   resume(): void {
-    this.#planned ??= setImmediate(() => this.#step());
+    this.#scheduled ??= setImmediate(() => this.#step());
   }
 
   stop(): void {
-    clearImmediate(this.#planned);
+    clearImmediate(this.#scheduled);
     this.#messages = [];
     this.#bytes = 0;
   }
 
   #step(): void {
-    this.#planned = undefined;
+    this.#scheduled = undefined;
     const untilBytes = this.#bytes - stepBytesMin;
     for (let parts = this.#messages[0]; parts !== undefined; parts = this.#messages[0]) {
       if (this.#bytes <= untilBytes) {
@@ -69,7 +69,7 @@ export class StreamLines {
 
   #nextText(parts: Uint8Array[]): string {
     const { before, after } = this.#host.frame;
-    const start = this.isWithin ? "" : before;
+    const start = this.isMidMessage ? "" : before;
     const json = this.#json ?? this.#host.newJson();
     const part = parts.pop();
     this.#json = part && json;

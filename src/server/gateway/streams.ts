@@ -1,4 +1,4 @@
-// Streaming calls over HTTP. The body is a sequence of JSON messages; the answer has one line for
+// Streaming calls over HTTP. The body is a sequence of JSON messages; the response has one line for
 // each message of the method, or server-sent events if the client accepts them.
 
 import { copyBytes, totalBytes } from "../../base/bytes.ts";
@@ -43,9 +43,9 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   /** Set while a long message is sent. */
   #lines: StreamLines | undefined;
   #endsAfterLines = false;
-  #begun = false;
+  #hasStarted = false;
   #messageCount = 0;
-  #over = false;
+  #isEnded = false;
   #cancelled = false;
 
   constructor(parts: StreamParts) {
@@ -62,8 +62,8 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       onClose: () => this.#cancel(),
       // End a watch, which would otherwise continue without a reader. Streams that end by
       // themselves may finish.
-      onSilence: () => {
-        if (this.#parts.isEndless) this.#breakOff(errContextCanceled);
+      onIdleTimeout: () => {
+        if (this.#parts.isEndless) this.#abort(errContextCanceled);
       },
     });
     this.#guard(() => {
@@ -80,13 +80,13 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   write(message: Uint8Array): boolean {
-    if (this.#over) return false;
+    if (this.#isEnded) return false;
     if (this.#lines !== undefined) return this.writeInParts([copyBytes(message)]);
     const { messages, utf8, environment } = this.#parts;
     const bytesMax = environment.limits.bufferedResponseBytesMax;
     const text = writeBufferedJson(message, messages.response, { utf8, bytesMax });
     if (text instanceof EtcdError) {
-      this.#breakOff(text);
+      this.#abort(text);
       return false;
     }
     this.#countSent(message.length);
@@ -95,7 +95,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   writeInParts(parts: readonly Uint8Array[]): boolean {
-    if (this.#over) return false;
+    if (this.#isEnded) return false;
     const { messages, utf8, environment } = this.#parts;
     const { responseBytesMax } = environment.limits;
     this.#lines ??= new StreamLines({
@@ -106,7 +106,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     });
     this.#lines.add(parts);
     const { bytes } = this.#lines;
-    if (bytes > responseBytesMax) this.#breakOff(errResponseTooLarge(bytes, responseBytesMax));
+    if (bytes > responseBytesMax) this.#abort(errResponseTooLarge(bytes, responseBytesMax));
     else this.#countSent(totalBytes(parts));
     return false;
   }
@@ -130,7 +130,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     const { reply, environment } = this.#parts;
     this.#begin();
     const taken = reply.write(text);
-    if (reply.backlogBytes > environment.limits.streamBacklogBytesEnd) {
+    if (reply.backlogBytes > environment.limits.streamBacklogAbortBytes) {
       reply.abort();
       this.#cancel();
       return false;
@@ -155,12 +155,12 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     if (!this.#finish()) return;
     const { reply, stats } = this.#parts;
     stats.finish(error.code);
-    if (!this.#begun) {
+    if (!this.#hasStarted) {
       rejectAll(reply, error);
       return;
     }
-    // An error cannot be told in the middle of a message.
-    if (this.#lines?.isWithin) {
+    // An error cannot be sent in the middle of a message.
+    if (this.#lines?.isMidMessage) {
       reply.abort();
       return;
     }
@@ -171,18 +171,18 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   onDeadline(): void {
     this.#deadline = undefined;
-    this.#breakOff(errDeadlineExceeded);
+    this.#abort(errDeadlineExceeded);
   }
 
   /** Handles bytes of the body; `ended` with the last ones. */
   onBody(chunk: Buffer, ended: boolean): void {
-    if (this.#over) return;
+    if (this.#isEnded) return;
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     let at = 0;
-    while (!this.#over) {
+    while (!this.#isEnded) {
       const scanned = scanValue(this.#rest, at);
       if (scanned.kind === "fault") {
-        this.#breakOff(jsonRejection(scanned.reason), rejectRequest);
+        this.#abort(jsonRejection(scanned.reason), rejectRequest);
         return;
       }
       // A number may continue in the next chunk, but no message is a number.
@@ -190,7 +190,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       this.#message(at);
       at = scanned.end;
     }
-    if (this.#over) return;
+    if (this.#isEnded) return;
     this.#rest = Buffer.from(this.#rest.subarray(at));
     if (ended) this.#onEnd();
     else this.#checkSize();
@@ -198,13 +198,13 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   #onEnd(): void {
     if (scanValue(this.#rest, 0).kind === "cut")
-      this.#breakOff(jsonRejection(unexpectedEnd), rejectRequest);
+      this.#abort(jsonRejection(unexpectedEnd), rejectRequest);
     else {
       // For a method with a single request, an empty body is an empty message.
       const { clientStreaming } = this.#parts.messages;
       this.#guard(() => {
         if (!clientStreaming && this.#messageCount === 0) this.#handler?.onMessage(noBody);
-        if (!this.#over) this.#handler?.onHalfClose();
+        if (!this.#isEnded) this.#handler?.onHalfClose();
       });
     }
   }
@@ -212,7 +212,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #checkSize(): void {
     const { bodyBytesMax, messageBytesMax } = this.#parts.environment.limits;
     if (this.#rest.length <= bodyBytesMax) return;
-    this.#breakOff(errMessageTooLarge(this.#rest.length, messageBytesMax), rejectRequest);
+    this.#abort(errMessageTooLarge(this.#rest.length, messageBytesMax), rejectRequest);
   }
 
   #message(at: number): void {
@@ -221,7 +221,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     if (++this.#messageCount > 1 && !messages.clientStreaming) return;
     const bytes = this.#read(at);
     if (bytes instanceof EtcdError) {
-      this.#breakOff(bytes, rejectRequest);
+      this.#abort(bytes, rejectRequest);
       return;
     }
     stats.received++;
@@ -244,15 +244,15 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   #begin(): void {
-    if (this.#begun) return;
-    this.#begun = true;
+    if (this.#hasStarted) return;
+    this.#hasStarted = true;
     this.#parts.reply.begin(200, this.#asEvents ? eventFields : responseFields);
   }
 
-  // Ends the call on behalf of the method, and tells it. Invalid requests are answered like those
+  // Ends the call on behalf of the method, and notifies it. Invalid requests are handled like those
   // of a unary call.
-  #breakOff(error: EtcdError, rejectAll = rejectStream): void {
-    if (this.#over) return;
+  #abort(error: EtcdError, rejectAll = rejectStream): void {
+    if (this.#isEnded) return;
     this.#fail(error, rejectAll);
     this.#cancelled = true;
     this.#handler?.onCancel();
@@ -269,7 +269,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     try {
       run();
     } catch (thrown) {
-      if (thrown instanceof EtcdError) this.#breakOff(thrown);
+      if (thrown instanceof EtcdError) this.#abort(thrown);
       else {
         this.#parts.reply.abort();
         this.#finish();
@@ -279,8 +279,8 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   #finish(): boolean {
-    if (this.#over) return false;
-    this.#over = true;
+    if (this.#isEnded) return false;
+    this.#isEnded = true;
     this.#lines?.stop();
     if (this.#deadline !== undefined) this.#parts.environment.deadlines.remove(this.#deadline);
     this.#deadline = undefined;

@@ -94,7 +94,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       onClose: () => this.#onClose(),
       // End the call: one that waits in a queue, such as for a lock, must not win after its client
       // has left.
-      onSilence: () => this.#breakOff(errContextCanceled),
+      onIdleTimeout: () => this.#abort(errContextCanceled),
     });
   }
 
@@ -120,7 +120,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       return;
     }
     this.#countResponse(message.length);
-    this.#reply.whole(200, responseFields, text);
+    this.#reply.respond(200, responseFields, text);
   }
 
   respondInParts(parts: readonly Uint8Array[]): void {
@@ -150,10 +150,10 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
   }
 
   onDeadline(): void {
-    this.#breakOff(errDeadlineExceeded);
+    this.#abort(errDeadlineExceeded);
   }
 
-  #breakOff(error: EtcdError): void {
+  #abort(error: EtcdError): void {
     const listener = this.#onCancel;
     this.#disarm();
     this.#reject(error);

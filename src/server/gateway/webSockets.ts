@@ -23,7 +23,7 @@ const policyViolation = 1008;
 /** The reason in a close frame has at most 123 bytes. */
 const originLengthMax = 60;
 /** Time for the page to receive the reason. */
-const farewellMsMax = 2_000;
+const closeMsMax = 2_000;
 
 export class WebSockets {
   readonly #origins: ReadonlySet<string>;
@@ -59,8 +59,8 @@ export class WebSockets {
     head: Buffer,
     onOpen: (opened: WebSocket) => void,
   ): void {
-    const isWelcome = this.#isWelcome(request);
-    if (!isWelcome && !this.#explainsOriginRejection) reject(socket, "403 Forbidden");
+    const isOriginAllowed = this.#isOriginAllowed(request);
+    if (!isOriginAllowed && !this.#explainsOriginRejection) reject(socket, "403 Forbidden");
     else if (this.#isClosed) {
       reject(socket, "503 Service Unavailable");
     } else {
@@ -70,14 +70,14 @@ export class WebSockets {
         // A `close` event follows, which does everything needed.
         opened.on("error", () => {});
         opened.on("close", () => this.#open.delete(opened));
-        if (isWelcome) onOpen(opened);
-        else sendAway(opened, request.headers.origin ?? "");
+        if (isOriginAllowed) onOpen(opened);
+        else closeWithTimeout(opened, request.headers.origin ?? "");
       });
     }
   }
 
   /**
-   * Refuses new clients, and closes the others after sending everything written to them.
+   * Rejects new clients, and closes the others after sending everything written to them.
    * @param mayStay selects sockets that their owner closes.
    */
   goAway(mayStay?: (socket: WebSocket) => boolean): void {
@@ -92,7 +92,7 @@ export class WebSockets {
   }
 
   // Check the origin, since browsers let any page open a WebSocket to any address.
-  #isWelcome({ headers }: IncomingMessage): boolean {
+  #isOriginAllowed({ headers }: IncomingMessage): boolean {
     const { origin, host } = headers;
     if (origin === undefined || this.#origins.has("*") || this.#origins.has(origin)) return true;
     return URL.canParse(origin) && new URL(origin).host === host;
@@ -100,10 +100,10 @@ export class WebSockets {
 }
 
 /** Closes the socket of a refused page with the reason. */
-function sendAway(opened: WebSocket, origin: string): void {
+function closeWithTimeout(opened: WebSocket, origin: string): void {
   const name = Buffer.from(origin, "latin1").toString("ascii").slice(0, originLengthMax);
   opened.close(policyViolation, `pages of ${name} may not connect: see --cors of the server`);
-  const timer = setTimeout(() => opened.terminate(), farewellMsMax);
+  const timer = setTimeout(() => opened.terminate(), closeMsMax);
   opened.on("close", () => clearTimeout(timer));
 }
 

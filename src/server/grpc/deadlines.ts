@@ -25,7 +25,7 @@ const slotsPerLevel = 256;
 const levelCount = 4;
 /** 2^32 ticks, half a year: longer deadlines end then. */
 const ticksMax = slotsPerLevel ** levelCount - 1;
-const nobody: Expiring = { onDeadline() {} };
+const noopTarget: Expiring = { onDeadline() {} };
 
 export class DeadlineWheel {
   readonly #timers: Timers;
@@ -41,7 +41,7 @@ export class DeadlineWheel {
     this.#timers = timers;
     this.#startMs = timers.nowMs();
     this.#levels = Array.from({ length: levelCount }, () =>
-      Array.from({ length: slotsPerLevel }, () => new Deadline(nobody, 0)),
+      Array.from({ length: slotsPerLevel }, () => new Deadline(noopTarget, 0)),
     );
   }
 

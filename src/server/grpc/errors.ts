@@ -1,4 +1,4 @@
-// Refusals of the gRPC layer itself. Codes and texts are those of grpc-go, which etcd's clients
+// Rejections of the gRPC layer itself. Codes and texts are those of grpc-go, which etcd's clients
 // know.
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 

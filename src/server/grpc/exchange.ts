@@ -34,7 +34,7 @@ export interface CallContext {
   /** For measuring the duration of calls. */
   readonly clock: Clock;
   /**
-   * Receives an error that is not a refusal, thrown by a method; the call was reset before. Never
+   * Receives an error that is not a rejection, thrown by a method; the call was reset before. Never
    * swallow it.
    */
   readonly onInternalError: (error: unknown) => void;
@@ -66,7 +66,7 @@ export function metadataOf(head: RequestHead, name: string): string | undefined 
   return Buffer.from(value, "base64").toString("latin1");
 }
 
-/** Methods should refuse by `fail`, but throwing the refusal works as well. */
+/** Methods should refuse by `fail`, but throwing the rejection works as well. */
 export function rejectionIn(thrown: unknown): EtcdError | undefined {
   return thrown instanceof EtcdError ? thrown : undefined;
 }

@@ -40,10 +40,10 @@ export class MessageReader {
   readonly #messageBytesMax: number;
   readonly #isGzip: boolean;
   readonly #prefix = Buffer.allocUnsafe(messagePrefixBytes);
-  #prefixHave = 0;
+  #prefixBytesRead = 0;
   #length = 0;
   #body: Buffer = noBody;
-  #bodyHave = 0;
+  #bodyBytesRead = 0;
 
   /** @param isGzip whether the call's messages may be compressed. */
   constructor(options: { readonly messageBytesMax: number }, isGzip = false) {
@@ -53,19 +53,19 @@ export class MessageReader {
 
   /** Whether no message is incomplete. */
   get idle(): boolean {
-    return this.#prefixHave === 0;
+    return this.#prefixBytesRead === 0;
   }
 
   /** Bytes of the current message that are in memory. */
-  get haveBytes(): number {
-    return this.#bodyHave;
+  get bufferedBytes(): number {
+    return this.#bodyBytesRead;
   }
 
   /** Bytes of the current message that are still missing, as far as known. */
   get missingBytes(): number {
-    if (this.#prefixHave === 0) return 0;
-    const prefixMissing = messagePrefixBytes - this.#prefixHave;
-    return prefixMissing > 0 ? prefixMissing : this.#length - this.#bodyHave;
+    if (this.#prefixBytesRead === 0) return 0;
+    const prefixMissing = messagePrefixBytes - this.#prefixBytesRead;
+    return prefixMissing > 0 ? prefixMissing : this.#length - this.#bodyBytesRead;
   }
 
   /**
@@ -82,26 +82,26 @@ export class MessageReader {
     let at = from;
     while (at < to) {
       at = this.#takePrefix(bytes, at, to);
-      if (this.#prefixHave < messagePrefixBytes) return undefined;
-      if (this.#bodyHave === 0) {
-        const rejection = this.#judge();
+      if (this.#prefixBytesRead < messagePrefixBytes) return undefined;
+      if (this.#bodyBytesRead === 0) {
+        const rejection = this.#checkPrefix();
         if (rejection !== undefined) return rejection;
       }
-      if (this.#bodyHave === 0 && to - at >= this.#length) {
+      if (this.#bodyBytesRead === 0 && to - at >= this.#length) {
         const next = at + this.#length;
-        this.#prefixHave = 0;
+        this.#prefixBytesRead = 0;
         const message = this.#plain(bytes.subarray(at, next));
         if (message instanceof EtcdError) return message;
         if (!parts.sink.onMessage(message)) return undefined;
         at = next;
         continue;
       }
-      const count = Math.min(this.#length - this.#bodyHave, to - at);
-      if (!this.#reserve(this.#bodyHave + count, parts.stream)) return errRequestBacklog;
-      bytes.copy(this.#body, this.#bodyHave, at, at + count);
-      this.#bodyHave += count;
+      const count = Math.min(this.#length - this.#bodyBytesRead, to - at);
+      if (!this.#reserve(this.#bodyBytesRead + count, parts.stream)) return errRequestBacklog;
+      bytes.copy(this.#body, this.#bodyBytesRead, at, at + count);
+      this.#bodyBytesRead += count;
       at += count;
-      if (this.#bodyHave < this.#length) return undefined;
+      if (this.#bodyBytesRead < this.#length) return undefined;
       const body = this.#takeBody();
       parts.stream.settle();
       const message = this.#plain(body);
@@ -123,15 +123,15 @@ export class MessageReader {
   }
 
   #takePrefix(bytes: Buffer, from: number, to: number): number {
-    const count = Math.min(messagePrefixBytes - this.#prefixHave, to - from);
+    const count = Math.min(messagePrefixBytes - this.#prefixBytesRead, to - from);
     if (count > 0) {
-      bytes.copy(this.#prefix, this.#prefixHave, from, from + count);
-      this.#prefixHave += count;
+      bytes.copy(this.#prefix, this.#prefixBytesRead, from, from + count);
+      this.#prefixBytesRead += count;
     }
     return from + count;
   }
 
-  #judge(): EtcdError | undefined {
+  #checkPrefix(): EtcdError | undefined {
     this.#length = this.#prefix.readUInt32BE(1);
     const flag = this.#prefix[0] ?? 0;
     return prefixRejection(flag, this.#length, this.#messageBytesMax, this.#isGzip);
@@ -144,7 +144,7 @@ export class MessageReader {
     const size = Math.min(this.#length, Math.max(bytes, 2 * this.#body.length, firstBodyBytes));
     if (!stream.hold(size - this.#body.length)) return false;
     const body = Buffer.allocUnsafeSlow(size);
-    this.#body.copy(body, 0, 0, this.#bodyHave);
+    this.#body.copy(body, 0, 0, this.#bodyBytesRead);
     this.#body = body;
     return true;
   }
@@ -152,8 +152,8 @@ export class MessageReader {
   #takeBody(): Buffer {
     const body = this.#body;
     this.#body = noBody;
-    this.#bodyHave = 0;
-    this.#prefixHave = 0;
+    this.#bodyBytesRead = 0;
+    this.#prefixBytesRead = 0;
     return body;
   }
 }

@@ -23,8 +23,8 @@ type Query =
 
 interface Request {
   readonly host: string;
-  readonly question: Query;
-  /** The request's bytes, which the answer repeats. */
+  readonly query: Query;
+  /** The request's bytes, which the response repeats. */
   readonly original: Uint8Array;
 }
 
@@ -72,13 +72,13 @@ class ReflectionService {
   }
 
   #encode(request: Request, sent: Set<string>): Uint8Array {
-    const { question } = request;
+    const { query } = request;
     const writer = this.#writer;
-    switch (question.kind) {
+    switch (query.kind) {
       case "fileByName":
-        return this.#files(request, fileNamed(question.text), sent);
+        return this.#files(request, fileNamed(query.text), sent);
       case "fileContaining":
-        return this.#files(request, fileWith(question.text), sent);
+        return this.#files(request, fileWith(query.text), sent);
       case "services": {
         const mark = writer.mark();
         for (const name of this.#services.toReversed()) {
@@ -91,7 +91,7 @@ class ReflectionService {
       }
       case "extensions":
         // None of these messages can be extended.
-        return this.#error(request, StatusCode.notFound, `unknown type ${question.text}`);
+        return this.#error(request, StatusCode.notFound, `unknown type ${query.text}`);
       case "none":
         return this.#error(
           request,
@@ -124,7 +124,7 @@ class ReflectionService {
   }
 }
 
-// Adds the answer's first two fields: valid host, original request.
+// Adds the response's first two fields: valid host, original request.
 function finish(writer: Writer, { host, original }: Request): Uint8Array {
   writer.bytesPresent(0x12, original);
   writer.string(0x0a, host);
@@ -134,34 +134,34 @@ function finish(writer: Writer, { host, original }: Request): Uint8Array {
 function decodeRequest(message: Uint8Array): Request | Malformed {
   const reader = new Reader(message);
   let host = "";
-  let question: Query = { kind: "none" };
+  let query: Query = { kind: "none" };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     switch (tag) {
       case 0x0a:
         host = reader.string();
         break;
       case 0x1a:
-        question = { kind: "fileByName", text: reader.string() };
+        query = { kind: "fileByName", text: reader.string() };
         break;
       case 0x22:
-        question = { kind: "fileContaining", text: reader.string() };
+        query = { kind: "fileContaining", text: reader.string() };
         break;
       case 0x2a:
         reader.bytes();
-        question = { kind: "extensions", text: "extension" };
+        query = { kind: "extensions", text: "extension" };
         break;
       case 0x32:
-        question = { kind: "extensions", text: reader.string() };
+        query = { kind: "extensions", text: reader.string() };
         break;
       case 0x3a:
         reader.string();
-        question = { kind: "services" };
+        query = { kind: "services" };
         break;
       default:
         reader.skip(tag, 0);
     }
   }
-  return reader.fault ?? { host, question, original: message };
+  return reader.fault ?? { host, query, original: message };
 }
 
 function fileNamed(name: string): FileDescriptor | undefined {

@@ -34,7 +34,7 @@ export interface GrpcServerOptions {
   /** Counts the calls. */
   readonly stats?: GrpcStats;
   /**
-   * A method threw an error that is not a refusal. This callback may throw; the error is not caught
+   * A method threw an error that is not a rejection. This callback may throw; the error is not caught
    * here.
    */
   readonly onInternalError: (error: unknown) => void;

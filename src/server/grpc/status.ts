@@ -1,4 +1,4 @@
-// The end of a call on the wire: grpc-status and grpc-message, encoded once per refusal.
+// The end of a call on the wire: grpc-status and grpc-message, encoded once per rejection.
 import type { EtcdError } from "../../base/errors.ts";
 import { literalFields, UsualFields } from "../../protocol/http2/responseBlocks.ts";
 
@@ -12,7 +12,7 @@ export const usualFields: UsualFields = new UsualFields({
 export const grpcMessageBytesMax = 4096;
 
 export class StatusFields {
-  // Most refusals are constants, so cache their trailers.
+  // Most rejections are constants, so cache their trailers.
   readonly #encoded = new WeakMap<EtcdError, Buffer>();
 
   of(error: EtcdError): Buffer {

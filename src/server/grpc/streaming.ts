@@ -75,7 +75,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
 
   #written(isQueued: boolean, length: number): boolean {
     if (!isQueued) {
-      this.#breakOff(errResponseBacklog);
+      this.#abort(errResponseBacklog);
       return false;
     }
     const { context, stats } = this.#call;
@@ -93,21 +93,21 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
     this.#call.stats.open--;
     this.#call.stats.finish(StatusCode.ok);
     this.#stream.end();
-    this.#boundReading();
+    this.#limitReading();
   }
 
   fail(error: EtcdError): void {
     if (!this.#claimEnd()) return;
     this.#endWith(error);
-    this.#boundReading();
+    this.#limitReading();
   }
 
   onData(bytes: Buffer, from: number, to: number, ended: boolean): void {
     const rejection = this.#reader.push(bytes, from, to, { stream: this.#stream, sink: this });
     if (this.#ended) return;
-    if (rejection !== undefined) this.#breakOff(rejection);
+    if (rejection !== undefined) this.#abort(rejection);
     else if (!ended) this.#admitMore();
-    else if (!this.#reader.idle) this.#breakOff(errTruncatedMessage);
+    else if (!this.#reader.idle) this.#abort(errTruncatedMessage);
     else this.#guard(() => this.#handler?.onHalfClose());
   }
 
@@ -141,19 +141,19 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   onDeadline(): void {
     this.#deadline = undefined;
     this.#stream.discardBacklog();
-    this.#breakOff(errDeadlineExceeded);
+    this.#abort(errDeadlineExceeded);
   }
 
-  // A client that does not read its answers gets no window for more requests.
+  // A client that does not read its responses gets no window for more requests.
   #admitMore(): void {
     if (this.#ended || this.#backlogged) return;
-    const { haveBytes, missingBytes } = this.#reader;
-    this.#stream.expect({ haveBytes, missingBytes });
+    const { bufferedBytes, missingBytes } = this.#reader;
+    this.#stream.expect({ haveBytes: bufferedBytes, missingBytes });
   }
 
-  // Ends the call on behalf of the method. The method is told in a microtask, not in the middle of
+  // Ends the call on behalf of the method. It is notified in a microtask, not in the middle of
   // a call to or from it.
-  #breakOff(error: EtcdError): void {
+  #abort(error: EtcdError): void {
     if (this.#ended) return;
     this.#cancel();
     this.#stream.discardBacklog();
@@ -191,7 +191,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   #onThrown(thrown: unknown): void {
     const rejection = rejectionIn(thrown);
     if (rejection !== undefined && !this.#ended) {
-      this.#breakOff(rejection);
+      this.#abort(rejection);
       return;
     }
     this.#cancel();
@@ -200,7 +200,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   }
 
   // Limits how long the backlog waits for the client: until the deadline, when it has given up.
-  #boundReading(): void {
+  #limitReading(): void {
     if (this.#stream.closed || this.#deadline === undefined) return;
     this.#stream.readByMs = this.#call.context.deadlines.dueMs(this.#deadline);
   }

@@ -1,4 +1,4 @@
-// A unary call: one message in, one answer out.
+// A unary call: one message in, one response out.
 
 import { assert } from "../../base/assert.ts";
 import { totalBytes } from "../../base/bytes.ts";
@@ -151,8 +151,8 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     } else if (ended) {
       this.#onLast(this.#reader.idle);
     } else {
-      const haveBytes = this.#reader.haveBytes + (this.#waiting?.length ?? 0);
-      this.#stream.expect({ haveBytes, missingBytes: this.#reader.missingBytes });
+      const bufferedBytes = this.#reader.bufferedBytes + (this.#waiting?.length ?? 0);
+      this.#stream.expect({ haveBytes: bufferedBytes, missingBytes: this.#reader.missingBytes });
     }
   }
 
@@ -206,7 +206,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     stats.sent++;
     context.stats.sentBytes += length;
     this.#count(StatusCode.ok);
-    // Part of the answer waits for the client, which gives up at the deadline.
+    // Part of the response waits for the client, which gives up at the deadline.
     if (!this.#stream.closed && this.#deadline !== undefined)
       this.#stream.readByMs = context.deadlines.dueMs(this.#deadline);
   }

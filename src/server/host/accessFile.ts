@@ -7,7 +7,7 @@ import { fromLatin1 } from "../../base/bytes.ts";
 import { escapeLine } from "../../base/controlCharacters.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
-import { factsMax, keyText } from "../api/accessFields.ts";
+import { fieldValuesMax, keyText } from "../api/accessFields.ts";
 import type { AccessLog } from "../api/accessLog.ts";
 import { RotatedFile } from "../logging/logFile.ts";
 import { onLogReopen } from "../logging/reopen.ts";
@@ -22,7 +22,7 @@ const stdoutFd = 1;
 /** Other users must not read the keys. */
 const fileMode = 0o600;
 /** Interval of the check whether the file was moved. Then a new one is created. */
-const lookEveryMs = 5_000;
+const checkEveryMs = 5_000;
 /**
  * Longest wait for unwritten lines when the member stops, since the reader of a pipe may never
  * continue.
@@ -37,7 +37,7 @@ export class AccessFileError extends Error {
 export class AccessFile implements AccessLog {
   readonly hasReads: boolean;
   readonly #destination: ReturnType<typeof pino.destination>;
-  readonly #looking: NodeJS.Timeout | undefined;
+  readonly #checkTimer: NodeJS.Timeout | undefined;
   readonly #unsubscribe: (() => void) | undefined;
   #isClosed = false;
   #dropped = 0;
@@ -48,7 +48,7 @@ export class AccessFile implements AccessLog {
   constructor(
     { to, hasReads }: AccessLogSettings,
     { log, clock }: { readonly log: Log; readonly clock: Clock },
-    { charsMax = waitingCharsMax, lookMs = lookEveryMs } = {},
+    { charsMax = waitingCharsMax, checkMs = checkEveryMs } = {},
   ) {
     this.hasReads = hasReads;
     const isFile = to !== "stdout";
@@ -63,7 +63,7 @@ export class AccessFile implements AccessLog {
     this.#destination.on("drop", () => {
       this.#dropped++;
     });
-    this.#destination.on("drain", () => this.#tellDropped());
+    this.#destination.on("drain", () => this.#reportDropped());
     this.#destination.on("error", (error: Error) =>
       faults.warn("write", "the access log cannot be written", { why: error.message }),
     );
@@ -73,7 +73,7 @@ export class AccessFile implements AccessLog {
         this.#inode = found?.ino;
       });
     });
-    this.#looking = setInterval(() => this.#reopenIfMoved(to), lookMs).unref();
+    this.#checkTimer = setInterval(() => this.#reopenIfMoved(to), checkMs).unref();
     this.#unsubscribe = onLogReopen(() => this.#reopenIfMoved(to));
   }
 
@@ -83,20 +83,20 @@ export class AccessFile implements AccessLog {
 
   /** Logs the keys that were deleted because their lease expired. */
   logExpired(lease: LeaseId, keys: readonly string[]): void {
-    const told = keys.slice(0, factsMax).map((key) => keyText(fromLatin1(key)));
-    const cut = told.length < keys.length ? { cut: true } : {};
+    const reported = keys.slice(0, fieldValuesMax).map((key) => keyText(fromLatin1(key)));
+    const cut = reported.length < keys.length ? { cut: true } : {};
     const [time, id] = [new Date().toISOString(), lease.toString(16)];
     this.write(
-      `${JSON.stringify({ time, method: "lease expired", lease: id, keys: told, ...cut })}\n`,
+      `${JSON.stringify({ time, method: "lease expired", lease: id, keys: reported, ...cut })}\n`,
     );
   }
 
   /** Resolves when all waiting lines are written, or after a timeout. */
   close(): Promise<void> {
     this.#isClosed = true;
-    clearInterval(this.#looking);
+    clearInterval(this.#checkTimer);
     this.#unsubscribe?.();
-    this.#tellDropped();
+    this.#reportDropped();
     return new Promise((resolve) => {
       const late = setTimeout(resolve, closeMsMax);
       this.#destination.once("close", () => {
@@ -107,7 +107,7 @@ export class AccessFile implements AccessLog {
     });
   }
 
-  #tellDropped(): void {
+  #reportDropped(): void {
     if (this.#dropped === 0) return;
     const line = { time: new Date().toISOString(), dropped: this.#dropped };
     this.#dropped = 0;

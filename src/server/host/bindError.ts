@@ -16,8 +16,8 @@ export async function binding<T>(address: Address, bound: Promise<T>, name?: str
     return await bound;
   } catch (error) {
     const text = addressText(address);
-    const told = name === undefined ? text : `${name} (${text})`;
-    throw new BindError(describe(told, error, address), { cause: error });
+    const reported = name === undefined ? text : `${name} (${text})`;
+    throw new BindError(describe(reported, error, address), { cause: error });
   }
 }
 

@@ -40,7 +40,7 @@ export async function bindEvery<T extends Bound>(
       return await bindAll({ address, hosts }, bind);
     } catch (error) {
       // The free port of the first address may be in use on another one: try again.
-      const isChance = address.port === 0 && isTaken(error) && tries < anyPortTriesMax;
+      const isChance = address.port === 0 && isAddressInUse(error) && tries < anyPortTriesMax;
       if (!isChance) throw error;
     }
   }
@@ -57,7 +57,7 @@ async function bindAll<T extends Bound>(
     try {
       bound.push(await binding(at, bind(at), nameOf(address, host)));
     } catch (error) {
-      if (isNotHere(error)) missing ??= error;
+      if (isAddressUnavailable(error)) missing ??= error;
       else {
         await Promise.all(bound.map((one) => one.close()));
         throw error;
@@ -80,10 +80,10 @@ function nameOf(address: Address, host: string): string | undefined {
   return address.host === host ? undefined : addressText(address);
 }
 
-const isTaken = (error: unknown): boolean => codeOf(error) === "EADDRINUSE";
+const isAddressInUse = (error: unknown): boolean => codeOf(error) === "EADDRINUSE";
 
 /** EINVAL: a link-local address without its interface. */
-const isNotHere = (error: unknown): boolean =>
+const isAddressUnavailable = (error: unknown): boolean =>
   ["EADDRNOTAVAIL", "EAFNOSUPPORT", "EINVAL"].includes(codeOf(error) ?? "");
 
 function codeOf(error: unknown): string | undefined {

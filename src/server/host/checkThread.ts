@@ -29,7 +29,7 @@ export type CheckEvent =
   | { readonly kind: "end"; readonly isIntact: boolean };
 
 /** @param post copies the message. */
-export function runCheck({ file, unread }: CheckRequest, post: (news: CheckEvent) => void): void {
+export function runCheck({ file, unread }: CheckRequest, post: (event: CheckEvent) => void): void {
   useNativeCrc();
   post(planOf(file));
   const writer = new RowHeadsWriter(messageRows, (heads) => {

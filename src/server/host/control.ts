@@ -62,12 +62,12 @@ export interface ClientListeners {
   readonly json?: boolean;
   /** Allow other processes to listen on the same ports, if Node supports it. */
   readonly reusePort?: boolean;
-  /** Most client connections of the member, on all addresses together. Default: 10,000. */
+  /** Maximum client connections of the member, on all addresses together. Default: 10,000. */
   readonly connectionsMax?: number;
-  /** Most open calls on one connection, which the client is told. Default: no limit. */
+  /** Maximum open calls on one connection, as advertised to the client. Default: no limit. */
   readonly streamsMax?: number;
   /**
-   * Time of silence before the client is pinged, and time for its answer. Default: 2 hours and 20
+   * Time of silence before the client is pinged, and time for its response. Default: 2 hours and 20
    * s.
    */
   readonly keepAlive?: { readonly afterMs: number; readonly responseMsMax: number };
@@ -100,7 +100,7 @@ export interface MemberThreadData {
   readonly logFeed?: LogFeed;
   /**
    * Log files of a member without a data directory. The main thread keeps them between starts; see
-   * storage/sharedDisk.ts.
+   * storage/wal/sharedDisk.ts.
    */
   readonly sharedFiles: SharedFiles;
   /** The cell of a ThreadGate; the thread must not be terminated while it holds the gate. */
@@ -143,7 +143,7 @@ export type ToMember =
   | { readonly kind: "campaign" }
   /** Block the thread for `ms`, or until `gate` is opened. */
   | { readonly kind: "pause"; readonly ms: number; readonly gate: Int32Array }
-  /** Advances the member's clock. It answers with "advanced". */
+  /** Advances the member's clock. It responds with "advanced". */
   | { readonly kind: "advance"; readonly ms: number }
   | { readonly kind: "actionResponse"; readonly requestId: number; readonly outcome: ActionOutcome }
   /** Delay all frames to these peers, and to no others. */
@@ -174,7 +174,7 @@ export type FromMember =
     }
   /** `isBehind`: something that has expired has not ended yet, so ask again. */
   | { readonly kind: "advanced"; readonly isBehind: boolean }
-  /** From the dashboard; answered by "ordered". Without an order it asks for the faults in force. */
+  /** From the dashboard; see "actionResponse". Without an action, it requests the active faults. */
   | {
       readonly kind: "actionRequest";
       readonly requestId: number;

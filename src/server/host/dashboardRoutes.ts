@@ -10,10 +10,10 @@ import type { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import type { ActionOutcome, FromMember } from "./control.ts";
 
 const files = ["page.js", "page.css", "simulator.js", "icon.svg"];
-/** Orders that wait for the main thread. */
-const openOrdersMax = 256;
+/** Actions that wait for the main thread. */
+const pendingActionsMax = 256;
 
-export interface DashboardRoutesParts extends Omit<SiteParts, "askOwner"> {
+export interface DashboardRoutesParts extends Omit<SiteParts, "requestAction"> {
   readonly log: Log;
   /** Opens a listener for WebSockets of all origins that serves these methods. */
   readonly openSockets: (methods: Site["methods"]) => ClientSocketServer;
@@ -23,11 +23,11 @@ export interface DashboardRoutesParts extends Omit<SiteParts, "askOwner"> {
 
 export class DashboardRoutes {
   readonly #parts: DashboardRoutesParts;
-  readonly #orders = new Map<number, (outcome: ActionOutcome) => void>();
+  readonly #pendingActions = new Map<number, (outcome: ActionOutcome) => void>();
   #site: Promise<Site> | undefined;
   #sockets: ClientSocketServer | undefined;
   #isClosed = false;
-  #lastTicket = 0;
+  #lastRequestId = 0;
 
   constructor(parts: DashboardRoutesParts) {
     this.#parts = parts;
@@ -42,7 +42,7 @@ export class DashboardRoutes {
           () => reply.abort(),
         );
     return new Map<string, Page>([
-      ["/ui", (_request, reply) => reply.whole(302, [["Location", "ui/"]], "")],
+      ["/ui", (_request, reply) => reply.respond(302, [["Location", "ui/"]], "")],
       ["/ui/", pageOf("index.html")],
       ...files.map((name) => [`/ui/${name}`, pageOf(name)] as const),
     ]);
@@ -61,8 +61,8 @@ export class DashboardRoutes {
   }
 
   onOutcome(requestId: number, outcome: ActionOutcome): void {
-    this.#orders.get(requestId)?.(outcome);
-    this.#orders.delete(requestId);
+    this.#pendingActions.get(requestId)?.(outcome);
+    this.#pendingActions.delete(requestId);
   }
 
   close(): void {
@@ -73,9 +73,10 @@ export class DashboardRoutes {
   /** Code that does not load, as after an upgrade under a running process, must not stop the member. */
   #withSite(use: (site: Site) => void | Promise<void>, giveUp: () => void): void {
     const { post, onInternalError } = this.#parts;
-    const askOwner = post && ((action: DashboardAction | undefined) => this.#ask(action));
+    const requestAction =
+      post && ((action: DashboardAction | undefined) => this.#runAction(action));
     this.#site ??= import("../inspect/site.ts").then(
-      ({ Site }) => new Site({ ...this.#parts, askOwner }),
+      ({ Site }) => new Site({ ...this.#parts, requestAction }),
     );
     const onMissing = (error: unknown): void => {
       this.#parts.log.warn("failed to load the dashboard", { why: String(error) });
@@ -86,12 +87,12 @@ export class DashboardRoutes {
       .catch(onInternalError);
   }
 
-  async #ask(action: DashboardAction | undefined): Promise<ActiveFaults> {
-    if (this.#orders.size >= openOrdersMax) throw errTooManyRequests;
-    const requestId = ++this.#lastTicket;
+  async #runAction(action: DashboardAction | undefined): Promise<ActiveFaults> {
+    if (this.#pendingActions.size >= pendingActionsMax) throw errTooManyRequests;
+    const requestId = ++this.#lastRequestId;
     this.#parts.post?.({ kind: "actionRequest", requestId, action });
     const outcome = await new Promise<ActionOutcome>((resolve) =>
-      this.#orders.set(requestId, resolve),
+      this.#pendingActions.set(requestId, resolve),
     );
     if (outcome.kind === "refused")
       throw new EtcdError(StatusCode.failedPrecondition, outcome.reason);

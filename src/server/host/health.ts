@@ -133,25 +133,25 @@ export function healthPages(source: HealthSource): ReadonlyMap<string, Page> {
 
 function healthPage(source: HealthSource): Page {
   return (request, reply) => {
-    const answer = (reason: string): void => {
+    const response = (reason: string): void => {
       const isHealthy = reason === "";
       if (isHealthy) source.counters.successes++;
       else source.counters.failures++;
       const body = JSON.stringify({ health: `${isHealthy}`, reason });
-      if (isHealthy) reply.whole(200, textFields, body);
-      else reply.whole(503, plainType, `${body}\n`);
+      if (isHealthy) reply.respond(200, textFields, body);
+      else reply.respond(503, plainType, `${body}\n`);
     };
     const excluded = request.query.getAll("exclude");
     const alarm = alarmNames(source).find((name) => !excluded.includes(name));
     const isLocal = request.query.get("serializable") === "true";
     const obstacle = isLocal ? undefined : source.writeObstacle();
     const isTolerated = obstacle === "disk full" && excluded.includes("NOSPACE");
-    if (alarm !== undefined) answer(`ALARM ${alarm}`);
-    else if (!isLocal && source.member.status().leader === noMember) answer("RAFT NO LEADER");
-    else if (obstacle !== undefined && !isTolerated) answer(obstacle.toUpperCase());
+    if (alarm !== undefined) response(`ALARM ${alarm}`);
+    else if (!isLocal && source.member.status().leader === noMember) response("RAFT NO LEADER");
+    else if (obstacle !== undefined && !isTolerated) response(obstacle.toUpperCase());
     else {
       const read = isLocal ? serializableRead : linearizableRead;
-      read(source, (reason) => answer(reason === undefined ? "" : `RANGE ERROR:${reason}`));
+      read(source, (reason) => response(reason === undefined ? "" : `RANGE ERROR:${reason}`));
     }
   };
 }
@@ -164,7 +164,7 @@ function checksPage(source: HealthSource, type: string, all: ReadonlyMap<string,
     const next = (): void => {
       const following = wanted[reasons.size];
       if (following === undefined) {
-        answerChecks(request, reply, reasons);
+        respondWithChecks(request, reply, reasons);
         return;
       }
       const [name, check] = following;
@@ -178,7 +178,7 @@ function checksPage(source: HealthSource, type: string, all: ReadonlyMap<string,
   };
 }
 
-function answerChecks(
+function respondWithChecks(
   request: HttpRequest,
   reply: HttpReply,
   reasons: ReadonlyMap<string, string | undefined>,
@@ -187,9 +187,9 @@ function answerChecks(
     reason === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`,
   );
   const isHealthy = [...reasons.values()].every((reason) => reason === undefined);
-  if (!isHealthy) reply.whole(503, plainType, `${lines.join("")}\n`);
-  else if (request.query.has("verbose")) reply.whole(200, textFields, `${lines.join("")}ok\n`);
-  else reply.whole(200, textFields, "ok\n");
+  if (!isHealthy) reply.respond(503, plainType, `${lines.join("")}\n`);
+  else if (request.query.has("verbose")) reply.respond(200, textFields, `${lines.join("")}ok\n`);
+  else reply.respond(200, textFields, "ok\n");
 }
 
 function count({ checks: counted }: HealthCounters, key: string, isHealthy: boolean): void {

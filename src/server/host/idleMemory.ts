@@ -1,5 +1,5 @@
 // Returns unused memory to the system. V8 collects garbage only while new memory is allocated.
-// After a large delete or many long answers, an idle member would otherwise keep hundreds of
+// After a large delete or many long responses, an idle member would otherwise keep hundreds of
 // megabytes.
 import type { Session } from "node:inspector";
 import { performance } from "node:perf_hooks";
@@ -9,7 +9,7 @@ import type { Log } from "../../base/ports.ts";
 /** Time between two checks. */
 const everyMs = 5_000;
 /** Consecutive idle checks before garbage is collected. */
-export const quietLooksMin = 2;
+export const idleChecksMin = 2;
 /** Most time that an idle thread may be busy. Ticks and heartbeats need about a hundredth. */
 export const busyShareMax = 0.1;
 /**
@@ -29,7 +29,7 @@ export class IdleMemory {
   readonly #memory: ThreadMemory;
   readonly #log: Log;
   readonly #trimStore: () => boolean;
-  #quietLooks = 0;
+  #idleChecks = 0;
   #leastBytes = Number.POSITIVE_INFINITY;
 
   /** @param trimStore see Engine.trim. */
@@ -42,17 +42,17 @@ export class IdleMemory {
   /** @returns a function that stops the checks. */
   static watch(log: Log, trimStore: () => boolean): () => void {
     const idle = new IdleMemory(log, thisThread(), trimStore);
-    const timer = setInterval(() => idle.look(), everyMs);
+    const timer = setInterval(() => idle.check(), everyMs);
     timer.unref();
     return () => clearInterval(timer);
   }
 
-  look(): void {
+  check(): void {
     const isQuiet = this.#memory.busyShare() <= busyShareMax;
-    this.#quietLooks = isQuiet ? this.#quietLooks + 1 : 0;
+    this.#idleChecks = isQuiet ? this.#idleChecks + 1 : 0;
     const usedBytes = this.#memory.usedBytes();
     this.#leastBytes = Math.min(this.#leastBytes, usedBytes);
-    if (this.#quietLooks < quietLooksMin) return;
+    if (this.#idleChecks < idleChecksMin) return;
     if (!this.#trimStore() && usedBytes - this.#leastBytes < grownBytesMin) return;
     this.#memory.collect(() => {
       this.#leastBytes = this.#memory.usedBytes();

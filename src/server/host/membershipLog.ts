@@ -14,7 +14,7 @@ export class MembershipLog {
   }
 
   /** @param members all present members; nothing is logged for the first list. */
-  note(members: readonly LinkInfo[]): void {
+  update(members: readonly LinkInfo[]): void {
     const before = this.#known;
     this.#known = new Map(members.map((member) => [member.id, member]));
     if (before === undefined) return;

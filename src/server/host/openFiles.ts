@@ -74,13 +74,13 @@ export interface FileCounters {
 }
 
 const newCounter = (): Int32Array => new Int32Array(new SharedArrayBuffer(4));
-let ofProcess: Pick<FileCounters, "members" | "clients"> | undefined;
+let processTotal: Pick<FileCounters, "members" | "clients"> | undefined;
 
 /** Counts a member thread that is about to start. Called by the thread that starts it. */
 export function reserveFiles(filesMax = openFilesMax()): FileCounters {
-  ofProcess ??= { members: newCounter(), clients: newCounter() };
-  Atomics.add(ofProcess.members, 0, 1);
-  return { ...ofProcess, filesMax, ownClients: newCounter() };
+  processTotal ??= { members: newCounter(), clients: newCounter() };
+  Atomics.add(processTotal.members, 0, 1);
+  return { ...processTotal, filesMax, ownClients: newCounter() };
 }
 
 /** Returns the share of a thread that has exited, possibly without closing its connections. */

@@ -38,7 +38,7 @@ export function openStore(parts: {
   readonly raftLog: RaftLog;
   readonly owner: StoreOwner;
   readonly log: Log;
-  /** See storage/lmdbEngine.ts. */
+  /** See storage/lmdb/lmdbEngine.ts. */
   readonly gate?: ThreadGate;
   readonly reports?: StartReports;
   /** A survey found no damage. */

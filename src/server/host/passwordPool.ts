@@ -24,7 +24,7 @@ export interface CheckTask {
 
 export const bcryptCostDefault = 10;
 /**
- * Further passwords are refused at once. At the default cost, this queue takes about five seconds.
+ * Further passwords are rejected at once. At the default cost, this queue takes about five seconds.
  */
 export const queueMax = 100;
 /** How long a verified password is accepted without hashing it again. */
@@ -34,10 +34,10 @@ const knownMax = 10_000;
 const passwordBytesMax = 72;
 const idleMs = 30_000;
 /** A valid hash that no password matches, for unknown users. */
-export const nobodysHash = (cost: number): string =>
+export const dummyHash = (cost: number): string =>
   `$2a$${String(cost).padStart(2, "0")}$${"".padEnd(21, "N")}O${"".padEnd(31, "A")}`;
 
-type Verdict = (isRight: boolean | EtcdError) => void;
+type CheckCallback = (isRight: boolean | EtcdError) => void;
 
 export class PasswordPool implements Passwords {
   readonly #cost: number;
@@ -47,7 +47,10 @@ export class PasswordPool implements Passwords {
   /** Verified passwords, and the time until which they are cached. */
   readonly #known = new Map<string, number>();
   /** Callers that wait for the same check. */
-  readonly #waiting = new Map<string, { readonly by: Requester; readonly done: Verdict }[]>();
+  readonly #waiting = new Map<
+    string,
+    { readonly requester: Requester; readonly done: CheckCallback }[]
+  >();
   readonly #queue: Waiting[] = [];
   #isBusy = false;
   #pool: Piscina | undefined;
@@ -57,28 +60,28 @@ export class PasswordPool implements Passwords {
     this.#onInternalError = onInternalError;
   }
 
-  hash(password: string, by: Requester, done: (hash: string | EtcdError) => void): void {
+  hash(password: string, requester: Requester, done: (hash: string | EtcdError) => void): void {
     if (Buffer.byteLength(password) > passwordBytesMax) done(errPasswordTooLong);
     else {
-      const isWanted = (): boolean => !by.cancelled;
+      const isWanted = (): boolean => !requester.cancelled;
       this.#add<string>("hash", { password, cost: this.#cost }, { isWanted, done });
     }
   }
 
-  check({ password, hash }: PasswordCheck, by: Requester, done: Verdict): void {
-    const task = { password, hash: hash ?? nobodysHash(this.#cost) };
+  check({ password, hash }: PasswordCheck, requester: Requester, done: CheckCallback): void {
+    const task = { password, hash: hash ?? dummyHash(this.#cost) };
     const name = createHmac("sha256", this.#key)
       .update(`${task.hash}\0${password}`)
       .digest("base64");
     const nowMs = systemClock.nowMs();
     const waiting = this.#waiting.get(name);
     if (nowMs < (this.#known.get(name) ?? 0)) done(true);
-    else if (waiting !== undefined) waiting.push({ by, done });
+    else if (waiting !== undefined) waiting.push({ requester, done });
     else {
-      const requesters = [{ by, done }];
+      const requesters = [{ requester, done }];
       this.#waiting.set(name, requesters);
       this.#add<boolean>("check", task, {
-        isWanted: () => requesters.some(({ by }) => !by.cancelled),
+        isWanted: () => requesters.some(({ requester }) => !requester.cancelled),
         done: (isRight) => {
           this.#waiting.delete(name);
           if (isRight === true) this.#remember(name, nowMs + knownMsMax);
@@ -97,7 +100,7 @@ export class PasswordPool implements Passwords {
     this.#known.set(name, untilMs);
   }
 
-  #add<T>(name: string, task: HashTask | CheckTask, asked: Asked<T>): void {
+  #add<T>(name: string, task: HashTask | CheckTask, asked: PasswordTask<T>): void {
     if (this.#queue.length >= queueMax) {
       asked.done(errTooManyRequests);
       return;
@@ -112,7 +115,7 @@ export class PasswordPool implements Passwords {
     if (!this.#isBusy) void this.#work().catch(this.#onInternalError);
   }
 
-  /** Runs one task after the other, and skips those whose client has gone. */
+  /** Runs tasks sequentially, and skips those that were cancelled. */
   async #work(): Promise<void> {
     this.#isBusy = true;
     try {
@@ -126,7 +129,7 @@ export class PasswordPool implements Passwords {
   }
 }
 
-interface Asked<T> {
+interface PasswordTask<T> {
   isWanted(): boolean;
   done(result: T | EtcdError): void;
 }

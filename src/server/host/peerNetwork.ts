@@ -1,5 +1,5 @@
 // The peers of a member: MessagePorts to members of this process, at any time, and sockets to
-// members of others, according to the list of members. Until `open`, callers are told to try again.
+// members of others, according to the list of members. Until `open`, callers are asked to retry.
 import type { MessagePort } from "node:worker_threads";
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
@@ -40,7 +40,7 @@ const redialMsMax = 1_000;
  * members joined meanwhile, and one of these may lead. They are dropped when the list contains
  * them, or to make room for newer ones.
  */
-const guestsMax = 16;
+const unlistedPeersMax = 16;
 
 export interface MeshOptions {
   readonly self: PeerIdentity;
@@ -58,7 +58,7 @@ export class PeerNetwork {
   enrollment: EnrollmentService | undefined;
   readonly #log: Log;
   /** Rate-limited, so that a caller with changing ids cannot fill the log. */
-  readonly #strangers: RateLimitedLog;
+  readonly #unknownPeerLog: RateLimitedLog;
   readonly #limit: ConnectionLimit;
   readonly #ports = new PortLink();
   #listeners: readonly PeerListener[] = [];
@@ -73,7 +73,7 @@ export class PeerNetwork {
   #self: MemberId = noMember;
   /** Peers in other processes, with their addresses. */
   readonly #remotes = new Map<MemberId, readonly string[]>();
-  readonly #guests = new Map<MemberId, readonly string[]>();
+  readonly #unlistedPeers = new Map<MemberId, readonly string[]>();
   /** Peers in this process. */
   readonly #attached = new Set<MemberId>();
 
@@ -86,7 +86,7 @@ export class PeerNetwork {
       }),
     );
     this.#log = log;
-    this.#strangers = new RateLimitedLog(log, systemClock);
+    this.#unknownPeerLog = new RateLimitedLog(log, systemClock);
     this.#ports.onExited = (peer) => this.onEvent?.({ kind: "peerExited", peer });
   }
 
@@ -141,9 +141,9 @@ export class PeerNetwork {
       limits: { redialMsMax },
       ...(this.#tls === undefined ? {} : { tls: this.#tls }),
       peerStatus: (id, { logId, peerUrls }) => {
-        const standing = peerStatus(id, logId);
-        const mayStay = standing === "unknown" && this.#admit(id, peerUrls.map(linkUrl));
-        return mayStay ? "member" : standing;
+        const status = peerStatus(id, logId);
+        const mayStay = status === "unknown" && this.#admit(id, peerUrls.map(linkUrl));
+        return mayStay ? "member" : status;
       },
       onExcluded,
     });
@@ -170,16 +170,16 @@ export class PeerNetwork {
   follow(members: readonly LinkInfo[]): void {
     const urls = new Map<MemberId, readonly string[]>();
     for (const { id, peerUrls } of members) {
-      this.#guests.delete(id);
+      this.#unlistedPeers.delete(id);
       const own = peerUrls.filter((one) => /^(https?|wss?|unixs?):/.test(one)).map(linkUrl);
       if (id !== this.#self && own.length > 0) urls.set(id, own);
     }
-    for (const [id, own] of this.#guests) urls.set(id, own);
+    for (const [id, own] of this.#unlistedPeers) urls.set(id, own);
     for (const id of [...this.#remotes.keys()]) if (!urls.has(id)) this.#leave(id);
     for (const [id, own] of urls) this.#dial(id, own);
     // A relay of an earlier release would forward frames to a URL without TLS.
     const relayed = [...this.#remotes].filter(
-      ([id, own]) => !this.#guests.has(id) && own.every(this.#mayDial),
+      ([id, own]) => !this.#unlistedPeers.has(id) && own.every(this.#mayDial),
     );
     this.#relay?.setPeers(relayed.map(([id]) => id));
   }
@@ -229,17 +229,21 @@ export class PeerNetwork {
 
   /** @returns false for a member without a usable address. */
   #admit(id: MemberId, urls: readonly string[]): boolean {
-    if (this.#guests.has(id)) return true;
+    if (this.#unlistedPeers.has(id)) return true;
     if (urls.length === 0) return false;
-    const [oldest] = this.#guests.keys();
-    if (this.#guests.size >= guestsMax && oldest !== undefined) {
-      this.#guests.delete(oldest);
+    const [oldest] = this.#unlistedPeers.keys();
+    if (this.#unlistedPeers.size >= unlistedPeersMax && oldest !== undefined) {
+      this.#unlistedPeers.delete(oldest);
       this.#leave(oldest);
     }
-    this.#strangers.warn(`${id}`, "accepted a connection from a member that is not known yet", {
-      peer: id,
-    });
-    this.#guests.set(id, urls);
+    this.#unknownPeerLog.warn(
+      `${id}`,
+      "accepted a connection from a member that is not known yet",
+      {
+        peer: id,
+      },
+    );
+    this.#unlistedPeers.set(id, urls);
     this.#dial(id, urls);
     return true;
   }

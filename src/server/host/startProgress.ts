@@ -10,23 +10,24 @@ export interface StartProgress {
   readonly total: number;
 }
 
-const words: Readonly<Record<StartStep, { readonly does: string; readonly unit: string }>> = {
-  log: { does: "is reading its log", unit: "segments" },
-  check: { does: "is checking its store", unit: "pages" },
-  convert: { does: "is converting its store", unit: "MiB" },
-  rows: { does: "is loading its keys", unit: "revisions" },
-};
+const words: Readonly<Record<StartStep, { readonly description: string; readonly unit: string }>> =
+  {
+    log: { description: "is reading its log", unit: "segments" },
+    check: { description: "is checking its store", unit: "pages" },
+    convert: { description: "is converting its store", unit: "MiB" },
+    rows: { description: "is loading its keys", unit: "revisions" },
+  };
 
 /**
  * Example: `is loading its keys: 4,500,000 of 10,000,000 revisions, 45 %`. The text changes with every
  * progress.
  */
 export function progressText({ step, done, total }: StartProgress): string {
-  const { does, unit } = words[step];
+  const { description, unit } = words[step];
   const count = grouped(done);
-  if (total === 0) return `${does}: ${count} ${unit}`;
+  if (total === 0) return `${description}: ${count} ${unit}`;
   const percent = Math.floor((100 * done) / total);
-  return `${does}: ${count} of ${grouped(total)} ${unit}, ${percent} %`;
+  return `${description}: ${count} of ${grouped(total)} ${unit}, ${percent} %`;
 }
 
 /**

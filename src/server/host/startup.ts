@@ -206,7 +206,7 @@ function openMember(start: Start, opened: OpenData): Member {
     },
     ...(accessLog && { onLeaseExpired: (lease, keys) => accessLog.logExpired(lease, keys) }),
     onLinks: (links) => {
-      membershipLog.note(links);
+      membershipLog.update(links);
       peers.follow(links);
       // Blocking I/O is cheaper, but a member whose clients could use a peer with a different disk
       // must stay responsive when its own disk hangs.

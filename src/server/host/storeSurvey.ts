@@ -22,10 +22,10 @@ export async function surveyStore(
   log: Log,
   onProgress: OnProgress,
 ): Promise<IndexBuilder | undefined> {
-  const order: CheckRequest = { file, unread: new Int32Array(new SharedArrayBuffer(4)) };
+  const request: CheckRequest = { file, unread: new Int32Array(new SharedArrayBuffer(4)) };
   try {
-    const options = { name: "check", workerData: order, execArgv: [] };
-    return await follow(new Worker(checkFile(import.meta.url), options), order, onProgress);
+    const options = { name: "check", workerData: request, execArgv: [] };
+    return await follow(new Worker(checkFile(import.meta.url), options), request, onProgress);
   } catch (error) {
     if (error instanceof AssertionFailure) throw error;
     log.warn("could not check the store in another thread", { why: String(error) });
@@ -41,21 +41,21 @@ async function follow(
   let builder: IndexBuilder | undefined;
   try {
     for await (const [message] of on(worker, "message")) {
-      const news: CheckEvent = message;
-      switch (news.kind) {
+      const event: CheckEvent = message;
+      switch (event.kind) {
         case "plan":
-          builder = new IndexBuilder({ ...news, hashSeed: drawHashSeed(systemRandom) });
+          builder = new IndexBuilder({ ...event, hashSeed: drawHashSeed(systemRandom) });
           break;
         case "heads":
-          builder?.add(news.heads);
+          builder?.add(event.heads);
           Atomics.sub(unread, 0, 1);
           Atomics.notify(unread, 0);
           break;
         case "progress":
-          onProgress(news.progress.done, news.progress.total);
+          onProgress(event.progress.done, event.progress.total);
           break;
         case "end":
-          return news.isIntact ? builder : undefined;
+          return event.isIntact ? builder : undefined;
       }
     }
     return undefined;

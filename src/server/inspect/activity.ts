@@ -33,8 +33,8 @@ export class Activity {
   readonly #parts: ActivityParts;
   readonly #readers = new Map<StreamCall, Access>();
   #timer: NodeJS.Timeout | undefined;
-  #toldRevision = 0;
-  #toldSyncSec: Sum = { total: 0, count: 0 };
+  #sampledRevision = 0;
+  #sampledSyncSec: Sum = { total: 0, count: 0 };
 
   constructor(parts: ActivityParts) {
     this.#parts = parts;
@@ -55,16 +55,16 @@ export class Activity {
     const { member, clock } = this.#parts;
     const probe = new Probe(member.id, clock);
     member.internals.observe(probe);
-    this.#toldRevision = 0;
+    this.#sampledRevision = 0;
     this.#takeSyncs();
-    this.#pulseLater(probe);
+    this.#scheduleSample(probe);
   }
 
-  /** All members pulse at the same times of day, so that their indexes can be compared. */
-  #pulseLater(probe: Probe): void {
+  /** All members sample at the same times of day, so that their indexes can be compared. */
+  #scheduleSample(probe: Probe): void {
     // From half an interval to one and a half, since a timer may be a little early or late.
     const delayMs = 1.5 * sampleMs - ((Date.now() + sampleMs / 2) % sampleMs);
-    this.#timer = setTimeout(() => this.#pulse(probe), delayMs);
+    this.#timer = setTimeout(() => this.#sample(probe), delayMs);
   }
 
   #leave(call: StreamCall): void {
@@ -74,18 +74,18 @@ export class Activity {
     this.#parts.member.internals.observe(undefined);
   }
 
-  #pulse(probe: Probe): void {
-    this.#pulseLater(probe);
-    const whole = this.#take(probe);
+  #sample(probe: Probe): void {
+    this.#scheduleSample(probe);
+    const full = this.#take(probe);
     for (const [call, access] of this.#readers) {
-      // Rights are checked for each pulse, since they may change while the page is open.
+      // Permissions are checked for each sample, since they may change while the page is open.
       const rejection = access.existingUser();
       if (rejection !== undefined) {
         call.fail(rejection);
         this.#leave(call);
       } else if (call.backlogBytes === 0) {
-        // A reader that lags misses pulses, so that none queue up.
-        call.write(utf8Bytes(JSON.stringify(seenBy(access, whole))));
+        // A reader that lags misses samples, so that none queue up.
+        call.write(utf8Bytes(JSON.stringify(seenBy(access, full))));
       }
     }
   }
@@ -111,18 +111,18 @@ export class Activity {
 
   #takeSyncs(): Sum {
     const { sum, counts } = this.#parts.syncSec;
-    const told = this.#toldSyncSec;
+    const reported = this.#sampledSyncSec;
     const count = counts.reduce((all, some) => all + some, 0);
-    this.#toldSyncSec = { total: sum, count };
-    return { total: (sum - told.total) * 1000, count: count - told.count };
+    this.#sampledSyncSec = { total: sum, count };
+    return { total: (sum - reported.total) * 1000, count: count - reported.count };
   }
 
   /** Reads the end of the history instead of watching, which would cost something for each write. */
   #takeChanges(): KeyChange[] {
     const { store } = this.#parts.member.internals.applier;
-    const told = Math.max(this.#toldRevision, store.compactedRevision);
-    const main = Math.max(told, store.revision - changesPerSampleMax) + 1;
-    this.#toldRevision = store.revision;
+    const reported = Math.max(this.#sampledRevision, store.compactedRevision);
+    const main = Math.max(reported, store.revision - changesPerSampleMax) + 1;
+    this.#sampledRevision = store.revision;
     if (main > store.revision) return [];
     const changes: KeyChange[] = [];
     const head = new StoredHead();
@@ -139,8 +139,8 @@ export class Activity {
   }
 }
 
-function seenBy(access: Access, pulse: Omit<ActivitySample, "isRoot">): ActivitySample {
+function seenBy(access: Access, sample: Omit<ActivitySample, "isRoot">): ActivitySample {
   const guard = access.guard();
   const mayRead = ({ key }: KeyChange): boolean => !guard({ from: key, to: `${key}\0` });
-  return { ...pulse, changes: pulse.changes.filter(mayRead), isRoot: !access.root() };
+  return { ...sample, changes: sample.changes.filter(mayRead), isRoot: !access.root() };
 }

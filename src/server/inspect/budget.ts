@@ -5,7 +5,7 @@ const callMsMax = 2;
 export const itemsMax = 200;
 const itemBytesMax = 256 << 10;
 /** Reading the clock for each key would take longer than comparing the key. */
-const bytesPerLook = 8_192;
+const bytesPerClockCheck = 8_192;
 /** What any step costs, as if it read so many bytes. */
 const stepBytes = 128;
 
@@ -34,12 +34,12 @@ export class Budget {
   /** Records work on about so many bytes. */
   onStep(bytes: number): void {
     this.#unclockedBytes += stepBytes + bytes;
-    if (this.#unclockedBytes < bytesPerLook) return;
+    if (this.#unclockedBytes < bytesPerClockCheck) return;
     this.#unclockedBytes = 0;
     this.#isLate = this.#clock.nowMs() >= this.#untilMs;
   }
 
-  /** Records an item of the answer. */
+  /** Records an item of the response. */
   onItem(bytes: number): void {
     this.#items++;
     this.#itemBytes += bytes;

@@ -5,7 +5,7 @@ import { extname } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import { type Fields, type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";
-import { takesGzip } from "../gateway/pages.ts";
+import { acceptsGzip } from "../gateway/pages.ts";
 
 const contentTypes: Readonly<Record<string, string>> = {
   ".html": "text/html; charset=utf-8",
@@ -14,19 +14,19 @@ const contentTypes: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 
-/** @param file its name is one of ours, never a part of the request. */
+/** @param file a fixed name, never a part of the request. */
 export async function sendFile(
   file: { readonly name: string; readonly fields: Fields },
   request: HttpRequest,
   reply: HttpReply,
 ): Promise<void> {
-  const isPacked = takesGzip(request.header("accept-encoding") ?? "");
+  const isPacked = acceptsGzip(request.header("accept-encoding") ?? "");
   let body: Buffer;
   try {
     body = await readFile(new URL(`${folderOf(import.meta.url)}${file.name}.gz`, import.meta.url));
     if (!isPacked) body = await promisify(gunzip)(body);
   } catch {
-    reply.whole(
+    reply.respond(
       503,
       plainType,
       "Cannot read the dashboard files. In a source checkout, run: npm run build\n",
@@ -38,7 +38,7 @@ export async function sendFile(
     ["Content-Type", contentTypes[extname(file.name)] ?? "application/octet-stream"],
     ["Cache-Control", "no-store"],
   ];
-  reply.whole(200, isPacked ? [...fields, ["Content-Encoding", "gzip"]] : fields, body);
+  reply.respond(200, isPacked ? [...fields, ["Content-Encoding", "gzip"]] : fields, body);
 }
 
 /** @param here this module: in the source, compiled, or within the bundle. */

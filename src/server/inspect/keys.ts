@@ -1,5 +1,5 @@
 // Lists, searches and histories of keys. They walk only the intervals that the user may read, so
-// that no name, count or cursor tells of other keys.
+// that no name, count or cursor reveals other keys.
 import { asBuffer, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import { rowValue } from "../../protocol/proto/row.ts";
@@ -10,64 +10,67 @@ import type { KeyEntry, KeyRevision, RequestOf, ResponseOf } from "./protocol.ts
 import type { QueryContext } from "./view.ts";
 
 /** The keys and folders directly below a prefix. The keys within a folder are skipped, not read. */
-export function listKeys(look: QueryContext, request: RequestOf<"List">): ResponseOf<"List"> {
+export function listKeys(context: QueryContext, request: RequestOf<"List">): ResponseOf<"List"> {
   const { prefix, withDeleted } = request;
   const { to } = withPrefix(prefix);
   const items: KeyEntry[] = [];
   let from: string | undefined = laterKey(request.from, prefix);
   while (from !== undefined) {
     let folder: string | undefined;
-    const next = walk(look, { from, to }, (key, version) => {
+    const next = walk(context, { from, to }, (key, version) => {
       folder = folderOf(key, request);
       if (folder !== undefined) return false;
-      if (version !== undefined || withDeleted) items.push(entryOf(look, key, version));
+      if (version !== undefined || withDeleted) items.push(entryOf(context, key, version));
       return true;
     });
     if (folder === undefined) return { items, next: next && (folderOf(next, request) ?? next) };
-    const count = countKeys(look, withPrefix(folder), withDeleted);
+    const count = countKeys(context, withPrefix(folder), withDeleted);
     if (count > 0) items.push({ kind: "folder", key: folder, count });
-    look.budget.onItem(folder.length);
+    context.budget.onItem(folder.length);
     from = withPrefix(folder).to;
   }
   return { items, next: undefined };
 }
 
 /** The keys whose name, or value, contains a text. */
-export function searchKeys(look: QueryContext, request: RequestOf<"Search">): ResponseOf<"Search"> {
+export function searchKeys(
+  context: QueryContext,
+  request: RequestOf<"Search">,
+): ResponseOf<"Search"> {
   const { text, inValues, from, withDeleted } = request;
   const bytes = fromLatin1(text);
   const isInValue = (version: KeyVersion): boolean => {
-    const value = rowValue(look.applier.store.read.rowOf(version));
-    look.budget.onStep(value.length);
+    const value = rowValue(context.applier.store.read.rowOf(version));
+    context.budget.onStep(value.length);
     return asBuffer(value).indexOf(bytes) >= 0;
   };
   const items: KeyEntry[] = [];
-  const next = walk(look, { from, to: undefined }, (key, version) => {
+  const next = walk(context, { from, to: undefined }, (key, version) => {
     const matches =
       version === undefined
         ? withDeleted && key.includes(text)
         : key.includes(text) || (inValues && isInValue(version));
-    if (matches) items.push(entryOf(look, key, version));
+    if (matches) items.push(entryOf(context, key, version));
     return true;
   });
   return { items, next };
 }
 
-/** The puts and deletions of a key, over all of its lives, since the last compaction. */
+/** The puts and deletions of a key, over all of its generations, since the last compaction. */
 export function historyOf(
-  look: QueryContext,
+  context: QueryContext,
   { key, from }: RequestOf<"History">,
 ): ResponseOf<"History"> {
-  const rejection = look.access.read({ key: fromLatin1(key), rangeEnd: emptyBytes });
+  const rejection = context.access.read({ key: fromLatin1(key), rangeEnd: emptyBytes });
   if (rejection !== undefined) throw rejection;
-  const { store } = look.applier;
+  const { store } = context.applier;
   const items: KeyRevision[] = [];
   for (let at = from || store.revision; at >= store.compactedRevision; ) {
     const change = store.read.lastChange(key, at);
     if (change === undefined) break;
-    if (look.budget.isSpent) return { items, next: at };
+    if (context.budget.isSpent) return { items, next: at };
     items.push({ ...change, readAt: Math.max(change.revision, store.compactedRevision) });
-    look.budget.onItem(0);
+    context.budget.onItem(0);
     at = change.revision - 1;
   }
   return { items, next: undefined };

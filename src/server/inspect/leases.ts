@@ -11,13 +11,13 @@ const checkedKeysMax = 2_048;
 
 /** As in etcd, a user sees a lease only if it may read all of its keys. */
 export function listLeases(
-  look: QueryContext,
+  context: QueryContext,
   { from }: RequestOf<"Leases">,
 ): ResponseOf<"Leases"> {
-  const { applier, access, budget } = look;
+  const { applier, access, budget } = context;
   const isRoot = access.root() === undefined;
   const items: LeaseEntry[] = [];
-  const next = walk(look, from, ({ id, ttlSec }, keyCount) => {
+  const next = walk(context, from, ({ id, ttlSec }, keyCount) => {
     if (!isRoot && (keyCount > checkedKeysMax || access.readLease(id) !== undefined)) return;
     const { count, at } = applier.lessor.listOf(id);
     const keys: string[] = [];
@@ -35,19 +35,19 @@ export function listLeases(
 
 /** A place in a queue is a key that ends with the id of its own lease (base/queueKeys.ts). */
 export function listQueues(
-  look: QueryContext,
+  context: QueryContext,
   { from }: RequestOf<"Queues">,
 ): ResponseOf<"Queues"> {
-  const guard = look.access.guard();
+  const guard = context.access.guard();
   const names = new Set<string>();
-  const next = walk(look, from, ({ id }, keyCount) => {
+  const next = walk(context, from, ({ id }, keyCount) => {
     if (keyCount > checkedKeysMax) return;
     const ending = `/${id.toString(16)}`;
-    for (const key of look.applier.lessor.unsortedKeysOf(id)) {
+    for (const key of context.applier.lessor.unsortedKeysOf(id)) {
       const name = key.slice(0, -ending.length);
       if (!key.endsWith(ending) || names.has(name) || guard(withPrefix(`${name}/`))) continue;
       names.add(name);
-      look.budget.onItem(name.length);
+      context.budget.onItem(name.length);
     }
   });
   return { items: [...names], next };

@@ -26,10 +26,12 @@ export interface InspectParts extends ActivityParts {
   readonly methods: BoundMethods;
   readonly mayWrite: boolean;
   /**
-   * Asks the process that runs all members; without an order only for the faults in force.
+   * Asks the process that runs all members. Without an action, it returns the active faults.
    * Undefined if the members run in several processes. Rejects with an EtcdError.
    */
-  readonly askOwner: ((order: DashboardAction | undefined) => Promise<ActiveFaults>) | undefined;
+  readonly requestAction:
+    | ((action: DashboardAction | undefined) => Promise<ActiveFaults>)
+    | undefined;
   readonly onInternalError: (error: unknown) => void;
 }
 
@@ -80,14 +82,14 @@ function callsOf(
   access: Access,
   queue: QueryQueue,
 ): ReadonlyMap<string, UnaryMethod> {
-  const { member, clock, mayWrite, askOwner, onInternalError } = parts;
+  const { member, clock, mayWrite, requestAction, onInternalError } = parts;
 
-  function looking<Name extends CallName>(
+  function queryMethod<Name extends CallName>(
     name: Name,
-    answer: (look: QueryContext, request: JsonRequest) => ResponseOf<Name>,
+    response: (context: QueryContext, request: JsonRequest) => ResponseOf<Name>,
   ): [string, UnaryMethod] {
     return method(name, async (request, call) => {
-      // A stranger takes no place in the queue, and a user may be deleted while its call waits.
+      // An unknown user takes no place in the queue, and a user may be deleted while its call waits.
       reject(access.existingUser());
       await queue.turn(request.bytes);
       // The member may have closed its listeners and its store meanwhile.
@@ -96,23 +98,26 @@ function callsOf(
         access.existingUser() ?? (member.service.status().isRepairing ? errNoLeader : undefined),
       );
       const { applier, hub } = member.internals;
-      return answer({ applier, hub, access, budget: new Budget(clock) }, request);
+      return response({ applier, hub, access, budget: new Budget(clock) }, request);
     });
   }
 
-  function ask(order: DashboardAction | undefined): Promise<ActiveFaults> {
-    reject(order === undefined ? access.existingUser() : access.root());
-    if (askOwner === undefined) throw errNoFaults;
-    return askOwner(order);
+  function runAction(action: DashboardAction | undefined): Promise<ActiveFaults> {
+    reject(action === undefined ? access.existingUser() : access.root());
+    if (requestAction === undefined) throw errNoFaults;
+    return requestAction(action);
   }
 
   function method<Name extends CallName>(
     name: Name,
-    answer: (request: JsonRequest, call: UnaryCall) => ResponseOf<Name> | Promise<ResponseOf<Name>>,
+    response: (
+      request: JsonRequest,
+      call: UnaryCall,
+    ) => ResponseOf<Name> | Promise<ResponseOf<Name>>,
   ): [string, UnaryMethod] {
     const serve: UnaryMethod = async (call, message) => {
       try {
-        call.respond(utf8Bytes(JSON.stringify(await answer(new JsonRequest(message), call))));
+        call.respond(utf8Bytes(JSON.stringify(await response(new JsonRequest(message), call))));
       } catch (error) {
         if (error instanceof EtcdError) call.fail(error);
         else onInternalError(error);
@@ -126,33 +131,37 @@ function callsOf(
       clusterId: member.service.clusterId.toString(16),
       id: member.id.toString(16),
       mayWrite,
-      hasFaults: askOwner !== undefined,
+      hasFaults: requestAction !== undefined,
     })),
-    looking("List", (look, request) =>
-      listKeys(look, {
+    queryMethod("List", (context, request) =>
+      listKeys(context, {
         prefix: request.latin1("prefix"),
         separator: request.pattern("separator"),
         from: request.latin1("from"),
         withDeleted: request.flag("withDeleted"),
       }),
     ),
-    looking("Search", (look, request) =>
-      searchKeys(look, {
+    queryMethod("Search", (context, request) =>
+      searchKeys(context, {
         text: request.pattern("text"),
         inValues: request.flag("inValues"),
         from: request.latin1("from"),
         withDeleted: request.flag("withDeleted"),
       }),
     ),
-    looking("History", (look, request) =>
-      historyOf(look, { key: request.latin1("key"), from: request.natural("from") }),
+    queryMethod("History", (context, request) =>
+      historyOf(context, { key: request.latin1("key"), from: request.natural("from") }),
     ),
-    looking("Leases", (look, request) => listLeases(look, { from: request.natural("from") })),
-    looking("Queues", (look, request) => listQueues(look, { from: request.natural("from") })),
-    looking("Watchers", listWatchers),
-    looking("Users", listUsers),
-    method("Harm", () => ask(undefined)),
-    method("Order", (request) => ask(request.order())),
+    queryMethod("Leases", (context, request) =>
+      listLeases(context, { from: request.natural("from") }),
+    ),
+    queryMethod("Queues", (context, request) =>
+      listQueues(context, { from: request.natural("from") }),
+    ),
+    queryMethod("Watchers", listWatchers),
+    queryMethod("Users", listUsers),
+    method("Harm", () => runAction(undefined)),
+    method("Order", (request) => runAction(request.action())),
   ]);
 }
 

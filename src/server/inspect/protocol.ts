@@ -40,11 +40,11 @@ export interface Hello {
   readonly clusterId: string;
   readonly id: Id;
   readonly mayWrite: boolean;
-  /** Whether all members run in one process, which can harm them on purpose. */
+  /** Whether all members run in one process, which can inject faults. */
   readonly hasFaults: boolean;
 }
 
-/** What a member did since its last pulse. */
+/** What a member did since its last sample. */
 export interface ActivitySample {
   readonly raft: RaftView;
   readonly routes: Routes;

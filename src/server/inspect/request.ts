@@ -52,7 +52,7 @@ export class JsonRequest {
     throw errInvalid(`${name} must be true or false`);
   }
 
-  order(): DashboardAction {
+  action(): DashboardAction {
     const { kind } = this.#fields;
     switch (kind) {
       case "kill":

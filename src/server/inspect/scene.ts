@@ -17,7 +17,7 @@ export interface Scene {
 export interface SceneMember {
   readonly id: Id;
   readonly name: string;
-  /** "silent": the page hears nothing of it and does not know why. */
+  /** "silent": the page is not notified and does not know the reason. */
   readonly health: "up" | "paused" | "down" | "silent";
   /** The last that is known; undefined if the member was never heard. */
   readonly raft: RaftView | undefined;

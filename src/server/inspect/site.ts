@@ -10,7 +10,7 @@ export interface SiteParts extends InspectParts {
   readonly hostWhitelist: readonly string[];
 }
 
-const strangeHostText =
+const disallowedHostText =
   "The dashboard is not served under this host name. Use an IP address, an advertised name or TLS, or add the name to --host-whitelist.\n";
 
 export class Site {
@@ -22,13 +22,13 @@ export class Site {
     this.#rules = new SiteRules({
       clientUrls: () => parts.member.service.members().flatMap(({ clientUrls }) => clientUrls),
       hostWhitelist: parts.hostWhitelist,
-      addsMembers: parts.askOwner !== undefined,
+      addsMembers: parts.requestAction !== undefined,
     });
   }
 
   async serve(name: string, request: HttpRequest, reply: HttpReply): Promise<void> {
     const site = this.#rules.siteOf(request.header("host"), request.isSecure);
-    if (site === undefined) reply.whole(421, plainType, strangeHostText);
+    if (site === undefined) reply.respond(421, plainType, disallowedHostText);
     else await sendFile({ name, fields: this.#rules.fields(site) }, request, reply);
   }
 

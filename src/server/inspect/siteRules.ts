@@ -4,12 +4,12 @@ import { isIP } from "node:net";
 import type { Fields } from "../gateway/exchange.ts";
 import { memberOrigin } from "./memberOrigin.ts";
 
-export interface SiteFacts {
+export interface SiteConfig {
   /** What all members advertise at the moment. */
   readonly clientUrls: () => readonly string[];
   /** Names that the owner has listed; `*` admits none here. */
   readonly hostWhitelist: readonly string[];
-  /** Whether members may be added on ports that nobody knows yet. */
+  /** Whether members may be added on ports that are not known yet. */
   readonly addsMembers: boolean;
 }
 
@@ -17,17 +17,17 @@ export interface SiteFacts {
 const plainHost = /^([\w.-]+|\[[\da-f:.]+\])(:\d+)?$/i;
 
 export class SiteRules {
-  readonly #facts: SiteFacts;
+  readonly #config: SiteConfig;
 
-  constructor(facts: SiteFacts) {
-    this.#facts = facts;
+  constructor(config: SiteConfig) {
+    this.#config = config;
   }
 
   /**
-   * A stranger can point a name of its own at this machine. It cannot do so with an address, with
+   * An attacker can point a DNS name at this machine, but cannot do so with an address, with
    * "localhost", or with a name that a certificate proves.
    *
-   * @returns the site that the browser has asked for; undefined if it is refused.
+   * @returns the site that the browser has asked for; undefined if it is rejected.
    */
   siteOf(host: string | undefined, isSecure: boolean): URL | undefined {
     const text = `${isSecure ? "https" : "http"}://${host}`;
@@ -38,7 +38,7 @@ export class SiteRules {
       isSecure ||
       hostname === "localhost" ||
       isIP(hostname.replace(/^\[|\]$/g, "")) !== 0 ||
-      this.#facts.hostWhitelist.includes(hostname) ||
+      this.#config.hostWhitelist.includes(hostname) ||
       this.#origins("localhost").some((url) => url.hostname === hostname);
     return isKnown ? site : undefined;
   }
@@ -78,12 +78,12 @@ export class SiteRules {
   #socketSource({ protocol, hostname, port }: URL): string {
     // A policy cannot name an IPv6 address, or a host with an underscore.
     const host = /[[_]/.test(hostname) ? "*" : hostname;
-    const ports = this.#facts.addsMembers ? "*" : port;
+    const ports = this.#config.addsMembers ? "*" : port;
     return `${protocol.replace("http", "ws")}//${host}${ports && `:${ports}`}`;
   }
 
   #origins(hostname: string): readonly URL[] {
-    return this.#facts
+    return this.#config
       .clientUrls()
       .flatMap((text) => memberOrigin(text, hostname) ?? [])
       .filter(({ host }) => plainHost.test(host));

@@ -1,4 +1,4 @@
-// Lists users and roles: all of them for root, the own ones for everybody else.
+// Lists users and roles: all of them for root, and only their own for other users.
 
 import { type Permission, PermissionKind } from "../../protocol/proto/auth.ts";
 import { intervalOf } from "../../state/auth/keySet.ts";

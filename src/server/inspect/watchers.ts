@@ -1,4 +1,4 @@
-// Lists who watches on this member, as far as the user may read the watched keys.
+// Lists this member's watchers, as far as the user may read the watched keys.
 import { Pace } from "../../state/watch/watcher.ts";
 import type { WatcherEntry, WatcherList } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";

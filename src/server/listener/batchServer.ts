@@ -11,7 +11,7 @@ import type { SessionPort } from "./sessionPort.ts";
 export interface BatchServerOptions {
   /** Called when there is output, at least once between two flushes. */
   requestFlush(): void;
-  /** Receives an error that is not a refusal, thrown by a method. */
+  /** Receives an error that is not a rejection, thrown by a method. */
   onInternalError(error: unknown): void;
   readonly clock?: Clock;
   /** The member behind the server, for clients that do not know which member they have reached. */
@@ -24,7 +24,7 @@ export class BatchServer {
   readonly #limits: SessionLimits;
   readonly #sessions = new Set<Session>();
   #methods: MethodTable | undefined;
-  #news: LeaderChange;
+  #leaderChange: LeaderChange;
 
   constructor(options: BatchServerOptions) {
     this.#limits = { ...defaultSessionLimits, ...options.limits };
@@ -34,7 +34,7 @@ export class BatchServer {
       onClosed: (session) => void this.#sessions.delete(session),
       clock: options.clock ?? { nowMs: () => performance.now() },
     };
-    this.#news = { leader: 0n, term: 0, self: options.self ?? 0n };
+    this.#leaderChange = { leader: 0n, term: 0, self: options.self ?? 0n };
   }
 
   /** Number of connected clients. */
@@ -45,7 +45,7 @@ export class BatchServer {
   /**
    * Adds a client. Its calls wait in the port until `serve`.
    * @param methods other methods than those of `serve`; only after it.
-   * @returns a function that sends the client a sign of life while nothing else is sent.
+   * @returns a function that sends the client a heartbeat while nothing else is sent.
    */
   attach(
     port: SessionPort,
@@ -54,24 +54,24 @@ export class BatchServer {
   ): { notifyLeader(): void } {
     const session = new Session(port, this.#host, limits);
     this.#sessions.add(session);
-    if (methods !== undefined) session.open(methods, this.#news);
-    return { notifyLeader: () => session.notifyLeader(this.#news) };
+    if (methods !== undefined) session.open(methods, this.#leaderChange);
+    return { notifyLeader: () => session.notifyLeader(this.#leaderChange) };
   }
 
   /** Starts to answer. */
   serve(methods: MethodTable): void {
     this.#methods = methods;
-    for (const session of this.#sessions) session.open(methods, this.#news);
+    for (const session of this.#sessions) session.open(methods, this.#leaderChange);
   }
 
-  /** Tells all clients the leader; 0 if it is unknown. */
+  /** Sends the leader's ID to all clients; 0 if it is unknown. */
   notifyLeader(leader: MemberId, term: Term): void {
-    this.#news = { ...this.#news, leader, term };
+    this.#leaderChange = { ...this.#leaderChange, leader, term };
     if (this.#methods === undefined) return;
-    for (const session of this.#sessions) session.notifyLeader(this.#news);
+    for (const session of this.#sessions) session.notifyLeader(this.#leaderChange);
   }
 
-  /** Sends the answers of this turn, in one batch per client. */
+  /** Sends the responses of this turn, in one batch per client. */
   flush(): void {
     for (const session of this.#sessions) session.flush();
   }

@@ -3,7 +3,7 @@
 // accept(request: IncomingMessage, socket: Duplex, head: Buffer): void
 //
 // handles an HTTP/1.1 upgrade for /v1/ws, after Host and path were checked. Browsers let any page
-// open a WebSocket to any address, so pages are refused unless their origin is the member's own or
+// open a WebSocket to any address, so pages are rejected unless their origin is the member's own or
 // allowed.
 import type { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
@@ -55,7 +55,7 @@ export const defaultClientSocketLimits: ClientSocketLimits = {
 export interface ClientSocketOptions {
   /**
    * Adds a client.
-   * @returns a function that sends it a sign of life.
+   * @returns a function that sends it a heartbeat.
    */
   attach(port: SessionPort, limits: SessionLimits): { notifyLeader(): void };
   /** Origins whose pages may connect, besides the member's own; "*": all. */
@@ -68,7 +68,7 @@ interface Connection {
   /** Its `bytesRead` shows that the client is alive even before a long batch is complete. */
   readonly stream: Socket;
   bytesRead: number;
-  silentBeats: number;
+  missedHeartbeats: number;
 }
 
 export class ClientSocketServer {
@@ -110,7 +110,7 @@ export class ClientSocketServer {
     });
   }
 
-  /** Refuses new clients, and closes the others after sending everything written to them. */
+  /** Rejects new clients, and closes the others after sending everything written to them. */
   goAway(): void {
     this.#sockets.goAway();
   }
@@ -123,24 +123,24 @@ export class ClientSocketServer {
   #open(socket: WebSocket, stream: Socket): void {
     const port = overSocket(socket, this.#limits, addressOf(stream));
     const session = this.#options.attach(port, this.#limits.session);
-    this.#connections.set(socket, { session, stream, bytesRead: 0, silentBeats: 0 });
+    this.#connections.set(socket, { session, stream, bytesRead: 0, missedHeartbeats: 0 });
     socket.on("close", () => this.#connections.delete(socket));
-    this.#heartbeat ??= setInterval(() => this.#beat(), this.#limits.heartbeatMs).unref();
+    this.#heartbeat ??= setInterval(() => this.#onHeartbeat(), this.#limits.heartbeatMs).unref();
   }
 
-  #beat(): void {
+  #onHeartbeat(): void {
     for (const [socket, connection] of this.#connections) {
       const { bytesRead } = connection.stream;
-      if (bytesRead !== connection.bytesRead) connection.silentBeats = 0;
+      if (bytesRead !== connection.bytesRead) connection.missedHeartbeats = 0;
       connection.bytesRead = bytesRead;
       // A ping would wait behind the unsent data of a slow client.
-      if (socket.bufferedAmount > 0) connection.silentBeats = 0;
-      else if (connection.silentBeats >= this.#limits.missedHeartbeatsMax) socket.terminate();
+      if (socket.bufferedAmount > 0) connection.missedHeartbeats = 0;
+      else if (connection.missedHeartbeats >= this.#limits.missedHeartbeatsMax) socket.terminate();
       else {
         socket.ping();
         // A program in a browser does not see pings, so send it a message as well.
         connection.session.notifyLeader();
-        connection.silentBeats++;
+        connection.missedHeartbeats++;
       }
     }
   }

@@ -1,8 +1,8 @@
-// The long answers and stream messages of one client, sent in parts. Calls take turns; the messages
+// The long responses and stream messages of one client, sent in parts. Calls take turns; the messages
 // of one stream keep their order.
 import { emptyBytes, totalBytes } from "../../base/bytes.ts";
 
-/** The record that completes something: an answer, a message of a stream, or the stream itself. */
+/** The record that completes something: a response, a message of a stream, or the stream itself. */
 type LastKind = "answer" | "message" | "end";
 
 interface LargeResponse {
@@ -50,15 +50,15 @@ export class LargeResponses {
 
   next(): ResponsePart | undefined {
     const [[id, responses] = [0, []]] = this.#waiting;
-    const [answer] = responses;
-    if (answer === undefined) return undefined;
-    const bytes = answer.parts.pop() ?? emptyBytes;
-    const isLast = answer.parts.length === 0;
+    const [response] = responses;
+    if (response === undefined) return undefined;
+    const bytes = response.parts.pop() ?? emptyBytes;
+    const isLast = response.parts.length === 0;
     this.#bytes -= bytes.length;
     if (isLast) responses.shift();
     // Move the call to the end of the queue.
     this.#waiting.delete(id);
     if (responses.length > 0) this.#waiting.set(id, responses);
-    return { id, bytes, kind: isLast ? answer.kind : "part" };
+    return { id, bytes, kind: isLast ? response.kind : "part" };
   }
 }

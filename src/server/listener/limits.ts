@@ -16,15 +16,15 @@ export interface ServerLimits {
 }
 
 /**
- * Limits for several messages have room for this many of the longest ones, such as values and the
+ * Limits that cover several messages allow this many of maximum size, such as values and the
  * values that they replaced.
  */
-const messagesBeside = 4;
+const messagesPerLimit = 4;
 
 export function serverLimitsFor(requests: RequestLimits): ServerLimits {
   const messageBytes = messageBytesMax(requests);
   const atLeast = (usualBytes: number): number =>
-    Math.max(usualBytes, messagesBeside * messageBytes);
+    Math.max(usualBytes, messagesPerLimit * messageBytes);
   const { session } = defaultClientSocketLimits;
   return {
     http2: {
@@ -37,7 +37,7 @@ export function serverLimitsFor(requests: RequestLimits): ServerLimits {
     gateway: gatewayLimitsFor(messageBytes, atLeast),
     sockets: {
       // The frame also contains calls that the client made earlier in the same turn.
-      frameBytesMax: messageBytes + callsBesideBytes,
+      frameBytesMax: messageBytes + batchOverheadBytes,
       backlogBytesMax: atLeast(defaultClientSocketLimits.backlogBytesMax),
       session: {
         ...session,
@@ -52,7 +52,7 @@ export function serverLimitsFor(requests: RequestLimits): ServerLimits {
   };
 }
 
-const callsBesideBytes = 6 << 20;
+const batchOverheadBytes = 6 << 20;
 
 function gatewayLimitsFor(
   messageBytes: number,
@@ -69,6 +69,6 @@ function gatewayLimitsFor(
     heldBytesMax: atLeast(usual.heldBytesMax),
     responseBytesMax: atLeast(usual.responseBytesMax),
     bufferedResponseBytesMax: atLeast(usual.bufferedResponseBytesMax),
-    streamBacklogBytesEnd: atLeast(usual.streamBacklogBytesEnd),
+    streamBacklogAbortBytes: atLeast(usual.streamBacklogAbortBytes),
   };
 }

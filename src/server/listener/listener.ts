@@ -25,7 +25,7 @@ import { ConnectionLimit } from "../transport/connectionLimit.ts";
 import type { HttpFrontend } from "./httpFrontend.ts";
 
 export interface ListenerOptions {
-  /** Receives an error that is not a refusal, thrown by a method; by default it is rethrown. */
+  /** Receives an error that is not a rejection, thrown by a method; by default it is rethrown. */
   readonly onInternalError?: (error: unknown) => void;
   /** Asks the owner to call `flush` once, at the end of the turn; by default setImmediate does. */
   readonly requestFlush?: () => void;
@@ -157,7 +157,7 @@ export class Listener {
       });
     // Delayed packets (Nagle's algorithm) would slow down a server that writes once per turn.
     // Half-open connections are allowed because a client that has sent everything may still wait
-    // for its answer.
+    // for its response.
     const server = createServer({ noDelay: true, pauseOnConnect: true, allowHalfOpen: true });
     server.on("connection", (socket) =>
       this.#onConnection(socket, { serves, secure, allowsPlain }),
@@ -176,7 +176,7 @@ export class Listener {
 
   /**
    * Starts to answer, beginning with the connections that are waiting. Called once.
-   * @param http serves HTTP/1; without it such connections are refused.
+   * @param http serves HTTP/1; without it such connections are rejected.
    */
   serve(methods: MethodTable, http?: HttpFrontend): void {
     this.#http1 = http?.http1;
@@ -189,7 +189,7 @@ export class Listener {
       onInternalError: this.#options.onInternalError ?? throwOn,
     });
     this.#http2 = new Http2Server({
-      handler: http === undefined ? grpc : besideGateway(grpc, http.gateway),
+      handler: http === undefined ? grpc : grpcOrGateway(grpc, http.gateway),
       usual: usualFields,
       limits: this.#http2Limits,
       timers,
@@ -360,7 +360,7 @@ function kindOf(first: Buffer): "http2" | "http1" | "garbage" | "unknown" {
 }
 
 // One port and one protocol for two kinds of requests, distinguished by their content type.
-function besideGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
+function grpcOrGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
   const isGrpc = (head: RequestHead): boolean =>
     head.get("content-type")?.startsWith("application/grpc") === true;
   return {

@@ -1,4 +1,4 @@
-// One client that sends its calls in batches: its open calls and streams, and the answers of the
+// One client that sends its calls in batches: its open calls and streams, and the responses of the
 // turn.
 
 import { copyBytes, totalBytes } from "../../base/bytes.ts";
@@ -37,9 +37,9 @@ import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
 
 export interface SessionLimits {
-  /** Open calls of one client; further ones are refused at once. */
+  /** Open calls of one client; further ones are rejected at once. */
   readonly callsMax: number;
-  /** Open streams of one client; further ones are refused at once. */
+  /** Open streams of one client; further ones are rejected at once. */
   readonly streamsMax: number;
   /** Different paths that one client may use; the client is disconnected if it uses more. */
   readonly methodsMax: number;
@@ -79,7 +79,7 @@ const turnBytesMin = 32_768;
 /** Shared by all clients of a server. */
 export interface SessionHost {
   requestFlush(): void;
-  /** Receives an error that is not a refusal, thrown by a method. */
+  /** Receives an error that is not a rejection, thrown by a method. */
   onInternalError(error: unknown): void;
   onClosed(session: Session): void;
   readonly clock: Clock;
@@ -100,10 +100,10 @@ export class Session implements CallVisitor, CallOwner {
   /** The calls and streams that a graceful shutdown does not wait for. */
   readonly #openEnded = new WeakSet<SessionCall | SessionStream>();
   #isDraining = false;
-  readonly #long = new LargeResponses();
-  /** Reads that wait for room, by call. */
-  readonly #line: ResponseQueue<number>;
-  /** Whether the next part of a long answer is planned for the next turn. */
+  readonly #largeResponses = new LargeResponses();
+  /** Reads that wait for buffer space, by call. */
+  readonly #waitingReads: ResponseQueue<number>;
+  /** Whether the next part of a long response is planned for the next turn. */
   #isSending = false;
   readonly #headers = new Map<string, string>();
   /** By the client's number of the path. */
@@ -116,30 +116,30 @@ export class Session implements CallVisitor, CallOwner {
     this.#port = port;
     this.#host = host;
     this.#limits = limits;
-    this.#line = new ResponseQueue(() => this.#waitingBytes, limits.responseBytesMax);
+    this.#waitingReads = new ResponseQueue(() => this.#waitingBytes, limits.responseBytesMax);
     port.onClose(() => this.#onClose());
     port.onCapacity(() => {
-      this.#line.onTaken();
+      this.#waitingReads.onTaken();
       this.#sendPartLater();
     });
   }
 
-  open(table: MethodTable, news: LeaderChange): void {
+  open(table: MethodTable, leaderChange: LeaderChange): void {
     this.#table = table;
     // Do not listen earlier: until then, the port keeps its messages.
     this.#port.listen((batch) => this.#onBatch(batch));
-    this.notifyLeader(news);
+    this.notifyLeader(leaderChange);
   }
 
-  notifyLeader(news: LeaderChange): void {
+  notifyLeader(leaderChange: LeaderChange): void {
     this.#requestFlushOnce();
-    this.#responses.leader(news);
+    this.#responses.leader(leaderChange);
   }
 
   flush(): void {
     if (this.#responses.isEmpty || this.#closed) return;
     this.#port.post(this.#responses.finish());
-    this.#line.onTaken();
+    this.#waitingReads.onTaken();
   }
 
   close(): void {
@@ -167,7 +167,7 @@ export class Session implements CallVisitor, CallOwner {
   /** Whether a request for a finite method is in progress. */
   get hasOpenRequests(): boolean {
     const open = [...this.#calls.values(), ...this.#streams.values()];
-    return !this.#long.isEmpty || open.some((each) => !this.#openEnded.has(each));
+    return !this.#largeResponses.isEmpty || open.some((each) => !this.#openEnded.has(each));
   }
 
   onCall(head: BatchedCallHead, message: Uint8Array): void {
@@ -213,8 +213,8 @@ export class Session implements CallVisitor, CallOwner {
   onCancel(id: number): void {
     this.#calls.get(id)?.cancel();
     this.#calls.delete(id);
-    this.#long.drop(id);
-    this.#line.leave(id);
+    this.#largeResponses.drop(id);
+    this.#waitingReads.leave(id);
     const stream = this.#streams.get(id);
     this.#streams.delete(id);
     stream?.cancel();
@@ -231,7 +231,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#postIfLarge();
   }
 
-  onAnsweredInParts(id: number, parts: readonly Uint8Array[]): void {
+  onResponseInParts(id: number, parts: readonly Uint8Array[]): void {
     const bytes = totalBytes(parts);
     if (this.#isFull(bytes)) this.onFailed(id, errResponseBacklog);
     else if (bytes < singlePartBytesMax) this.onAnswered(id, Buffer.concat(parts));
@@ -244,13 +244,13 @@ export class Session implements CallVisitor, CallOwner {
   onFailed(id: number, error: EtcdError): void {
     this.#calls.delete(id);
     this.#streams.delete(id);
-    this.#long.drop(id);
+    this.#largeResponses.drop(id);
     this.#requestFlushOnce();
     this.#responses.failure(id, error);
   }
 
   onStreamMessage(id: number, message: Uint8Array): void {
-    if (this.#long.has(id)) {
+    if (this.#largeResponses.has(id)) {
       this.#sendInParts(id, "message", [copyBytes(message)]);
       return;
     }
@@ -268,7 +268,7 @@ export class Session implements CallVisitor, CallOwner {
   onStreamEnded(id: number): void {
     this.#streams.delete(id);
     this.#requestFlushOnce();
-    if (this.#long.has(id)) this.#sendInParts(id, "end", []);
+    if (this.#largeResponses.has(id)) this.#sendInParts(id, "end", []);
     else this.#responses.end(id);
   }
 
@@ -285,7 +285,7 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean {
-    return this.#line.join(id, isLong, read);
+    return this.#waitingReads.join(id, isLong, read);
   }
 
   nowMs(): number {
@@ -300,7 +300,7 @@ export class Session implements CallVisitor, CallOwner {
     try {
       run();
     } catch (error) {
-      if (error instanceof EtcdError && stream !== undefined) stream.breakOff(error);
+      if (error instanceof EtcdError && stream !== undefined) stream.abort(error);
       else this.#host.onInternalError(error);
     }
   }
@@ -327,20 +327,20 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   #isUsed(id: number): boolean {
-    const isOpen = this.#calls.has(id) || this.#streams.has(id) || this.#long.has(id);
+    const isOpen = this.#calls.has(id) || this.#streams.has(id) || this.#largeResponses.has(id);
     return this.#closed || isOpen;
   }
 
   get #waitingBytes(): number {
-    return this.#responses.bytes + this.#port.backlogBytes + this.#long.bytes;
+    return this.#responses.bytes + this.#port.backlogBytes + this.#largeResponses.bytes;
   }
 
   #isFull(bytes: number): boolean {
     return this.#waitingBytes + bytes > takenTimes * this.#limits.responseBytesMax;
   }
 
-  #sendInParts(...answer: Parameters<LargeResponses["add"]>): void {
-    this.#long.add(...answer);
+  #sendInParts(...response: Parameters<LargeResponses["add"]>): void {
+    this.#largeResponses.add(...response);
     this.#sendPartLater();
   }
 
@@ -349,7 +349,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#isSending = false;
     if (this.#closed || this.#port.backlogBytes > postedBytesMax) return;
     for (let sentBytes = 0; sentBytes < turnBytesMin; ) {
-      const part = this.#long.next();
+      const part = this.#largeResponses.next();
       if (part === undefined) break;
       this.#requestFlushOnce();
       this.#responses[part.kind](part.id, part.bytes);
@@ -360,7 +360,7 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   #sendPartLater(): void {
-    if (this.#isSending || this.#long.isEmpty) return;
+    if (this.#isSending || this.#largeResponses.isEmpty) return;
     this.#isSending = true;
     setImmediate(() => this.#sendPart());
   }

@@ -17,14 +17,14 @@ export interface CallOwner {
   nowMs(): number;
   header(name: string): string | undefined;
   onAnswered(id: number, message: Uint8Array): void;
-  onAnsweredInParts(id: number, parts: readonly Uint8Array[]): void;
+  onResponseInParts(id: number, parts: readonly Uint8Array[]): void;
   onFailed(id: number, error: EtcdError): void;
   onStreamMessage(id: number, message: Uint8Array): void;
   /** @returns false if too much is waiting for the client. */
   onStreamMessageInParts(id: number, parts: readonly Uint8Array[]): boolean;
   onStreamEnded(id: number): void;
   /**
-   * Runs a method's code. An exception ends the stream if it is a refusal, and is a mistake
+   * Runs a method's code. An exception ends the stream if it is a rejection, and is an internal error
    * otherwise.
    */
   guard(stream: SessionStream | undefined, run: () => void): void;
@@ -63,7 +63,7 @@ export class SessionCall implements UnaryCall {
     return !this.#ended && this.#owner.mustWait(this.#id, isLong, read);
   }
 
-  /** A deadline does not call the listener by itself: the client measures it and then cancels. */
+  /** A deadline does not call the listener directly: the client measures it and then cancels. */
   onCancel(listener: () => void): void {
     if (!this.cancelled) this.#onCancel = listener;
   }
@@ -81,7 +81,7 @@ export class SessionCall implements UnaryCall {
   respondInParts(parts: readonly Uint8Array[]): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#owner.onAnsweredInParts(this.#id, parts);
+    this.#owner.onResponseInParts(this.#id, parts);
   }
 
   fail(error: EtcdError): void {
@@ -99,7 +99,7 @@ export class SessionCall implements UnaryCall {
 
 /**
  * A stream needs credit: each message uses some, and the client grants more as it reads. Without
- * credit the method is told to stop; further messages are still sent, up to a limit.
+ * credit the method is asked to stop; further messages are still sent, up to a limit.
  */
 export class SessionStream implements StreamCall {
   readonly id: number;
@@ -158,7 +158,7 @@ export class SessionStream implements StreamCall {
     if (this.#ended) return false;
     this.#creditBytes -= messageCostBytes(message);
     if (-this.#creditBytes > this.#overdraftBytesMax + this.#partsBytes) {
-      this.breakOff(errResponseBacklog);
+      this.abort(errResponseBacklog);
       return false;
     }
     this.#owner.onStreamMessage(this.id, message);
@@ -169,7 +169,7 @@ export class SessionStream implements StreamCall {
     if (this.#ended) return false;
     if (!this.#takesParts) return this.write(joinBytes(parts));
     if (!this.#owner.onStreamMessageInParts(this.id, parts)) {
-      this.breakOff(errResponseBacklog);
+      this.abort(errResponseBacklog);
       return false;
     }
     const length = totalBytes(parts);
@@ -192,8 +192,8 @@ export class SessionStream implements StreamCall {
     if (this.#finish()) this.#owner.onFailed(this.id, error);
   }
 
-  /** Ends the stream while its method may be running; the method is told afterwards. */
-  breakOff(error: EtcdError): void {
+  /** Ends the stream while its method may be running; the method is notified afterwards. */
+  abort(error: EtcdError): void {
     if (!this.#finish()) return;
     this.#owner.onFailed(this.id, error);
     queueMicrotask(() => this.#run((handler) => handler.onCancel()));

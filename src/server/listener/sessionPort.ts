@@ -3,7 +3,7 @@
 import type { MessagePort } from "node:worker_threads";
 import { postBytes } from "../../protocol/batch/postBytes.ts";
 
-/** No further part of a long answer is sent while more than this is unread. */
+/** No further part of a long response is sent while more than this is unread. */
 export const postedBytesMax = 1 << 20;
 
 export interface SessionPort {

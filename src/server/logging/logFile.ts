@@ -27,7 +27,7 @@ const dayMs = 86_400_000;
  * Interval of the check whether the file was moved, for example by logrotate. Then a new one is
  * created.
  */
-export const lookEveryMs = 5_000;
+export const checkEveryMs = 5_000;
 /** As in etcd: other users must not read the keys in a log. */
 const fileMode = 0o600;
 /**
@@ -43,7 +43,7 @@ export class RotatedFile {
   #bytes = 0;
   #checkedMs = 0;
   /** Clean-ups run one after the other. */
-  #tidied: Promise<void> = Promise.resolve();
+  #pruning: Promise<void> = Promise.resolve();
 
   constructor(file: string, rotation?: LogRotation) {
     this.#path = file;
@@ -61,8 +61,8 @@ export class RotatedFile {
   }
 
   /** Resolves when no file is being removed or compressed. */
-  get tidied(): Promise<void> {
-    return this.#tidied;
+  get pruning(): Promise<void> {
+    return this.#pruning;
   }
 
   /**
@@ -96,7 +96,7 @@ export class RotatedFile {
 
   #closeIfMoved(): void {
     const nowMs = Date.now();
-    if (this.#fd === undefined || nowMs - this.#checkedMs < lookEveryMs) return;
+    if (this.#fd === undefined || nowMs - this.#checkedMs < checkEveryMs) return;
     this.#checkedMs = nowMs;
     const { ino } = fstatSync(this.#fd);
     if (statSync(this.#path, { throwIfNoEntry: false })?.ino === ino) return;
@@ -124,38 +124,40 @@ export class RotatedFile {
     let nowMs = Date.now();
     while (existsSync(asideAt(nowMs))) nowMs++;
     renameSync(this.#path, asideAt(nowMs));
-    this.#tidied = this.#tidied.then(() => this.#tidy(rotation)).catch(() => undefined);
+    this.#pruning = this.#pruning.then(() => this.#prune(rotation)).catch(() => undefined);
   }
 
   /**
    * Removes rotated files that are too old or too many, and compresses the others. After an error,
    * the next rotation tries again.
    */
-  async #tidy({ maxage, maxbackups, localtime, compress }: LogRotation): Promise<void> {
+  async #prune({ maxage, maxbackups, localtime, compress }: LogRotation): Promise<void> {
     const { dir, name, ext } = path.parse(this.#path);
     const oldestMs = maxage > 0 ? Date.now() - maxage * dayMs : 0;
     const oldest = `${name}-${timeText(new Date(oldestMs), localtime)}`;
     // The names sort by time.
-    const aside = readdirSync(dir || ".")
-      .filter((file) => file.startsWith(`${name}-`) && asideEnd.test(file) && file.includes(ext))
+    const rotated = readdirSync(dir || ".")
+      .filter(
+        (file) => file.startsWith(`${name}-`) && rotatedSuffix.test(file) && file.includes(ext),
+      )
       .sort()
       .reverse();
-    for (const [i, file] of aside.entries()) {
-      const whole = path.join(dir, file);
+    for (const [i, file] of rotated.entries()) {
+      const fullPath = path.join(dir, file);
       const isSpare = file < oldest || (maxbackups > 0 && i >= maxbackups);
-      if (isSpare || file.endsWith(halfEnd)) rmSync(whole);
-      else if (compress && !file.endsWith(".gz")) await compressFile(whole);
+      if (isSpare || file.endsWith(partialSuffix)) rmSync(fullPath);
+      else if (compress && !file.endsWith(".gz")) await compressFile(fullPath);
     }
   }
 }
 
-const asideEnd = /-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}[^/]*$/;
+const rotatedSuffix = /-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}[^/]*$/;
 
 /** Suffix of an unfinished compressed file; one is left if the process ended meanwhile. */
-const halfEnd = ".gz.half";
+const partialSuffix = ".gz.half";
 
 async function compressFile(file: string): Promise<void> {
-  const half = `${file}${halfEnd}`;
+  const half = `${file}${partialSuffix}`;
   await pipeline(createReadStream(file), createGzip(), createWriteStream(half, { mode: fileMode }));
   renameSync(half, `${file}.gz`);
   rmSync(file);

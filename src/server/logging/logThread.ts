@@ -24,13 +24,13 @@ interface EarlyFeed extends Pick<LogFeed, "gauge" | "port"> {
 }
 
 /**
- * Delay before the thread starts by itself, so that it does not slow down the start of a server.
+ * Delay before the thread starts automatically, so that it does not slow down server startup.
  */
-const beginMs = 1_000;
+const startDelayMs = 1_000;
 
 export class LogThread {
   readonly #gauge = new Int32Array(new SharedArrayBuffer(8));
-  readonly #timer = setTimeout(() => this.begin(), beginMs).unref();
+  readonly #timer = setTimeout(() => this.begin(), startDelayMs).unref();
   #worker: Worker | undefined;
   /** Feeds opened before the thread has started. */
   #early: EarlyFeed[] = [];
@@ -80,7 +80,7 @@ export class LogThread {
   }
 }
 
-/** Keeps the lines, since a port that closes drops those that nobody has taken. */
+/** Keeps the lines, since closing a port drops its unread messages. */
 function collect(feed: Pick<EarlyFeed, "port" | "gauge" | "outputs">): EarlyFeed {
   const early: EarlyFeed = { ...feed, lines: [], isClosed: false };
   feed.port.on("message", (line: string) => early.lines.push(line));

@@ -21,14 +21,14 @@ export class LogWriter {
   readonly #files: RotatedFile[] = [];
 
   open(feed: NewFeed): void {
-    const take = this.#takerOf(feed);
+    const take = this.#lineHandlerOf(feed);
     for (const line of feed.lines) take(line);
     feed.port?.on("message", take);
   }
 
   /** Writes the waiting lines of a feed that was not opened yet. */
   drain(feed: NewFeed): void {
-    const take = this.#takerOf(feed);
+    const take = this.#lineHandlerOf(feed);
     for (const line of feed.lines) take(line);
     while (feed.port !== undefined) {
       const waiting = receiveMessageOnPort(feed.port);
@@ -51,7 +51,7 @@ export class LogWriter {
     return (bytes) => file.write(bytes);
   }
 
-  #takerOf({ gauge, outputs }: NewFeed): (line: string) => void {
+  #lineHandlerOf({ gauge, outputs }: NewFeed): (line: string) => void {
     const sinks = outputs.targets.map((target) => this.#sinkOf(target, outputs.format));
     return (line) => {
       const dropped = Atomics.exchange(gauge, droppedLinesAt, 0);

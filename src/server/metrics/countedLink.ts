@@ -20,7 +20,7 @@ export class PeerCounters {
 
 export interface CountedLinkOptions {
   readonly clock: Clock;
-  /** Only a leader measures: followers answer it at once, while a leader may delay its answers. */
+  /** Only a leader measures: followers answer it at once, while a leader may delay its responses. */
   readonly isLeader: () => boolean;
 }
 

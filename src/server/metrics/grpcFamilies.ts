@@ -56,7 +56,7 @@ export function writeClients(text: MetricsText, stats: GrpcStats): void {
   }
 }
 
-/** Streams that ended because a message could not be read or an answer was too large. */
+/** Streams that ended because a message could not be read or a response was too large. */
 function writeStreamFailures(text: MetricsText, { methods }: GrpcStats): void {
   const rows = streamApis.flatMap(([path, api]) =>
     streamFaults.map(([type, code]) => ({

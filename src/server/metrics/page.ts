@@ -92,7 +92,7 @@ export class MetricsPage {
     });
     writeClients(text, this.#sources.grpc);
     writeGrpc(text, this.#sources.grpc);
-    writeOurs(text, numbers);
+    writeQuorletFamilies(text, numbers);
     this.#loop.write(text);
     writeProcess(text, readProcess());
     this.#runtime.write(text);
@@ -336,7 +336,7 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
   for (const { counters, hex } of peers) text.buckets(trip, [["To", hex]], counters.roundTripSec);
 }
 
-function writeOurs(text: MetricsText, numbers: MemberNumbers): void {
+function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
   const { counters, watch } = numbers;
   text.histogram(
     "quorlet_batch_commands",

@@ -42,7 +42,7 @@ export function readBytes(path: string): Buffer {
  */
 export function pemBlocks(path: string, bytes: Buffer): readonly PemBlock[] {
   const text = textOf(path, bytes);
-  const blocks = wholeBlocks(text);
+  const blocks = completeBlocks(text);
   if (blocks.length < text.split("-----BEGIN ").length - 1) {
     throw new CertificateFileError(path, "a PEM block has no END line");
   }
@@ -50,7 +50,7 @@ export function pemBlocks(path: string, bytes: Buffer): readonly PemBlock[] {
 }
 
 /** The blocks that have both a BEGIN and an END line. */
-export function wholeBlocks(text: string): readonly PemBlock[] {
+export function completeBlocks(text: string): readonly PemBlock[] {
   const block = /-----BEGIN ([A-Z0-9 ]+)-----[^-]*(?:-(?!----)[^-]*)*-----END \1-----/g;
   return [...text.matchAll(block)].map(([whole, label = ""]) => ({
     label,

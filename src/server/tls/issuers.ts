@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { pemBytes, readBytes, readCertificates, wholeBlocks } from "./certificateFiles.ts";
+import { completeBlocks, pemBytes, readBytes, readCertificates } from "./certificateFiles.ts";
 
 /** Where distributions keep their lists; only the first existing one is read. */
 const systemFiles = [
@@ -50,7 +50,7 @@ export function issuersOfSystem(environment: Environment): readonly X509Certific
 
 function certificatesAt(path: string): readonly Buffer[] | undefined {
   try {
-    return wholeBlocks(readBytes(path).toString("latin1"))
+    return completeBlocks(readBytes(path).toString("latin1"))
       .filter(({ label }) => label === "CERTIFICATE")
       .map(pemBytes);
   } catch {

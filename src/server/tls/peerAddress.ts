@@ -4,7 +4,7 @@ import type { X509Certificate } from "node:crypto";
 import { reverse } from "node:dns/promises";
 import { peerNames } from "../transport/nameResolver.ts";
 
-/** Name look-ups. Both reject, or return an empty list, if there is no answer. */
+/** Name look-ups. Both reject, or return an empty list, if there is no response. */
 export interface NameService {
   addressesOf(host: string): Promise<readonly string[]>;
   hostsAt(address: string): Promise<readonly string[]>;

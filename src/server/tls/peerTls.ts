@@ -35,7 +35,7 @@ export class PeerTls {
     this.#skipAddressCheck = "skipAddressCheck" in settings && settings.skipAddressCheck === true;
     this.#hasTrustedCa = "trustedCaFile" in settings && settings.trustedCaFile !== undefined;
     this.gate = new TlsAcceptor({ settings, log, clock: steadyClock });
-    this.#files = new TlsFiles(forCalls(settings), log);
+    this.#files = new TlsFiles(outgoingTlsSource(settings), log);
   }
 
   /**
@@ -43,8 +43,8 @@ export class PeerTls {
    * @returns why the certificate does not fit the caller's address.
    */
   async addressFault(socket: Socket): Promise<string | undefined> {
-    const isAsked = this.gate.requiresClientCert && !this.#skipAddressCheck;
-    if (!isAsked || !(socket instanceof TLSSocket)) return undefined;
+    const isRequired = this.gate.requiresClientCert && !this.#skipAddressCheck;
+    if (!isRequired || !(socket instanceof TLSSocket)) return undefined;
     const { remoteAddress } = socket;
     const certificate = remoteCertificate(socket);
     if (remoteAddress === undefined || certificate === undefined) return "connection closed";
@@ -79,7 +79,7 @@ export class PeerTls {
   }
 }
 
-function forCalls(settings: PeerTlsSettings | AutoTls): TlsSource {
+function outgoingTlsSource(settings: PeerTlsSettings | AutoTls): TlsSource {
   if ("auto" in settings) return { ...settings, verifiesRemote: false };
   const { clientCertFile = settings.certFile, clientKeyFile = settings.keyFile } = settings;
   const { crlFile: _callersOnly, ...both } = settings;

@@ -22,7 +22,7 @@ export class ConnectionLimit {
   /** Counts the socket until it closes. It is closed itself only if all others are trusted. */
   add(socket: Socket): void {
     const isFull = this.#open.size >= this.#connectionsMax;
-    const replaced = isFull ? (this.#leastNeeded() ?? socket) : undefined;
+    const replaced = isFull ? (this.#evictionCandidate() ?? socket) : undefined;
     this.#open.set(socket, { address: socket.remoteAddress, state: "idle" });
     socket.once("close", () => this.#open.delete(socket));
     if (replaced === undefined) return;
@@ -38,7 +38,7 @@ export class ConnectionLimit {
   }
 
   /** The oldest connection of the address that has most, so that one host displaces only its own. */
-  #leastNeeded(): Socket | undefined {
+  #evictionCandidate(): Socket | undefined {
     const byAddress = new Map<string | undefined, Socket[]>();
     let most: Socket[] = [];
     for (const [socket, { address, state }] of this.#open) {

@@ -21,7 +21,7 @@ const header = {
   peerUrl: "x-quorlet-peer-url",
   lane: "x-quorlet-lane",
 } as const;
-/** Header that tells a refused member the reason. */
+/** Header that carries the reason for a rejection. */
 export const rejectionHeader = "x-quorlet-refused";
 
 /** Marks a request as a member's, which is then sent the reason for a rejected certificate. */
@@ -118,14 +118,14 @@ export function checkHandshake(
   if (from === undefined) return rejected(400, "the sender's id is missing or malformed");
   if (from === self.id)
     return rejected(403, "the sender is not a member: it has the ID of this one");
-  const standing = peerStatus(from, { logId: logIdIn(headers), peerUrls: peerUrlsIn(headers) });
-  if (standing === "removed") return rejected(410, "the sender was removed from the cluster");
-  if (standing === "logReplaced")
+  const status = peerStatus(from, { logId: logIdIn(headers), peerUrls: peerUrlsIn(headers) });
+  if (status === "removed") return rejected(410, "the sender was removed from the cluster");
+  if (status === "logReplaced")
     return rejected(409, "the sender lost the data directory with which it joined");
-  if (standing === "unknown") return rejected(403, "the sender is not a member");
+  if (status === "unknown") return rejected(403, "the sender is not a member");
   const version = versionWith(headers, self) ?? 0;
   if (version === 1 && from > self.id) return rejected(403, wrongDialler);
-  const lane = laneIn(headers);
+  const lane = connectionKindIn(headers);
   if (lane === undefined) return rejected(400, "unknown lane");
   return { kind: "accepted", from, lane, version };
 }
@@ -133,7 +133,7 @@ export function checkHandshake(
 /** @param told what the member says about itself. */
 export type PeerStatusOf = (
   id: MemberId,
-  told: { readonly logId: number; readonly peerUrls: readonly string[] },
+  reported: { readonly logId: number; readonly peerUrls: readonly string[] },
 ) => PeerStatus;
 
 /** 0 if the header is missing or malformed. */
@@ -142,8 +142,8 @@ function logIdIn(headers: IncomingHttpHeaders): number {
   return typeof text === "string" && /^[0-9a-f]{1,12}$/.test(text) ? Number(`0x${text}`) : 0;
 }
 
-/** @returns undefined for a lane that this release does not know. */
-function laneIn(headers: IncomingHttpHeaders): PeerConnectionKind | undefined {
+/** @returns undefined for a connection kind that this release does not know. */
+function connectionKindIn(headers: IncomingHttpHeaders): PeerConnectionKind | undefined {
   const text = headers[header.lane] ?? "main";
   return text === "main" || text === "bulk" ? text : undefined;
 }
@@ -170,7 +170,7 @@ function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
 }
 
 /**
- * Reads from a refusal by a member of our own cluster whether this member has lost its place.
+ * Reads from a rejection by a member of our own cluster whether this member has lost its place.
  * @returns undefined for any other answer.
  */
 export function exclusionIn(
@@ -204,8 +204,8 @@ export function checkResponse(
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault.reason;
   if (memberIdOf(headers[header.from]) !== peer) return "another member responded";
-  const standing = peerStatus(peer, { logId: logIdIn(headers), peerUrls: [] });
-  return standing === "logReplaced"
+  const status = peerStatus(peer, { logId: logIdIn(headers), peerUrls: [] });
+  return status === "logReplaced"
     ? "the peer lost the data directory with which it joined"
     : undefined;
 }

@@ -63,13 +63,13 @@ export class NameResolver {
   #race(host: string): Promise<Addresses> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => this.#fallBack(host).then(resolve, reject), systemLookupMsMax);
-      void this.#askSystem(host)
+      void this.#querySystem(host)
         .then(resolve, reject)
         .finally(() => clearTimeout(timer));
     });
   }
 
-  #askSystem(host: string): Promise<Addresses> {
+  #querySystem(host: string): Promise<Addresses> {
     const queued = this.#queued.get(host);
     if (queued !== undefined) return queued;
     if (this.#queued.size >= namesMax) {

@@ -62,7 +62,7 @@ export class PortLink implements PeerLink {
     port.on("close", () => {
       if (this.#ports.get(peer) !== peerPort) return;
       this.#ports.delete(peer);
-      // Nothing crosses an injected partition, not even the news of an exit.
+      // Nothing crosses an injected partition, not even an exit notification.
       if (!this.#muted.has(peer)) this.onExited?.(peer);
     });
   }

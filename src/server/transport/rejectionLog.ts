@@ -20,7 +20,7 @@ export class RejectionLog {
     this.#rateLimited = new RateLimitedLog(log, clock);
   }
 
-  /** @param expected whether this refusal is part of normal operation. */
+  /** @param expected whether this rejection is part of normal operation. */
   note({ who, reason, remoteAddress }: Rejected, expected: boolean): void {
     const message = "refused a peer connection";
     const fields = { who, why: reason, ...(remoteAddress && { "remote-addr": remoteAddress }) };
@@ -29,7 +29,7 @@ export class RejectionLog {
       this.#rateLimited.warn(`${who} ${reason}`, message, { ...fields, ...incomingHint(reason) });
   }
 
-  /** The sender was accepted: log its next refusal again. */
+  /** The sender was accepted: log its next rejection again. */
   forget(who: string): void {
     this.#rateLimited.forget(`${who} `);
   }

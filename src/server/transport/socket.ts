@@ -246,7 +246,7 @@ function ownedBytes(data: Buffer): Uint8Array {
   return data.length * 2 < data.buffer.byteLength ? copyBytes(data) : data;
 }
 
-/** Refuses an upgrade request and tells the reason. */
+/** Rejects an upgrade request with a reason. */
 export function reject(
   stream: Duplex,
   { status, reason }: { readonly status: number; readonly reason: string },

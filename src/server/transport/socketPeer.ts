@@ -9,7 +9,7 @@ export interface PeerLimits extends DialLimits {
   /** A connection is closed after this many pings without a byte from the peer. */
   readonly missedHeartbeatsMax: number;
   /**
-   * Time for a peer that refuses connections to dial this member before it is reported as gone. It
+   * Time for a peer that refuses connections to dial this member before its exit is reported. It
    * does so if only the proxy in front of it has stopped.
    */
   readonly exitReportDelayMs: number;
@@ -30,7 +30,7 @@ interface Connection {
   readonly version: number;
 }
 
-interface Lane {
+interface ConnectionSlot {
   readonly dialler: PeerDialler;
   connection: Connection | undefined;
   /** A duplicate that is only read until it closes, so that no frame is lost. */
@@ -39,7 +39,7 @@ interface Lane {
   number: number;
   bytesRead: number;
   bytesWritten: number;
-  silentBeats: number;
+  missedHeartbeats: number;
   /** Whether a complete message or a ping has arrived since the last heartbeat. */
   hasReceived: boolean;
 }
@@ -47,23 +47,23 @@ interface Lane {
 let connectionCount = 0;
 
 export class SocketPeer {
-  readonly main: Lane;
-  readonly bulk: Lane;
+  readonly main: ConnectionSlot;
+  readonly bulk: ConnectionSlot;
   /** Protocol version of the latest connection; 0 before the first. */
   version = 0;
   readonly #hasLowerId: boolean;
   readonly #limits: PeerLimits;
   readonly #events: PeerEvents;
-  /** Set from the loss of the main connection until the peer is back or reported as gone. */
+  /** Set from the loss of the main connection until the peer reconnects or its exit is reported. */
   #isSuspect = false;
-  #goneTimer: NodeJS.Timeout | undefined;
+  #exitReportTimer: NodeJS.Timeout | undefined;
 
   constructor(target: DialTarget, limits: PeerLimits, events: PeerEvents) {
     this.#hasLowerId = target.self.id < target.peer;
     this.#limits = limits;
     this.#events = events;
-    this.main = this.#newLane("main", target);
-    this.bulk = this.#newLane("bulk", target);
+    this.main = this.#newSlot("main", target);
+    this.bulk = this.#newSlot("bulk", target);
   }
 
   /** Whether an incoming connection would lose against the current one. */
@@ -89,7 +89,7 @@ export class SocketPeer {
     }
     lane.connection = connection;
     lane.number = ++connectionCount;
-    lane.silentBeats = 0;
+    lane.missedHeartbeats = 0;
     lane.dialler.onConnected();
     this.version = connection.version;
     if (lane !== this.main) return;
@@ -103,10 +103,10 @@ export class SocketPeer {
     for (const lane of [this.main, this.bulk]) {
       if (lane.connection === undefined) continue;
       const { socket, stream } = lane.connection;
-      if (stream.bytesRead !== lane.bytesRead) lane.silentBeats = 0;
+      if (stream.bytesRead !== lane.bytesRead) lane.missedHeartbeats = 0;
       lane.bytesRead = stream.bytesRead;
-      if (lane.silentBeats++ >= this.#limits.missedHeartbeatsMax) socket.terminate();
-      // Part of a long frame is not enough: the peer's pings wait behind it, so it needs ours.
+      if (lane.missedHeartbeats++ >= this.#limits.missedHeartbeatsMax) socket.terminate();
+      // Part of a long frame is not enough: the peer's pings wait behind it, so this member must ping.
       else if (!lane.hasReceived || stream.bytesWritten === lane.bytesWritten) socket.ping();
       lane.bytesWritten = stream.bytesWritten;
       lane.hasReceived = false;
@@ -125,7 +125,7 @@ export class SocketPeer {
     }
   }
 
-  #newLane(name: PeerConnectionKind, target: DialTarget): Lane {
+  #newSlot(name: PeerConnectionKind, target: DialTarget): ConnectionSlot {
     const dialler = new PeerDialler(target, this.#limits, {
       lane: name,
       isWanted: () =>
@@ -145,12 +145,12 @@ export class SocketPeer {
       number: 0,
       bytesRead: 0,
       bytesWritten: 0,
-      silentBeats: 0,
+      missedHeartbeats: 0,
       hasReceived: false,
     };
   }
 
-  #listen(lane: Lane, connection: Connection): void {
+  #listen(lane: ConnectionSlot, connection: Connection): void {
     const { socket } = connection;
     const openedMs = performance.now();
     socket.on("message", (data: Buffer, isBinary: boolean) => {
@@ -176,7 +176,7 @@ export class SocketPeer {
     });
   }
 
-  #retire(lane: Lane, socket: WebSocket): void {
+  #retire(lane: ConnectionSlot, socket: WebSocket): void {
     lane.retired?.terminate();
     lane.retired = socket;
     // The lower ID is the last to see its own connection open, so both sides have switched by now.
@@ -185,8 +185,8 @@ export class SocketPeer {
 
   #onRejected(): void {
     if (!this.#isSuspect) return;
-    this.#goneTimer ??= setTimeout(() => {
-      this.#goneTimer = undefined;
+    this.#exitReportTimer ??= setTimeout(() => {
+      this.#exitReportTimer = undefined;
       if (this.bulk.connection !== undefined) return;
       this.#isSuspect = false;
       this.#events.onExited();
@@ -195,7 +195,7 @@ export class SocketPeer {
 
   #endSuspicion(): void {
     this.#isSuspect = false;
-    clearTimeout(this.#goneTimer);
-    this.#goneTimer = undefined;
+    clearTimeout(this.#exitReportTimer);
+    this.#exitReportTimer = undefined;
   }
 }

@@ -1,4 +1,4 @@
-// Who calls, on a member that has not heard yet that users count.
+// Caller identification on a member that has not yet learned that authentication is enabled.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MethodTable } from "../../../src/server/api/call.ts";
@@ -13,13 +13,13 @@ const tableOf = (name: string): MethodTable => ({
   stream: new Map(),
 });
 const root = { name: "root", password: "", passwordHash: "", hasNoPassword: false };
-const switchingOn: readonly AuthChange[] = [
+const enablingAuth: readonly AuthChange[] = [
   { kind: "userAdd", request: root },
   { kind: "userGrant", name: "root", role: "root" },
   { kind: "enable" },
 ];
 
-const scene = (callerOf: () => TokenLookup) => {
+const setUp = (callerOf: () => TokenLookup) => {
   const member = new FakeMember();
   const tokens = { issue: () => assert.fail("nobody logs in"), callerOf };
   const callers = new Callers(member, tokens, () => tableOf("of a user"));
@@ -30,7 +30,7 @@ const scene = (callerOf: () => TokenLookup) => {
     return call;
   };
   const enable = (): void => {
-    for (const change of switchingOn)
+    for (const change of enablingAuth)
       assert.equal(
         member.auth.apply(change, () => {}),
         undefined,
@@ -43,9 +43,9 @@ for (const [name, early] of [
   ["that this member has not heard of", "later"],
   ["that is signed", { user: "ann", authRevision: 3 }],
 ] as const) {
-  test(`a token ${name} is looked at behind a quorum round`, () => {
+  test(`a token ${name} is validated after a quorum read`, () => {
     let shown: TokenLookup = early;
-    const { member, ask, enable } = scene(() => shown);
+    const { member, ask, enable } = setUp(() => shown);
     const call = ask("ann's");
     assert.deepEqual([call.responses.length, member.reads.length], [0, 1]);
     enable();
@@ -55,8 +55,8 @@ for (const [name, early] of [
   });
 }
 
-test("without users calls wait for nothing, also with a token of before", () => {
-  const { member, ask } = scene(() => undefined);
+test("with authentication disabled, calls do not wait for a quorum, even with an old token", () => {
+  const { member, ask } = setUp(() => undefined);
   assert.deepEqual(
     [ask(), ask("old")].flatMap(({ responses }) => responses.map(String)),
     ["of all", "of all"],

@@ -75,7 +75,7 @@ export class FakeMember implements MemberService {
   txnResult: () => TxnOutcome = () => emptyTxn;
   readonly #state = new FakeState(this);
 
-  /** What the clock says, and what was told of slow reads. */
+  /** The clock's time, and the reported slow reads. */
   clockMs = 0;
   readonly told: (RequestDetails & { readonly tookMs: number })[] = [];
   readonly times: ReadTimes = {
@@ -108,7 +108,7 @@ export class FakeMember implements MemberService {
     },
   };
   readonly leaderWaiters = new Set<() => void>();
-  /** Nobody, and off. */
+  /** No users, and authentication is disabled. */
   readonly auth = new AuthState();
   readonly access = new Access(
     () => this.auth,
@@ -244,16 +244,16 @@ export const emptyTxn: TxnOutcome = {
 };
 
 export class FakeCall implements UnaryCall {
-  /** Reads that have to wait, while there is no room. */
-  readonly inLine: { onCapacity(): void }[] = [];
+  /** Reads that wait for buffer space. */
+  readonly capacityWaiters: { onCapacity(): void }[] = [];
   hasSpace = true;
   responseBytesMax = Number.POSITIVE_INFINITY;
   cancelled = false;
   #onCancel: (() => void) | undefined;
   readonly headers: Readonly<Record<string, string>>;
-  /** Answers and refusals, in order; a method must give exactly one. */
+  /** Answers and rejections, in order; a method must give exactly one. */
   readonly responses: (Buffer | EtcdError)[] = [];
-  /** Of an answer in parts: the longest. */
+  /** Of a response in parts: the longest. */
   partBytesMax = 0;
 
   constructor(headers: Readonly<Record<string, string>> = {}) {
@@ -274,7 +274,7 @@ export class FakeCall implements UnaryCall {
   }
 
   mustWait(_isLong: boolean, read: { onCapacity(): void }): boolean {
-    if (!this.hasSpace) this.inLine.push(read);
+    if (!this.hasSpace) this.capacityWaiters.push(read);
     return !this.hasSpace;
   }
 

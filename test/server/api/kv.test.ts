@@ -47,7 +47,7 @@ const pair = {
   value: utf8("old"),
 };
 
-test("a write enters the log as the caller's own bytes, unknown fields and all", () => {
+test("a write is proposed with the request's original bytes, including unknown fields", () => {
   const rows = [
     { method: "Put", kind: CommandKind.put, message: encodeMessage("PutRequest", { key }) },
     {
@@ -69,7 +69,7 @@ test("a write enters the log as the caller's own bytes, unknown fields and all",
   }
 });
 
-test("outcomes become answers with the header of now", () => {
+test("a write's response contains its outcome and the current header", () => {
   const rows: readonly { method: string; outcome: Outcome; want: object }[] = [
     {
       method: "Put",
@@ -107,14 +107,14 @@ test("outcomes become answers with the header of now", () => {
   ];
   for (const { method, outcome, want } of rows) {
     const { member, call } = run(method, requestOf(method));
-    // The term may move while the command is on its way: the answer tells the latest.
+    // The term may change while the command is pending: the response has the latest.
     member.term = Term(8);
     member.proposed[0]?.completion.onOutcome(outcome);
     assert.deepEqual(responseOf(call, `${method}Response`), want, method);
   }
 });
 
-test("refusals reach the caller as they are", () => {
+test("a rejected proposal returns its error unchanged", () => {
   for (const method of ["Put", "DeleteRange", "Txn", "Compact"]) {
     const applied = run(method, requestOf(method));
     const error = errFutureRevision;
@@ -126,7 +126,7 @@ test("refusals reach the caller as they are", () => {
   }
 });
 
-test("what a check refuses is neither proposed nor read", () => {
+test("an invalid request is neither proposed nor read", () => {
   const large = Buffer.alloc(1_572_864);
   const rows = [
     { method: "Put", fields: {}, want: errEmptyKey, reason: "no key" },
@@ -175,7 +175,7 @@ test("a compaction padded with unknown fields is too large like any other reques
   }
 });
 
-test("malformed requests are refused with INTERNAL, whatever the method", () => {
+test("every KV method rejects a malformed request with INTERNAL", () => {
   for (const method of ["Range", "Put", "DeleteRange", "Txn", "Compact"]) {
     const { call } = run(method, Buffer.from("0a05", "hex"));
     const [error] = call.responses;
@@ -185,13 +185,13 @@ test("malformed requests are refused with INTERNAL, whatever the method", () => 
   }
 });
 
-test("a txn nested beyond measure has too many operations", () => {
+test("a deeply nested txn is rejected for having too many operations", () => {
   let message: Buffer = Buffer.alloc(0);
   for (let depth = 0; depth < 2000; depth++) message = within(0x12, within(0x22, message));
   assert.deepEqual(run("Txn", message).call.responses, [errTooManyOps]);
 });
 
-test("a txn may have as many operations as the member was told", () => {
+test("the number of operations in a txn is limited by the member's setting", () => {
   const requests = { txnOpsMax: 2, requestBytesMax: 1000 };
   for (const [count, rejections] of [
     [2, []],
@@ -207,7 +207,7 @@ test("a txn may have as many operations as the member was told", () => {
   }
 });
 
-test("a serializable range is answered at once, another after the read index", () => {
+test("a serializable range is served immediately, and a linearizable one after the read index", () => {
   const message = encodeMessage("RangeRequest", { key, range_end: utf8("z"), limit: 3 });
   const local = run("Range", encodeMessage("RangeRequest", { key, serializable: true }));
   assert.equal(local.member.reads.length, 0);
@@ -231,7 +231,7 @@ test("a serializable range is answered at once, another after the read index", (
   assert.equal(request?.limit, 3);
 });
 
-test("a read that is refused, early or late", () => {
+test("a read that is rejected before or after the read index returns the error", () => {
   const early = run("Range", encodeMessage("RangeRequest", { key }));
   early.member.reads[0]?.onRejected(errStopped);
   assert.deepEqual(early.call.responses, [errStopped]);
@@ -248,7 +248,7 @@ test("a read that is refused, early or late", () => {
   }
 });
 
-test("nothing is read for a caller who went away", () => {
+test("a cancelled request is not read", () => {
   const { member, call } = run("Range", encodeMessage("RangeRequest", { key }));
   call.cancelled = true;
   member.reads[0]?.onReady();
@@ -256,7 +256,7 @@ test("nothing is read for a caller who went away", () => {
   assert.equal(member.ranges.length, 0);
 });
 
-test("a mistake of our own is not turned into a refusal", () => {
+test("an internal error is not converted into a rejection", () => {
   const { member } = run("Range", encodeMessage("RangeRequest", { key }));
   member.rangeResult = () => {
     throw new TypeError("ours");
@@ -264,7 +264,7 @@ test("a mistake of our own is not turned into a refusal", () => {
   assert.throws(() => member.reads[0]?.onReady(), TypeError);
 });
 
-test("which txns are reads, and which of them are linearizable", () => {
+test("a txn without writes is served as a read, and is linearizable unless all its ranges are serializable", () => {
   const range = (serializable: boolean) => ({ request_range: { key, serializable } });
   const nested = { request_txn: { success: [range(true)] } };
   const compare = [{ key, version: 0 }];
@@ -293,7 +293,7 @@ test("which txns are reads, and which of them are linearizable", () => {
   }
 });
 
-test("a linearizable txn of reads is answered from the state after the read index", () => {
+test("a linearizable read-only txn is served from the state after the read index", () => {
   const message = readTxn({ key });
   const { member, call } = run("Txn", message);
   message.fill(0xff);
@@ -312,10 +312,10 @@ test("a linearizable txn of reads is answered from the state after the read inde
   assert.equal(member.txns[0]?.success.length, 1);
 });
 
-test("the answer of a txn that wrote is not begun when its caller cannot take it", () => {
-  const told = { ...emptyRange, rows: [row], count: 1 };
-  const nested = { ...emptyTxn, results: [told] };
-  const outcome: Outcome = { ...emptyTxn, results: [told, nested] };
+test("a write txn's response is not encoded if it exceeds the client's size limit", () => {
+  const reported = { ...emptyRange, rows: [row], count: 1 };
+  const nested = { ...emptyTxn, results: [reported] };
+  const outcome: Outcome = { ...emptyTxn, results: [reported, nested] };
   const serve = (responseBytesMax: number) => {
     const { member, call } = run("Txn", requestOf("Txn"));
     call.responseBytesMax = responseBytesMax;
@@ -327,7 +327,7 @@ test("the answer of a txn that wrote is not begun when its caller cannot take it
   assert.ok(rejected instanceof EtcdError && rejected.code === StatusCode.resourceExhausted);
 });
 
-test("a read that waited long for its quorum is told of, served or refused", () => {
+test("a read that waits long for a quorum is reported as slow, whether it succeeds or fails", () => {
   const message = encodeMessage("RangeRequest", { key });
   const facts = { prefix: "read-only range ", request: 'key:"k"' };
   const rows = [
@@ -352,7 +352,7 @@ test("a read that waited long for its quorum is told of, served or refused", () 
   }
 });
 
-test("compaction answers at once, or when the store has dropped the old revisions", () => {
+test("a compaction responds immediately, or after old revisions are removed if it is physical", () => {
   const compacted: Outcome = { kind: "compact", revision: Revision(9) };
   const rejected = (error: EtcdError): Outcome => ({ kind: "rejected", error });
   const rows = [
@@ -372,7 +372,7 @@ test("compaction answers at once, or when the store has dropped the old revision
     const { member, call } = run("Compact", message);
     member.proposed[0]?.completion.onOutcome(outcome);
     assert.equal(call.responses.length, waits ? 0 : 1, reason);
-    // Writes go on meanwhile; the header tells the revision at the answer.
+    // Writes continue meanwhile; the header has the revision at the time of the response.
     if (waits) member.state.revision = Revision(20);
     for (const done of member.compactions) done();
     assert.equal(call.responses.length, 1, reason);
@@ -385,7 +385,7 @@ test("compaction answers at once, or when the store has dropped the old revision
   }
 });
 
-test("an answer above the send limit is refused, not sent, and the next one goes out", () => {
+test("a response above the send limit is rejected, and the next response is sent", () => {
   const member = new FakeMember();
   const kv = new KvService(member, new Headers(member), new Writer(10_000));
   const message = encodeMessage("RangeRequest", { key, serializable: true });
@@ -393,13 +393,13 @@ test("an answer above the send limit is refused, not sent, and the next one goes
     const call = new FakeCall();
     member.rangeResult = () => ({ ...emptyRange, rows: Array(rows).fill(row) });
     kv.range(call, message);
-    const [answer] = call.responses;
+    const [response] = call.responses;
     if (rows === 1) assert.deepEqual(responseOf(call, "RangeResponse").kvs, [pair]);
-    else assert.ok(answer instanceof EtcdError && answer.code === StatusCode.resourceExhausted);
+    else assert.ok(response instanceof EtcdError && response.code === StatusCode.resourceExhausted);
   }
 });
 
-test("hasleader: true fails at once without a leader", () => {
+test("a request with hasleader: true fails immediately if there is no leader", () => {
   const message = encodeMessage("RangeRequest", { key, serializable: true });
   const rows = [
     { headers: { hasleader: "true" }, leader: 0n, want: true, reason: "asked for, none there" },
@@ -440,10 +440,10 @@ function readTxn(range: object): Uint8Array {
 }
 
 function responseOf(call: FakeCall, type: string): Record<string, unknown> {
-  const [answer, ...more] = call.responses;
+  const [response, ...more] = call.responses;
   assert.deepEqual(more, [], "one answer only");
-  assert.ok(Buffer.isBuffer(answer), String(answer));
-  return decodeMessage(type, answer);
+  assert.ok(Buffer.isBuffer(response), String(response));
+  return decodeMessage(type, response);
 }
 
 const reject = (): never => {

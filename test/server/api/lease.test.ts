@@ -22,7 +22,7 @@ import { FakeCall, FakeMember } from "./fakeMember.ts";
 let member: FakeMember;
 let service: LeaseService;
 let renewals: { readonly id: LeaseId; readonly sink: RenewSink }[];
-let questions: {
+let ttlRequests: {
   readonly id: LeaseId;
   readonly keys: boolean;
   readonly done: TimeToLiveCompletion;
@@ -32,13 +32,13 @@ let listed: LeaseId[];
 beforeEach(() => {
   member = new FakeMember();
   renewals = [];
-  questions = [];
+  ttlRequests = [];
   listed = [];
   member.leases = {
     ttlSecMin: 2,
     pickId: () => LeaseId(77n),
     renew: (id, sink) => void renewals.push({ id, sink }),
-    timeToLive: (id, { keys }, done) => void questions.push({ id, keys, done }),
+    timeToLive: (id, { keys }, done) => void ttlRequests.push({ id, keys, done }),
     hasManyKeys: () => false,
     list: () => listed,
     longList: () => undefined,
@@ -68,13 +68,13 @@ class FakeStream implements StreamCall {
 }
 
 const responseOf = (call: FakeCall, type: string): Record<string, unknown> => {
-  const [answer] = call.responses;
-  assert.ok(answer instanceof Buffer, String(answer));
-  const { header: _, ...fields } = decodeMessage(type, answer);
+  const [response] = call.responses;
+  assert.ok(response instanceof Buffer, String(response));
+  const { header: _, ...fields } = decodeMessage(type, response);
   return fields;
 };
 
-test("a grant enters the log with an id and a TTL that counts", () => {
+test("a grant is proposed with its lease ID and effective TTL", () => {
   const rows = [
     { asked: { TTL: 10, ID: 0 }, entered: { TTL: "10", ID: "77" } },
     { asked: { TTL: 1, ID: 5 }, entered: { TTL: "2", ID: "5" } },
@@ -94,7 +94,7 @@ test("a grant enters the log with an id and a TTL that counts", () => {
   }
 });
 
-test("a grant and a revoke are answered with what the log made of them", () => {
+test("a grant and a revoke return their applied outcomes", () => {
   const call = new FakeCall();
   service.grant(call, encodeMessage("LeaseGrantRequest", { TTL: 10 }));
   const revision = Revision(9);
@@ -116,12 +116,12 @@ test("a grant and a revoke are answered with what the log made of them", () => {
   assert.deepEqual(rejected.responses, [errLeaseNotFound]);
 });
 
-test("time to live: with keys, unknown, refused", () => {
+test("TimeToLive returns a lease's keys, and handles unknown leases and rejections", () => {
   const calls = [new FakeCall(), new FakeCall(), new FakeCall()];
   for (const call of calls) {
     service.timeToLive(call, encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }));
   }
-  const [first, second, third] = questions;
+  const [first, second, third] = ttlRequests;
   assert.ok(first?.keys && first.id === 5n);
   first.done.onResponse({
     ttlSec: 7,
@@ -143,7 +143,7 @@ test("time to live: with keys, unknown, refused", () => {
   assert.deepEqual(rejected.responses, [errTooManyRequests]);
 });
 
-test("a list is what the member says, in its order", () => {
+test("the lease list contains the member's leases in the same order", () => {
   listed = [LeaseId(9n), LeaseId(-1n)];
   const call = new FakeCall();
   service.leases(call, new Uint8Array());
@@ -152,7 +152,7 @@ test("a list is what the member says, in its order", () => {
   });
 });
 
-test("very many leases, and keys of one, are sorted and told in steps", () => {
+test("large lists of leases and of a lease's keys are sorted and sent in steps", () => {
   const random = new Prng(5);
   const count = 5_000;
   const finish = (call: FakeCall): void => {
@@ -190,20 +190,20 @@ test("very many leases, and keys of one, are sorted and told in steps", () => {
     };
     return new SortSteps({ count, at: (i) => keys[i] ?? assert.fail(), order, letGo });
   };
-  const asking = new FakeCall();
-  service.timeToLive(asking, encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }));
-  questions[0]?.done.onResponse({ ttlSec: 7, grantedTtlSec: 10, keys: [], manyKeys });
+  const requesting = new FakeCall();
+  service.timeToLive(requesting, encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }));
+  ttlRequests[0]?.done.onResponse({ ttlSec: 7, grantedTtlSec: 10, keys: [], manyKeys });
   assert.equal(isHeld, false, "it is not its turn yet");
-  finish(asking);
+  finish(requesting);
   assert.equal(isHeld, false);
-  const told = keys.toSorted().map((key) => Buffer.from(key));
-  assert.deepEqual(responseOf(asking, "LeaseTimeToLiveResponse"), {
+  const reported = keys.toSorted().map((key) => Buffer.from(key));
+  assert.deepEqual(responseOf(requesting, "LeaseTimeToLiveResponse"), {
     ...{ ID: "5", TTL: "7", grantedTTL: "10" },
-    keys: told,
+    keys: reported,
   });
 });
 
-test("bytes that are no message are refused", () => {
+test("lease methods reject malformed requests", () => {
   const { grant, revoke, timeToLive, leases } = service;
   for (const method of [grant, revoke, timeToLive, leases]) {
     const call = new FakeCall();
@@ -220,7 +220,7 @@ function opened(): { readonly stream: FakeStream; readonly handler: StreamHandle
 const keepAlive = (ID: number | string): Uint8Array =>
   encodeMessage("LeaseKeepAliveRequest", { ID });
 
-test("keep-alive: an answer each, TTL 0 for an unknown lease, the stream goes on", () => {
+test("keep-alive: each request gets a response, with TTL 0 for an unknown lease", () => {
   const { stream, handler } = opened();
   for (const id of [5, 6, "-1"]) handler.onMessage(keepAlive(id));
   for (const { id, sink } of renewals) {
@@ -229,7 +229,7 @@ test("keep-alive: an answer each, TTL 0 for an unknown lease, the stream goes on
   assert.deepEqual(stream.said, ["5 for 10 @4", "6 for 0 @4", "-1 for 10 @4"]);
 });
 
-test("keep-alive: a half-closed stream ends after its last answer", () => {
+test("keep-alive: a half-closed stream ends after its last response", () => {
   const { stream, handler } = opened();
   handler.onMessage(keepAlive(5));
   handler.onHalfClose();
@@ -241,7 +241,7 @@ test("keep-alive: a half-closed stream ends after its last answer", () => {
   assert.deepEqual(idle.stream.said, ["end"]);
 });
 
-test("keep-alive: a refusal ends the stream, once; what comes after is not said", () => {
+test("keep-alive: a rejection ends the stream once, and later results are dropped", () => {
   const { stream, handler } = opened();
   for (const id of [5, 6, 7]) handler.onMessage(keepAlive(id));
   renewals[0]?.sink.onRejected(errTooManyRequests);
@@ -252,7 +252,7 @@ test("keep-alive: a refusal ends the stream, once; what comes after is not said"
   assert.equal(renewals.length, 3);
 });
 
-test("keep-alive: a client that left hears nothing; bad bytes end the stream", () => {
+test("keep-alive: a cancelled stream gets no response, and a malformed request ends the stream", () => {
   const gone = opened();
   gone.handler.onMessage(keepAlive(5));
   gone.handler.onCancel();
@@ -263,7 +263,7 @@ test("keep-alive: a client that left hears nothing; bad bytes end the stream", (
   assert.match(bad.stream.said[0] ?? "", /unmarshalling/);
 });
 
-test("a learner keeps nothing alive", () => {
+test("a learner rejects keep-alive requests", () => {
   member.isLearner = true;
   assert.deepEqual(opened().stream.said, [errLearnerRejects.message]);
 });

@@ -1,5 +1,5 @@
 // Deletions of many keys as the KV service answers them when their rows are wanted: read behind the deletion,
-// with the bytes that one answer at once would have.
+// with the bytes that one response at once would have.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdError, errCanceled, StatusCode } from "../../../src/base/errors.ts";
@@ -48,13 +48,13 @@ function served(outcome: Outcome) {
   return { member, call, read };
 }
 
-test("a long deletion tells what it deleted, in steps and parts", () => {
+test("a large deletion returns the deleted keys in several parts", () => {
   const [long, short] = machines();
   const { member, call, read } = served(long.do(command.delete("k", "l", true)));
   let steps = 0;
   do {
     assert.equal(call.responses.length, 0, "nothing before all is read");
-    // Others go on meanwhile.
+    // Other requests continue meanwhile.
     long.apply(command.put(`k${steps}`, "later"));
     long.applier.settle();
     read.onReady();
@@ -64,12 +64,12 @@ test("a long deletion tells what it deleted, in steps and parts", () => {
   assert.ok(want.kind === "deleteRange" && want.unread === undefined);
   const header = new Headers(member).at(want.revision);
   const bytes = encodeDeleteRangeResponse(new Writer(), header, want);
-  const [answer] = call.responses;
-  assert.ok(answer instanceof Buffer && answer.equals(bytes));
-  assert.ok(steps > 3 && call.partBytesMax < answer.length / 2, `${steps} steps`);
+  const [response] = call.responses;
+  assert.ok(response instanceof Buffer && response.equals(bytes));
+  assert.ok(steps > 3 && call.partBytesMax < response.length / 2, `${steps} steps`);
 });
 
-test("so does a transaction, whose long ranges see the changes before them and no others", () => {
+test("a large txn responds in parts, and its ranges see only the changes that precede them", () => {
   const [long, short] = machines();
   const txn = command.txn(
     [],
@@ -95,12 +95,12 @@ test("so does a transaction, whose long ranges see the changes before them and n
   const want = short.do(txn);
   assert.ok(want.kind === "txn");
   const bytes = encodeTxnResponse(new Writer(), new Headers(member).at(want.revision), want);
-  const [answer] = call.responses;
-  assert.ok(answer instanceof Buffer && answer.equals(bytes));
-  assert.ok(call.partBytesMax < answer.length / 4);
+  const [response] = call.responses;
+  assert.ok(response instanceof Buffer && response.equals(bytes));
+  assert.ok(call.partBytesMax < response.length / 4);
 });
 
-test("nobody reads on for a caller who is gone, or cannot take it; then history may go", () => {
+test("a cancelled or oversized response stops reading and releases the history", () => {
   for (const [change, code] of [
     [{ cancelled: true }, errCanceled.code],
     [{ responseBytesMax: (keyCount * valueBytes) / 2 }, StatusCode.resourceExhausted],
@@ -111,8 +111,8 @@ test("nobody reads on for a caller who is gone, or cannot take it; then history 
     Object.assign(call, change);
     do read.onReady();
     while (read.hasMore === true);
-    const [answer] = call.responses;
-    assert.ok(answer instanceof EtcdError && answer.code === code);
+    const [response] = call.responses;
+    assert.ok(response instanceof EtcdError && response.code === code);
     while (machine.applier.settle());
     while (machine.applier.unflushedRows > 0) machine.flush();
     machine.apply(command.compact(machine.applier.revision));
@@ -128,7 +128,7 @@ function filled(machine: Machine, count: number, bytes: number): Machine {
   return machine;
 }
 
-test("a write reads little at once, whether its values are large or its operations many", () => {
+test("a write with large values or many operations reads a bounded amount in each step", () => {
   const large = { count: 10, bytes: 400_000 };
   const many = { count: 8_000, bytes: 100 };
   for (const [{ count, bytes }, ops] of [
@@ -154,12 +154,12 @@ test("a write reads little at once, whether its values are large or its operatio
     const want = filled(new Machine(atOnce), count, bytes).do(command.txn([], ops));
     assert.ok(want.kind === "txn");
     const whole = encodeTxnResponse(new Writer(), new Headers(member).at(want.revision), want);
-    const [answer] = call.responses;
-    assert.ok(answer instanceof Buffer && answer.equals(whole));
+    const [response] = call.responses;
+    assert.ok(response instanceof Buffer && response.equals(whole));
   }
 });
 
-test("short deletions of one txn add up to a long one", () => {
+test("many small deletions in one txn are treated as one large deletion", () => {
   const machine = filled(new Machine(), 4_000, 1);
   machine.do(
     command.txn(
@@ -170,7 +170,7 @@ test("short deletions of one txn add up to a long one", () => {
   assert.ok(machine.applier.settle(), "tombstones are left for later turns");
 });
 
-test("values that an answer leaves out count as work", () => {
+test("values omitted from a response still count towards the step budget", () => {
   const { applier } = filled(new Machine(), 10, 400_000);
   assert.ok("step" in applier.beginRange(rangeOf("k", "l", { keysOnly: true }), 1e9));
 });

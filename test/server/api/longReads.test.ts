@@ -42,13 +42,13 @@ function served() {
   const [read] = member.reads;
   assert.ok(read);
   const expected = (): Buffer => {
-    const answer = range(harness.store, request);
-    return Buffer.from(encodeRangeResponse(new Writer(), headers.at(answer.revision), answer));
+    const response = range(harness.store, request);
+    return Buffer.from(encodeRangeResponse(new Writer(), headers.at(response.revision), response));
   };
   return { member, kv, call, read, expected };
 }
 
-test("a long range is answered in parts, each of a step, with the bytes of one answer", () => {
+test("a large range is sent in parts that concatenate to the complete response", () => {
   const { call, read, expected } = served();
   let steps = 0;
   do {
@@ -56,29 +56,33 @@ test("a long range is answered in parts, each of a step, with the bytes of one a
     read.onReady();
     steps++;
   } while (read.hasMore === true);
-  const [answer] = call.responses;
-  assert.ok(answer instanceof Buffer && answer.equals(expected()));
+  const [response] = call.responses;
+  assert.ok(response instanceof Buffer && response.equals(expected()));
   assert.ok(steps > 2, `${steps} steps`);
   assert.ok(
-    call.partBytesMax > 0 && call.partBytesMax < answer.length / 2,
+    call.partBytesMax > 0 && call.partBytesMax < response.length / 2,
     "no part is most of it",
   );
 });
 
-test("a read waits while its client has too much to take, before it begins and not after", () => {
+test("backpressure from the client delays the start of a read, but not a running read", () => {
   const { member, kv, call, read, expected } = served();
   call.hasSpace = false;
   read.onReady();
-  assert.deepEqual([read.hasMore, call.inLine.length], [false, 1]);
+  assert.deepEqual([read.hasMore, call.capacityWaiters.length], [false, 1]);
   call.hasSpace = true;
   // It turns out to be a long one, and stands in line with those.
-  call.inLine.pop()?.onCapacity();
+  call.capacityWaiters.pop()?.onCapacity();
   assert.deepEqual(member.longReads, [read]);
   call.hasSpace = false;
   read.onReady();
-  assert.deepEqual([read.hasMore, call.inLine.length], [false, 1], "its turn, and no room again");
+  assert.deepEqual(
+    [read.hasMore, call.capacityWaiters.length],
+    [false, 1],
+    "its turn, and no room again",
+  );
   call.hasSpace = true;
-  call.inLine.pop()?.onCapacity();
+  call.capacityWaiters.pop()?.onCapacity();
   assert.deepEqual(member.longReads, [read, read]);
   read.onReady();
   call.hasSpace = false;
@@ -91,11 +95,11 @@ test("a read waits while its client has too much to take, before it begins and n
   kv.txn(txn, asked);
   asked.fill(0);
   txn.hasSpace = true;
-  txn.inLine.pop()?.onCapacity();
+  txn.capacityWaiters.pop()?.onCapacity();
   assert.ok(txn.responses[0] instanceof Buffer && txn.responses[0].includes("k7"));
 });
 
-test("a long range that its caller cannot take is refused before all is read", () => {
+test("a range that exceeds the client's size limit is rejected before it is fully read", () => {
   const { call, read } = served();
   call.responseBytesMax = (keyCount * valueBytes) / 2;
   let steps = 0;
@@ -103,12 +107,12 @@ test("a long range that its caller cannot take is refused before all is read", (
     read.onReady();
     steps++;
   } while (read.hasMore === true);
-  const [answer] = call.responses;
-  assert.ok(answer instanceof EtcdError && answer.code === StatusCode.resourceExhausted);
+  const [response] = call.responses;
+  assert.ok(response instanceof EtcdError && response.code === StatusCode.resourceExhausted);
   assert.ok(steps <= 1 + keyCount / 2 / step.rows, `${steps} steps`);
 });
 
-test("a long range whose caller goes away is read no further", () => {
+test("a large range stops reading when its request is cancelled", () => {
   const { call, read } = served();
   read.onReady();
   read.onReady();
@@ -119,7 +123,7 @@ test("a long range whose caller goes away is read no further", () => {
   assert.deepEqual(call.responses, [errCanceled]);
 });
 
-test("a range over few keys and a txn of reads are bounded by what their caller can take", () => {
+test("small ranges and read-only txns respect the client's size limit", () => {
   const { member, kv } = served();
   const few = { ...request, limit: 8 };
   const range = encodeRangeRequest(new Writer(), few).slice();
@@ -134,8 +138,8 @@ test("a range over few keys and a txn of reads are bounded by what their caller 
     kv.range(asked, range);
     kv.txn(guarded, txn);
     for (const read of member.reads) read.onReady();
-    return [asked, guarded].map(({ responses: [answer] }) =>
-      answer instanceof EtcdError ? answer.code : answer !== undefined,
+    return [asked, guarded].map(({ responses: [response] }) =>
+      response instanceof EtcdError ? response.code : response !== undefined,
     );
   };
   assert.deepEqual(serve(8 * 2 * valueBytes), [true, true]);
@@ -143,7 +147,7 @@ test("a range over few keys and a txn of reads are bounded by what their caller 
   assert.deepEqual(serve(8 * valueBytes), [resourceExhausted, resourceExhausted]);
 });
 
-test("a long range of the past or sorted is answered in parts, with the bytes of one answer", () => {
+test("a large historical or sorted range is sent in parts that concatenate to the complete response", () => {
   const { member, kv } = served();
   const { store } = member;
   assert.ok(store);
@@ -155,16 +159,16 @@ test("a long range of the past or sorted is answered in parts, with the bytes of
     assert.ok(read);
     do read.onReady();
     while (read.hasMore === true);
-    const told = range(store, asked);
-    const header = new Headers(member).at(told.revision);
-    const want = Buffer.from(encodeRangeResponse(new Writer(), header, told));
-    const [answer] = call.responses;
-    assert.ok(answer instanceof Buffer && answer.equals(want));
-    assert.ok(call.partBytesMax > 0 && call.partBytesMax < answer.length * 0.75);
+    const reported = range(store, asked);
+    const header = new Headers(member).at(reported.revision);
+    const want = Buffer.from(encodeRangeResponse(new Writer(), header, reported));
+    const [response] = call.responses;
+    assert.ok(response instanceof Buffer && response.equals(want));
+    assert.ok(call.partBytesMax > 0 && call.partBytesMax < response.length * 0.75);
   }
 });
 
-test("a txn over many keys is answered in parts, with the bytes of one answer", () => {
+test("a txn over many keys is sent in parts that concatenate to the complete response", () => {
   const { member, kv } = served();
   const { store } = member;
   assert.ok(store);
@@ -185,12 +189,12 @@ test("a txn over many keys is answered in parts, with the bytes of one answer", 
   while (read.hasMore === true);
   const decoded = decodeTxnRequest(asked);
   assert.ok(!(decoded instanceof Malformed));
-  const told = readTxn(store, decoded, new ResponseBytes(Number.POSITIVE_INFINITY));
-  const header = new Headers(member).at(told.revision);
-  const [answer] = whole.responses;
-  assert.ok(answer instanceof Buffer);
-  assert.ok(answer.equals(encodeTxnResponse(new Writer(), header, told)));
-  assert.ok(whole.partBytesMax < answer.length / 2);
+  const reported = readTxn(store, decoded, new ResponseBytes(Number.POSITIVE_INFINITY));
+  const header = new Headers(member).at(reported.revision);
+  const [response] = whole.responses;
+  assert.ok(response instanceof Buffer);
+  assert.ok(response.equals(encodeTxnResponse(new Writer(), header, reported)));
+  assert.ok(whole.partBytesMax < response.length / 2);
   store.compact(store.revision);
   while (store.sweep(100));
   assert.equal(store.takeBatch({ index: LogIndex(9), term: Term(1) })?.deletes.length, 0);

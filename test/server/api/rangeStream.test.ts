@@ -1,4 +1,4 @@
-// RangeStream: all messages together are the answer of Range at one revision, read as the client takes them.
+// RangeStream: all messages together are the response of Range at one revision, read as the client takes them.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, StatusCode } from "../../../src/base/errors.ts";
@@ -32,8 +32,8 @@ class FakeCall implements StreamCall {
   metadata(): undefined {}
 
   write(message: Uint8Array): boolean {
-    const answer = decodeMessage("RangeStreamResponse", Buffer.from(message));
-    this.parts.push((answer as { range_response: Part }).range_response);
+    const response = decodeMessage("RangeStreamResponse", Buffer.from(message));
+    this.parts.push((response as { range_response: Part }).range_response);
     return !this.isFull;
   }
 
@@ -79,7 +79,7 @@ function filled(count: number): StoreHarness {
   return harness;
 }
 
-test("parts from one revision, whatever is written meanwhile; only the last one has a header", () => {
+test("a range stream reads one revision despite concurrent writes, and only its last part has a header", () => {
   const count = 2 * defaultReadBounds.step.rows + 5;
   const harness = filled(count);
   const began = harness.store.revision;
@@ -99,7 +99,7 @@ test("parts from one revision, whatever is written meanwhile; only the last one 
   for (const part of call.parts.slice(0, -1)) assert.deepEqual(Object.keys(part), ["kvs"]);
 });
 
-test("a limit holds for the whole stream, and the count is that of the range", () => {
+test("a range stream's limit applies across all parts, and its count covers the entire range", () => {
   const harness = filled(1_500);
   const { parts } = ask(harness, { ...all, limit: 700 }).finish();
   assert.equal(parts.flatMap(({ kvs = [] }) => kvs).length, 700);
@@ -120,7 +120,7 @@ test("a limit holds for the whole stream, and the count is that of the range", (
   );
 });
 
-test("nothing more is read while the client takes nothing", () => {
+test("a range stream pauses while the client is not reading", () => {
   const harness = filled(3_000);
   const { call, stream, turn, finish } = ask(harness, all);
   call.isFull = true;
@@ -139,7 +139,7 @@ test("nothing more is read while the client takes nothing", () => {
   assert.equal(left.call.ending, undefined);
 });
 
-test("a compaction of its revision ends the stream", () => {
+test("a range stream fails when its revision is compacted", () => {
   const harness = filled(3_000);
   const { turn, finish } = ask(harness, all);
   turn();
@@ -152,7 +152,7 @@ test("a compaction of its revision ends the stream", () => {
   assert.equal(ending.message, "etcdserver: mvcc: required revision has been compacted");
 });
 
-test("what etcd 3.7 refuses is refused in its order, with its codes", () => {
+test("invalid range streams are rejected with the codes and precedence of etcd 3.7", () => {
   const { invalidArgument, unimplemented, outOfRange, failedPrecondition } = StatusCode;
   const rows: readonly [request: object, code: StatusCode, text: RegExp][] = [
     [{ sort_order: 7 }, invalidArgument, /key is not provided/],

@@ -167,7 +167,7 @@ test("every request field has an effect or an exemption", () => {
   assert.deepEqual(ignored.sort(), Object.keys(exemptions).sort());
 });
 
-test("our definitions have every request field of etcd's rpc.proto, as the etcd3 package ships it", () => {
+test("the protobuf definitions include every request field of the etcd3 package's rpc.proto", () => {
   const file = createRequire(import.meta.url).resolve("etcd3/proto/rpc.proto");
   const namespace = protobuf
     .parse(readFileSync(file, "utf8"), { keepCase: true })

@@ -24,7 +24,7 @@ import { FakeCall, FakeMember } from "./fakeMember.ts";
 const ids = { cluster_id: "17293822569102704641", member_id: "9223372036854775810" };
 const headerNow = { ...ids, revision: "9", raft_term: "7" };
 
-test("MemberList: by id, without a revision in its header", () => {
+test("MemberList: members are sorted by ID, and the header has no revision", () => {
   const member = new FakeMember();
   member.list = [
     {
@@ -57,7 +57,7 @@ test("MemberList: by id, without a revision in its header", () => {
   });
 });
 
-test("MemberList: linearizable waits for the read index", () => {
+test("MemberList: a linearizable request waits for the read index", () => {
   const message = encodeMessage("MemberListRequest", { linearizable: true });
   const member = new FakeMember();
   const call = run(member, "/etcdserverpb.Cluster/MemberList", message);
@@ -69,7 +69,7 @@ test("MemberList: linearizable waits for the read index", () => {
   assert.deepEqual(rejected.responses, [errStopped]);
 });
 
-test("Status: local, and tells when there is no leader", () => {
+test("Status: is served locally, and reports a missing leader", () => {
   const member = new FakeMember();
   const want = {
     header: headerNow,
@@ -94,7 +94,7 @@ test("Status: local, and tells when there is no leader", () => {
   });
 });
 
-test("Alarm: a question enters the log too, and the answer names the alarms", () => {
+test("Alarm: a GET request is proposed too, and its response lists the alarms", () => {
   const path = "/etcdserverpb.Maintenance/Alarm";
   for (const fields of [{}, { alarm: 1 }, { action: 1, alarm: 2, memberID: "5" }, { action: 2 }]) {
     const member = new FakeMember();
@@ -116,7 +116,7 @@ test("Alarm: a question enters the log too, and the answer names the alarms", ()
   }
 });
 
-test("Alarm: an unknown action or kind crashes etcd 3.5; here it is refused", () => {
+test("Alarm: an unknown action or type, which crashes etcd 3.5, is rejected", () => {
   for (const fields of [{ action: 7 }, { action: 1, alarm: 3 }, { alarm: -1 }]) {
     const member = new FakeMember();
     const message = encodeMessage("AlarmRequest", fields);
@@ -126,7 +126,7 @@ test("Alarm: an unknown action or kind crashes etcd 3.5; here it is refused", ()
   }
 });
 
-test("Alarm: what the log refuses, and what it does not take", () => {
+test("Alarm: a rejected proposal or command returns its error", () => {
   const member = new FakeMember();
   const message = encodeMessage("AlarmRequest", { action: 1, alarm: 1 });
   const calls = [0, 1].map(() => run(member, "/etcdserverpb.Maintenance/Alarm", message));
@@ -138,7 +138,7 @@ test("Alarm: what the log refuses, and what it does not take", () => {
   );
 });
 
-test("Status: each alarm in protobuf's text form, with the blank behind it", () => {
+test("Status: alarms are listed in protobuf text format, with a trailing space", () => {
   const member = new FakeMember();
   member.raised = [
     { memberId: 0n, kind: 1 },
@@ -149,7 +149,7 @@ test("Status: each alarm in protobuf's text form, with the blank behind it", () 
   assert.deepEqual(errors, ["alarm:NOSPACE ", "memberID:9223372036854775808 alarm:CORRUPT "]);
 });
 
-test("HashKV: asks the member and hands its word on", () => {
+test("HashKV: returns the member's hash or error", () => {
   const path = "/etcdserverpb.Maintenance/HashKV";
   const member = new FakeMember();
   const calls = [3, 0, -3].map((revision) =>
@@ -177,7 +177,7 @@ test("HashKV: asks the member and hands its word on", () => {
   assert.deepEqual(rejected.responses, [errCompacted]);
 });
 
-test("Defragment: answers without a header when the store is built anew; a learner refuses", () => {
+test("Defragment: responds without a header after the store is rebuilt, and is rejected by a learner", () => {
   const path = "/etcdserverpb.Maintenance/Defragment";
   const member = new FakeMember();
   const [done, rejected] = [1, 2].map(() => run(member, path, new Uint8Array(0)));
@@ -189,7 +189,7 @@ test("Defragment: answers without a header when the store is built anew; a learn
   assert.deepEqual(run(member, path, new Uint8Array(0)).responses, [errLearnerRejects]);
 });
 
-test("Hash: of what HashKV hashes, without its revisions", () => {
+test("Hash: returns the hash of HashKV without its revisions", () => {
   const member = new FakeMember();
   const call = run(member, "/etcdserverpb.Maintenance/Hash", new Uint8Array(0));
   const [asked] = member.hashes;
@@ -200,7 +200,7 @@ test("Hash: of what HashKV hashes, without its revisions", () => {
   assert.deepEqual(responseOf(call, "HashResponse"), { header, hash: 17 });
 });
 
-test("Downgrade: refused as etcd does, or a command of the log", () => {
+test("Downgrade: a request is either rejected as in etcd or proposed", () => {
   const ask = (fields: object): { readonly member: FakeMember; readonly call: FakeCall } => {
     const member = new FakeMember();
     const message = encodeMessage("DowngradeRequest", fields);
@@ -231,7 +231,7 @@ test("Downgrade: refused as etcd does, or a command of the log", () => {
   }
 });
 
-test("Auth: off, and no users: told when a quorum has said so", () => {
+test("Auth: the disabled status and empty user list are returned after a quorum read", () => {
   const member = new FakeMember();
   const call = run(member, "/etcdserverpb.Auth/AuthStatus", new Uint8Array(0));
   assert.deepEqual(call.responses, []);
@@ -245,7 +245,7 @@ test("Auth: off, and no users: told when a quorum has said so", () => {
   assert.deepEqual(rejected.responses, [errStopped]);
 });
 
-test("health: Check and List", () => {
+test("health: Check and List report the serving status", () => {
   const member = new FakeMember();
   const check = (service: string): FakeCall =>
     run(member, "/grpc.health.v1.Health/Check", encodeMessage("HealthCheckRequest", { service }));
@@ -259,7 +259,7 @@ test("health: Check and List", () => {
   );
 });
 
-test("health: Watch tells the status once and stays open", () => {
+test("health: Watch sends the status once and stays open", () => {
   const rows = [
     { service: "", want: "0801", reason: "serving" },
     { service: "other", want: "0803", reason: "unknown, yet no error" },
@@ -279,7 +279,7 @@ test("health: Watch tells the status once and stays open", () => {
   }
 });
 
-test("malformed requests are refused with INTERNAL, whatever the method", () => {
+test("every service method rejects a malformed request with INTERNAL", () => {
   const { unary } = bindMethods(new FakeMember());
   for (const [path, method] of unary) {
     if (path.endsWith("/List")) continue;
@@ -335,8 +335,8 @@ function run(member: FakeMember, path: string, message: Uint8Array): FakeCall {
 }
 
 function responseOf(call: FakeCall, type: string): object {
-  const [answer, ...more] = call.responses;
+  const [response, ...more] = call.responses;
   assert.deepEqual(more, [], "one answer only");
-  assert.ok(Buffer.isBuffer(answer), String(answer));
-  return decodeMessage(type, answer);
+  assert.ok(Buffer.isBuffer(response), String(response));
+  return decodeMessage(type, response);
 }

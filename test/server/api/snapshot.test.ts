@@ -1,4 +1,4 @@
-// Snapshot messages: what a caller gets of the file that a member gives, and what the member hears of it.
+// Snapshot streams: the messages that the client receives, and the member's notifications.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
@@ -61,7 +61,7 @@ function opened() {
   return { call, snapshots, handler, sink: snapshots.sink };
 }
 
-test("each message says what is still to come; the hash of all is the last", () => {
+test("each snapshot message has the remaining byte count, and the last one has the checksum", () => {
   const { call, sink, handler } = opened();
   handler.onHalfClose();
   sink.onBegin(5);
@@ -69,11 +69,11 @@ test("each message says what is still to come; the hash of all is the last", () 
   call.isFull = true;
   assert.equal(sink.onBytes(Buffer.from("de")), false);
   sink.onEnd();
-  const told = call.messages.map(({ header, remaining_bytes, blob }) => {
+  const reported = call.messages.map(({ header, remaining_bytes, blob }) => {
     assert.equal(header ?? null, null);
     return [Number(remaining_bytes ?? 0), Buffer.from(blob as Uint8Array).toString("hex")];
   });
-  assert.deepEqual(told, [
+  assert.deepEqual(reported, [
     [2, Buffer.from("abc").toString("hex")],
     [0, Buffer.from("de").toString("hex")],
     [0, createHash("sha256").update("abcde").digest("hex")],
@@ -81,14 +81,14 @@ test("each message says what is still to come; the hash of all is the last", () 
   assert.equal(call.ending, "ok");
 });
 
-test("the member hears of room, and of a caller that is gone", () => {
+test("a snapshot stream notifies the member when it drains or is cancelled", () => {
   const { snapshots, handler } = opened();
   handler.onDrain();
   handler.onCancel();
   assert.deepEqual(snapshots.heard, ["resume", "cancel"]);
 });
 
-test("what the member refuses, and what is no request, fails the call", () => {
+test("a snapshot call fails if the request is malformed or the member rejects it", () => {
   const rejected = opened();
   rejected.sink.onRejected(errStopped);
   assert.equal(rejected.call.ending, errStopped);

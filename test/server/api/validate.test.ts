@@ -30,7 +30,7 @@ import { cpuMsOf } from "../../support/cpuTime.ts";
 
 const none: RequestOp = { kind: "none" };
 
-test("put", () => {
+test("put requests are validated as in etcd", () => {
   const rows: readonly Row<Partial<PutRequest>>[] = [
     { input: {}, want: errEmptyKey, reason: "no key" },
     { input: { key: utf8("k") }, want: undefined, reason: "no value is a value" },
@@ -69,7 +69,7 @@ test("put", () => {
   check(rows, (input) => checkPut(putOf(input)));
 });
 
-test("range and deleteRange", () => {
+test("range and deleteRange requests are validated as in etcd", () => {
   const rows: readonly Row<Partial<RangeRequest>>[] = [
     { input: {}, want: errEmptyKey, reason: "no key" },
     { input: { rangeEnd: utf8("z") }, want: errEmptyKey, reason: "an end is no key" },
@@ -91,14 +91,14 @@ test("range and deleteRange", () => {
   assert.equal(checkDeleteRange({ ...request, key: utf8("\0") }), undefined);
 });
 
-test("size counts what etcd's log would hold", () => {
+test("the request size is measured as the size of etcd's log entry", () => {
   assert.equal(checkSize(new Uint8Array(1_572_847)), undefined);
   assert.equal(checkSize(new Uint8Array(1_572_848)), errRequestTooLarge);
   assert.equal(checkSize(new Uint8Array(2_999_982), 3_000_000), undefined);
   assert.equal(checkSize(new Uint8Array(2_999_983), 3_000_000), errRequestTooLarge);
 });
 
-test("txn: number and form of ops", () => {
+test("a txn with too many or malformed operations is rejected", () => {
   const compare = { result: 0, target: 0, key: utf8("k"), rangeEnd: utf8(""), operand: undefined };
   const noKey = { ...compare, key: utf8("") };
   const rows: readonly Row<Partial<TxnRequest>>[] = [
@@ -180,7 +180,7 @@ test("txn: number and form of ops", () => {
   check(rows, (input) => checkTxn({ compare: [], success: [], failure: [], ...input }));
 });
 
-test("txn: as many ops as the member was told to take", () => {
+test("the limit on txn operations is configurable", () => {
   const limited = (success: RequestOp[], opsMax: number) =>
     checkTxn({ compare: [], success, failure: [] }, opsMax);
   assert.equal(limited(puts(1_024), 1_024), undefined);
@@ -191,7 +191,7 @@ test("txn: as many ops as the member was told to take", () => {
   assert.equal(limited(puts(1), 0), errTooManyOps, "none at all, as with etcd");
 });
 
-test("txn: colliding writes", () => {
+test("a txn with overlapping writes is rejected", () => {
   const rows: readonly { ops: readonly RequestOp[]; collide: boolean; reason: string }[] = [
     { ops: [put("a"), put("b")], collide: false, reason: "two keys" },
     { ops: [put("a"), put("a")], collide: true, reason: "put twice" },
@@ -263,7 +263,7 @@ test("txn: colliding writes", () => {
   }
 });
 
-test("the look for collisions takes time in proportion to the txn", () => {
+test("the check for overlapping writes scales with the size of the txn", () => {
   const shapes = [
     {
       name: "puts in a few txns",

@@ -1,4 +1,4 @@
-// Lines before a lock, over whole members in one thread: what waiting costs, and who goes when.
+// Lock queues on complete members in one thread: the cost of waiting and the order of waiters.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";
@@ -101,8 +101,8 @@ function revoke(cluster: LocalCluster, lease: number): void {
   propose(cluster.leader(), CommandKind.leaseRevoke, body);
 }
 
-/** As a client that stands in the queue by itself, like those of Go's concurrency package. */
-function putByHand(cluster: LocalCluster, lease: number): void {
+/** Like a client that manages its own queue key, as Go's concurrency package does. */
+function putQueueKey(cluster: LocalCluster, lease: number): void {
   const id = LeaseId(BigInt(lease));
   const request = {
     key: placeKey(name, id),
@@ -116,7 +116,7 @@ function putByHand(cluster: LocalCluster, lease: number): void {
   cluster.tick(1);
 }
 
-/** Microtasks too: a turn looks outside of what the member is in the middle of. */
+/** Run microtasks too, since the queue is checked outside the member's current work. */
 async function settle(cluster: LocalCluster, ticks = 1): Promise<void> {
   for (let i = 0; i < ticks; i++) {
     cluster.tick(1);
@@ -155,7 +155,7 @@ function counting(member: Member): { member: MemberService; rows: () => number }
   return { member: wrapped, rows: () => rows };
 }
 
-test("a thousand who wait look at the queue once, and then each at who is before it", async () => {
+test("a thousand lock waiters each read the queue once, and then track only their predecessor", async () => {
   const cluster = started(1);
   const count = 1_000;
   const { member, rows } = counting(cluster.leader());
@@ -177,35 +177,35 @@ test("a thousand who wait look at the queue once, and then each at who is before
   assert.ok(rows() <= 3 * count, `${rows()} rows were read`);
 });
 
-test("callers at two members and clients that stand in the queue by themselves go in one order", async () => {
+test("Lock calls on two members and client-side lock waiters share one queue order", async () => {
   const cluster = started(3);
   const [one, two] = [queueOf(cluster.leader().service), queueOf(followerOf(cluster).service)];
   grant(cluster, 1, 2, 3, 4, 5);
-  putByHand(cluster, 1);
+  putQueueKey(cluster, 1);
   const second = enter(two, 2);
   await settle(cluster, 3);
-  putByHand(cluster, 3);
+  putQueueKey(cluster, 3);
   const fourth = enter(one, 4);
   await settle(cluster, 3);
   const fifth = enter(two, 5);
   await settle(cluster, 3);
-  const said = (): string => [second, fourth, fifth].map((call) => call.said).join();
-  assert.equal(said(), "waits,waits,waits");
+  const messages = (): string => [second, fourth, fifth].map((call) => call.said).join();
+  assert.equal(messages(), "waits,waits,waits");
   revoke(cluster, 3);
   await settle(cluster, 3);
-  assert.equal(said(), "waits,waits,waits", "one in the middle went");
+  assert.equal(messages(), "waits,waits,waits", "one in the middle went");
   revoke(cluster, 1);
   await settle(cluster, 3);
-  assert.equal(said(), "ours,waits,waits");
+  assert.equal(messages(), "ours,waits,waits");
   revoke(cluster, 2);
   await settle(cluster, 3);
-  assert.equal(said(), "ours,ours,waits");
+  assert.equal(messages(), "ours,ours,waits");
   revoke(cluster, 4);
   await settle(cluster, 3);
-  assert.equal(said(), "ours,ours,ours");
+  assert.equal(messages(), "ours,ours,ours");
 });
 
-test("a holder keeps its lock through the death of the leader; who waits gets it after its end", async () => {
+test("a lock survives a leader failure, and passes to the next waiter after its release", async () => {
   const cluster = started(3);
   const leader = cluster.leader();
   const queue = queueOf(followerOf(cluster).service);
@@ -226,7 +226,7 @@ test("a holder keeps its lock through the death of the leader; who waits gets it
   assert.equal(waiter.said, "ours");
 });
 
-test("more calls than may wait are refused; whoever leaves makes room", async () => {
+test("lock calls above the waiter limit are rejected until a waiter leaves", async () => {
   const cluster = started(1);
   const queue = queueOf(cluster.leader().service, { waitingMax: 3 });
   grant(cluster, 1, 2, 3, 4, 5);
@@ -244,7 +244,7 @@ test("more calls than may wait are refused; whoever leaves makes room", async ()
   assert.equal(enter(queue, 4).said, "waits");
 });
 
-test("who is cancelled while nobody leads leaves the queue when somebody does, however late", async () => {
+test("a waiter cancelled without a leader is removed from the queue after the next election", async () => {
   const cluster = started(3);
   const follower = followerOf(cluster);
   const queue = queueOf(follower.service);
@@ -254,7 +254,7 @@ test("who is cancelled while nobody leads leaves the queue when somebody does, h
   for (const id of cluster.ids) cluster.cut.add(id);
   await settle(cluster, 20);
   cancelled.cancel();
-  // As long as many requests may take; nobody promises more.
+  // The time limit for many requests; no longer wait is guaranteed.
   await settle(cluster, 1_500);
   assert.equal(queue.waitingCalls, 2);
   cluster.cut.clear();
@@ -265,18 +265,18 @@ test("who is cancelled while nobody leads leaves the queue when somebody does, h
   assert.deepEqual([holder.said, cancelled.said, last.said], ["ours", "waits", "ours"]);
 });
 
-test("who waits at a member that takes over a snapshot gets its turn", async () => {
+test("a waiter acquires the lock after its member installs a snapshot", async () => {
   const cluster = started(3, { compaction: { snapshotEntries: 4, catchUpEntries: 2 } });
   const away = followerOf(cluster);
   const queue = queueOf(away.service);
   grant(cluster, 1, 2, 3);
-  putByHand(cluster, 1);
+  putQueueKey(cluster, 1);
   const [second, third] = [enter(queue, 2), enter(queue, 3)];
   await settle(cluster, 3);
   cluster.cut.add(away.id);
   revoke(cluster, 1);
   for (let i = 10; i < 40; i++) grant(cluster, i);
-  // What the watcher of the queue needs is gone from history.
+  // The events that the queue's watcher needs have been compacted.
   put(cluster.leader(), "later", "1");
   cluster.tick(1);
   compact(cluster.leader(), cluster.leader().service.state.revision);
@@ -291,7 +291,7 @@ test("who waits at a member that takes over a snapshot gets its turn", async () 
   assert.equal(watchersOf(away), 0);
 });
 
-test("a view of a queue knows who is first, whoever leaves", () => {
+test("a queue view identifies the first waiter after any removal", () => {
   const moved: string[] = [];
   const view = new QueueView<string>(5, (turn) => moved.push(turn));
   const at = (key: string, createRevision: number) => ({ key: Buffer.from(key), createRevision });
@@ -306,23 +306,23 @@ test("a view of a queue knows who is first, whoever leaves", () => {
   view.join(Buffer.from("d"), "d");
   assert.deepEqual(
     [at("a", 2), at("b", 3), at("c", 4), at("d", 5), at("d", 6)].map((place) =>
-      view.standing(place),
+      view.positionOf(place),
     ),
     ["first", "waits", "gone", "gone", "later"],
   );
   view.remove(Buffer.from("b"));
   assert.deepEqual(moved.splice(0), ["b"], "c still waits");
-  assert.equal(view.standing(at("c", 5)), "waits");
+  assert.equal(view.positionOf(at("c", 5)), "waits");
   view.add(Buffer.from("d"), 6);
   view.add(Buffer.from("d"), 6);
-  view.heardUpTo(6);
+  view.advanceTo(6);
   assert.deepEqual(moved.splice(0), ["d"]);
   view.remove(Buffer.from("a"));
   assert.deepEqual(moved.splice(0), ["a", "c"]);
-  assert.equal(view.standing(at("c", 5)), "first");
-  // Another life of the same key, which is last now.
+  assert.equal(view.positionOf(at("c", 5)), "first");
+  // A new generation of the same key, which is now last.
   view.add(Buffer.from("c"), 8);
   assert.deepEqual(moved.splice(0), ["c", "d", "c"]);
-  assert.deepEqual([view.standing(at("c", 5)), view.standing(at("c", 8))], ["gone", "waits"]);
+  assert.deepEqual([view.positionOf(at("c", 5)), view.positionOf(at("c", 8))], ["gone", "waits"]);
   assert.equal(view.length, 2);
 });

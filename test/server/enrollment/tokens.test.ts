@@ -17,7 +17,7 @@ const record = { hash: hashOf("secret"), expiresMs: Date.now() + 3_600_000, revo
 const revoked = { ...record, revoked: true };
 const newFile = (): string => join(tempDir(), "tokens.json");
 
-test("a revocation is stored whatever the order, and old records are dropped", async () => {
+test("a revocation is stored regardless of merge order, and old records are dropped", async () => {
   const old = { ...record, hash: hashOf("old"), expiresMs: 0 };
   for (const records of [
     [record, revoked, old],
@@ -30,7 +30,7 @@ test("a revocation is stored whatever the order, and old records are dropped", a
   }
 });
 
-test("a damaged file is not taken for an empty one", () => {
+test("a corrupt token file is not treated as empty", () => {
   const file = newFile();
   writeFileSync(file, "{");
   assert.throws(() => new TokenStore(file), /damaged/);

@@ -15,7 +15,7 @@ import {
 
 const kinds = { NOSPACE: AlarmKind.noSpace, CORRUPT: AlarmKind.corrupt } as const;
 
-interface Ailment {
+interface HealthFault {
   readonly alarms?: readonly (keyof typeof kinds)[];
   readonly leader?: MemberId;
   readonly isLearner?: boolean;
@@ -27,14 +27,14 @@ interface Ailment {
 }
 
 function ask(
-  ailment: Ailment,
+  fault: HealthFault,
   url: string,
 ): { status: number; body: string; counters: HealthCounters } {
   const counters = new HealthCounters();
   const { pathname, searchParams } = new URL(url, "http://a");
-  const page = healthPages(sourceOf(ailment, counters)).get(pathname);
+  const page = healthPages(sourceOf(fault, counters)).get(pathname);
   assert.ok(page, url);
-  const answer = { status: 0, body: "", counters };
+  const response = { status: 0, body: "", counters };
   const request = {
     method: "GET",
     path: pathname,
@@ -46,10 +46,10 @@ function ask(
   const reply: HttpReply = {
     isOver: false,
     backlogBytes: 0,
-    whole(status, _fields, body) {
-      assert.equal(answer.status, 0, "answered once");
-      answer.status = status;
-      answer.body = `${body}`;
+    respond(status, _fields, body) {
+      assert.equal(response.status, 0, "answered once");
+      response.status = status;
+      response.body = `${body}`;
     },
     begin: () => assert.fail(),
     write: () => assert.fail(),
@@ -58,28 +58,28 @@ function ask(
     listen: () => assert.fail(),
   };
   page(request, reply);
-  return answer;
+  return response;
 }
 
-function sourceOf(ailment: Ailment, counters: HealthCounters): HealthSource {
+function sourceOf(fault: HealthFault, counters: HealthCounters): HealthSource {
   const status: MemberStatus = {
     id: MemberId(1n),
     role: "follower",
     term: Term(1),
-    leader: ailment.leader ?? MemberId(2n),
+    leader: fault.leader ?? MemberId(2n),
     commit: LogIndex(1),
     applied: LogIndex(1),
     revision: Revision(1),
     dbSizeBytes: 0,
     dbSizeInUseBytes: 0,
-    isLearner: ailment.isLearner ?? false,
+    isLearner: fault.isLearner ?? false,
     dbQuotaBytes: 0,
     isRepairing: false,
   };
   const state: StateReader = {
     revision: Revision(1),
     range() {
-      if (ailment.local !== undefined) throw ailment.local;
+      if (fault.local !== undefined) throw fault.local;
       return { kind: "range", revision: Revision(1), rows: [], more: false, count: 0 };
     },
     beginRange: () => assert.fail(),
@@ -89,15 +89,15 @@ function sourceOf(ailment: Ailment, counters: HealthCounters): HealthSource {
   };
   return {
     counters,
-    writeObstacle: () => ailment.obstacle,
+    writeObstacle: () => fault.obstacle,
     member: {
-      alarms: () => (ailment.alarms ?? []).map((name) => ({ memberId: 1n, kind: kinds[name] })),
+      alarms: () => (fault.alarms ?? []).map((name) => ({ memberId: 1n, kind: kinds[name] })),
       rejectsClients: status.isLearner,
       status: () => status,
       readIndex(completion) {
-        if (ailment.hold) ailment.hold(() => completion.onReady());
-        else if (ailment.quorum === undefined) completion.onReady();
-        else completion.onRejected(ailment.quorum);
+        if (fault.hold) fault.hold(() => completion.onReady());
+        else if (fault.quorum === undefined) completion.onReady();
+        else completion.onRejected(fault.quorum);
       },
       // Nothing else of it is asked.
       as: () => ({ state }) as MemberService,
@@ -105,10 +105,10 @@ function sourceOf(ailment: Ailment, counters: HealthCounters): HealthSource {
   };
 }
 
-const noLeader: Ailment = { leader: noMember, quorum: errTimeout };
+const noLeader: HealthFault = { leader: noMember, quorum: errTimeout };
 
-test("health says why", () => {
-  const rows: readonly (readonly [Ailment, string, number, string])[] = [
+test("/health reports the reason for a failure", () => {
+  const rows: readonly (readonly [HealthFault, string, number, string])[] = [
     [{}, "/health", 200, '{"health":"true","reason":""}'],
     [noLeader, "/health", 503, '{"health":"false","reason":"RAFT NO LEADER"}\n'],
     [noLeader, "/health?serializable=true", 200, '{"health":"true","reason":""}'],
@@ -133,16 +133,16 @@ test("health says why", () => {
       '{"health":"false","reason":"RANGE ERROR:etcdserver: no leader"}\n',
     ],
   ];
-  for (const [ailment, url, status, body] of rows) {
-    const answer = ask(ailment, url);
-    assert.deepEqual([answer.status, answer.body], [status, body], url);
-    const { successes, failures } = answer.counters;
+  for (const [fault, url, status, body] of rows) {
+    const response = ask(fault, url);
+    assert.deepEqual([response.status, response.body], [status, body], url);
+    const { successes, failures } = response.counters;
     assert.deepEqual([successes, failures], status === 200 ? [1, 0] : [0, 1]);
   }
 });
 
-test("livez and readyz say which check", () => {
-  const rows: readonly (readonly [Ailment, string, number, string])[] = [
+test("/livez and /readyz name the check that failed", () => {
+  const rows: readonly (readonly [HealthFault, string, number, string])[] = [
     [{}, "/livez", 200, "ok\n"],
     [{}, "/livez?verbose", 200, "[+]serializable_read ok\nok\n"],
     [noLeader, "/livez", 200, "ok\n"],
@@ -171,9 +171,9 @@ test("livez and readyz say which check", () => {
       "[-]non_learner failed: not supported for learner\n\n",
     ],
   ];
-  for (const [ailment, url, status, body] of rows) {
-    const answer = ask(ailment, url);
-    assert.deepEqual([answer.status, answer.body], [status, body], url);
+  for (const [fault, url, status, body] of rows) {
+    const response = ask(fault, url);
+    assert.deepEqual([response.status, response.body], [status, body], url);
   }
   const { checks } = ask(noLeader, "/readyz").counters;
   const { last, errors } = checks.get("readyz linearizable_read") ?? {};

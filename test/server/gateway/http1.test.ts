@@ -79,7 +79,7 @@ function request(line: string, body: string, headers = ""): string {
   return `${line} HTTP/1.1\r\nhost: a\r\n${headers}content-length: ${length}\r\n\r\n${body}`;
 }
 
-test("a request is understood however its bytes are cut, and pipelined ones in their order", async (t) => {
+test("requests are parsed at any chunk boundary, and pipelined requests keep their order", async (t) => {
   const { port } = await openListener(t);
   for (const cut of [1, 2, 3, 4, 5, 20, put.length - 1]) {
     const raw = new Raw(port);
@@ -111,37 +111,37 @@ test("deadlines begin with the first byte, and idle connections end", async (t) 
       const timer = trickle === "" ? undefined : setInterval(() => raw.send(trickle), 30);
       await raw.closed();
       clearInterval(timer);
-      const isAnswered = first === put;
-      assert.equal(/^HTTP\/1\.1 200/.test(raw.text), isAnswered, `${name}: ${raw.text}`);
+      const isAccepted = first === put;
+      assert.equal(/^HTTP\/1\.1 200/.test(raw.text), isAccepted, `${name}: ${raw.text}`);
     }),
   );
   assert.equal(hung.length, 0);
 });
 
-test("bodies have bounds: one alone, and all that have begun together", async (t) => {
+test("request bodies are limited individually and in total", async (t) => {
   const limits = { bodyBytesMax: 1000, heldBytesMax: 1500 };
   const { port } = await openListener(t, { limits });
   const long = new Raw(port);
   long.send(request("POST /v3/kv/put", "x".repeat(1001)));
   await long.until(/^HTTP\/1\.1 429 .*received message larger than max \(1001 vs\. 2097152\)/s);
-  const begun = request("POST /v3/kv/put", `{"key":"YQ==","value":"${"A".repeat(960)}"}`);
+  const started = request("POST /v3/kv/put", `{"key":"YQ==","value":"${"A".repeat(960)}"}`);
   const first = new Raw(port);
-  first.send(begun.slice(0, -4));
+  first.send(started.slice(0, -4));
   const echo = new Raw(port);
   echo.send(put);
   await echo.until(/200 OK/);
   const second = new Raw(port);
-  second.send(begun.slice(0, -4));
+  second.send(started.slice(0, -4));
   await second.until(/^HTTP\/1\.1 429 .*unfinished requests/s);
-  // What was held is free again when its request is complete, or gone.
-  first.send(begun.slice(-4));
+  // A body's memory is released when its request completes or is aborted.
+  first.send(started.slice(-4));
   await first.until(/200 OK/);
   const third = new Raw(port);
-  third.send(begun);
+  third.send(started);
   await third.until(/200 OK/);
 });
 
-test("hosts and origins that are not listed are told apart", async (t) => {
+test("hosts and origins are checked against their allow lists", async (t) => {
   const access = {
     cors: ["https://a.example"],
     hostWhitelist: ["good.example", "127.0.0.1", "::1"],
@@ -176,7 +176,7 @@ test("hosts and origins that are not listed are told apart", async (t) => {
   }
 });
 
-test("preflights are answered, and by default everybody may ask", async (t) => {
+test("CORS preflight requests succeed, and all origins are allowed by default", async (t) => {
   const { port } = await openListener(t);
   const raw = new Raw(port);
   raw.send(request("OPTIONS /anything", "", "origin: https://x.example\r\n"));
@@ -187,7 +187,7 @@ test("preflights are answered, and by default everybody may ask", async (t) => {
   assert.match(raw.text, /Access-Control-Allow-Headers: accept, content-type, authorization/);
 });
 
-test("an offer of another protocol is passed over, whatever came before it and comes after", async (t) => {
+test("an upgrade to an unsupported protocol is ignored at any position in a pipeline", async (t) => {
   const offer =
     "connection: Upgrade, HTTP2-Settings\r\nupgrade: h2c\r\nhttp2-settings: AAMAAABk\r\n";
   const call = request("POST /v3/kv/put", '{"key":"YQ=="}', offer);
@@ -211,8 +211,8 @@ test("an offer of another protocol is passed over, whatever came before it and c
   ];
   for (const [name, sent, want] of rows) {
     const raw = new Raw(port);
-    for (const piece of sent) {
-      raw.send(piece);
+    for (const chunk of sent) {
+      raw.send(chunk);
       await new Promise((done) => raw.socket.write("", done));
     }
     if (sent[0]?.startsWith(range)) {
@@ -225,7 +225,7 @@ test("an offer of another protocol is passed over, whatever came before it and c
   }
 });
 
-test("an upgrade to WebSocket goes to whoever has its path", async (t) => {
+test("a WebSocket upgrade is routed to the handler for its path", async (t) => {
   const upgrades = new Map<string, UpgradeHandler>([
     ["/v1/ws", (_request, socket, head) => void socket.end(`took ${head.toString()}`)],
   ]);
@@ -269,7 +269,7 @@ test("a malformed or ambiguous request gets status 400 and its connection is clo
   }
 });
 
-test("a caller that goes away is known to be gone", async (t) => {
+test("a client disconnect cancels its call", async (t) => {
   const { port, hung, streams, events } = await openListener(t);
   const waiting = new Raw(port);
   waiting.send(request("POST /v3/kv/range", "{}"));
@@ -283,7 +283,7 @@ test("a caller that goes away is known to be gone", async (t) => {
   watching.socket.destroy();
   await settled(() => events.includes("gone") && events.includes("cancel"));
   assert.equal(hung[0]?.cancelled, true);
-  // Answers to nobody go nowhere.
+  // Responses to unknown calls are dropped.
   hung[0]?.respond(new Uint8Array(0));
   assert.equal(streams[0]?.write(new Uint8Array(0)), false);
 });
@@ -317,14 +317,14 @@ test("a client that half-closes its connection still receives its responses", as
     await raw.closed();
     assert.match(raw.text, want, name);
   }
-  // What waits for others, or never ends, is over: nobody may be left.
-  const inLine = new Raw(port);
-  inLine.send(range);
+  // Blocking and endless calls have ended, so no waiter may remain.
+  const capacityWaiters = new Raw(port);
+  capacityWaiters.send(range);
   await settled(() => hung.length === 1);
   hung[0]?.onCancel(() => void events.push("left the line"));
-  inLine.socket.end();
-  await inLine.closed();
-  assert.match(inLine.text, /^HTTP\/1\.1 499 .*context canceled/s);
+  capacityWaiters.socket.end();
+  await capacityWaiters.closed();
+  assert.match(capacityWaiters.text, /^HTTP\/1\.1 499 .*context canceled/s);
   assert.ok(events.includes("left the line"));
   const watching = new Raw(port);
   watching.socket.end(request("POST /v3/watch", '{"create_request":{}}'));
@@ -340,14 +340,14 @@ test("a client that half-closes its connection still receives its responses", as
   assert.match(renewing.text, /{"result":{"ID":"5"}}\n\r\n0\r\n\r\n$/);
 });
 
-test("the requests of a stream may come for as long as it lives", async (t) => {
+test("a stream accepts requests for as long as it is open", async (t) => {
   const { port, events } = await openListener(t, {
     limits: { requestMsMax: 50, checkEveryMs: 10 },
   });
   const message = '{"create_request":{}}';
-  const piece = `${message.length.toString(16)}\r\n${message}\r\n`;
+  const chunk = `${message.length.toString(16)}\r\n${message}\r\n`;
   const watching = new Raw(port);
-  watching.send(`POST /v3/watch HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n${piece}`);
+  watching.send(`POST /v3/watch HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n${chunk}`);
   await settled(() => events.length === 1);
   for (const name of ["put", "nothing"]) {
     const late = new Raw(port);
@@ -355,7 +355,7 @@ test("the requests of a stream may come for as long as it lives", async (t) => {
     await late.closed();
     assert.match(late.text, name === "put" ? /^HTTP\/1\.1 400 / : /^HTTP\/1\.1 404 /);
   }
-  watching.send(piece);
+  watching.send(chunk);
   await settled(() => events.length === 2);
   assert.deepEqual(events, ["message", "message"]);
   watching.socket.destroy();
@@ -398,7 +398,7 @@ test("pipelined requests run once and in order, however many wait", async (t) =>
   assert.equal(raw.text.match(/HTTP\/1\.1 200 /g)?.length, count + 2);
 });
 
-test("who takes its answer slowly is not idle", async (t) => {
+test("a client that reads its response slowly does not hit the idle timeout", async (t) => {
   const limits = { idleMsMax: 40, requestMsMax: 40, checkEveryMs: 10 };
   const { port, hung } = await openListener(t, { limits });
   const slow = connect(port, "127.0.0.1");
@@ -417,7 +417,7 @@ test("who takes its answer slowly is not idle", async (t) => {
   assert.ok(bytes > (value.length / 3) * 4, `${bytes} bytes`);
 });
 
-test("an answer whose text would be too long for a string is refused", async (t) => {
+test("a response that exceeds the maximum string length is rejected", async (t) => {
   const { port, hung, streams, events } = await openListener(t);
   const { bufferedResponseBytesMax } = defaultGatewayLimits;
   const tooLong = Buffer.alloc(bufferedResponseBytesMax + 1);
@@ -437,7 +437,7 @@ test("an answer whose text would be too long for a string is refused", async (t)
   assert.ok(events.includes("cancel"));
 });
 
-test("a deadline of the client ends a call", async (t) => {
+test("a call ends when the client's deadline expires", async (t) => {
   const { port, hung } = await openListener(t);
   const raw = new Raw(port);
   raw.send(request("POST /v3/kv/range", "{}", "grpc-timeout: 20m\r\n"));
@@ -454,7 +454,7 @@ async function settled(done: () => boolean): Promise<void> {
   }
 }
 
-test("the error that ends a stream is told as by every generation of etcd", async (t) => {
+test("a stream's final error is readable by clients of every etcd version", async (t) => {
   const { port, streams } = await openListener(t);
   const error = {
     grpc_code: 4,
@@ -463,13 +463,13 @@ test("the error that ends a stream is told as by every generation of etcd", asyn
     http_status: "Gateway Timeout",
     code: 4,
   };
-  const begun = new Raw(port);
-  begun.send(request("POST /v3/watch", '{"create_request":{}}', "grpc-timeout: 200m\r\n"));
+  const started = new Raw(port);
+  started.send(request("POST /v3/watch", '{"create_request":{}}', "grpc-timeout: 200m\r\n"));
   await settled(() => streams.length === 1);
   streams[0]?.write(encodeMessage("WatchResponse", { created: true }));
-  await begun.until(/0\r\n\r\n$/);
-  assert.ok(begun.text.includes(`{"result":{"created":true}}\n`), begun.text);
-  assert.ok(begun.text.includes(`${JSON.stringify({ error })}\n`), begun.text);
+  await started.until(/0\r\n\r\n$/);
+  assert.ok(started.text.includes(`{"result":{"created":true}}\n`), started.text);
+  assert.ok(started.text.includes(`${JSON.stringify({ error })}\n`), started.text);
   const silent = new Raw(port);
   silent.send(request("POST /v3/watch", "{}", "grpc-timeout: 20m\r\n"));
   await silent.until(/}\n$/);
@@ -483,7 +483,7 @@ test("the error that ends a stream is told as by every generation of etcd", asyn
   );
 });
 
-test("an address for metrics tells numbers and health, and nothing else", async (t) => {
+test("a metrics address serves only metrics and health checks", async (t) => {
   const methods: MethodTable = {
     unary: new Map([["/etcdserverpb.KV/Put", (call) => call.respond(putResponse)]]),
     stream: new Map(),

@@ -127,7 +127,7 @@ test("the content type decides between JSON and gRPC", async (t) => {
   }
 });
 
-test("one open request too many is told so", async (t) => {
+test("a request above the limit of open requests is rejected", async (t) => {
   const session = await openSession(t, [], { streamsPerConnectionMax: 1 });
   const watch = session.request({ ":method": "POST", ":path": "/v3/watch" }).resume();
   await once(watch, "response");
@@ -140,7 +140,7 @@ test("one open request too many is told so", async (t) => {
   assert.equal((await ask(session, put, "{}")).body, '{"header":{}}');
 });
 
-test("long bodies come whole up to their bound, and are refused above it", async (t) => {
+test("large bodies are accepted up to the size limit and rejected above it", async (t) => {
   const session = await openSession(t);
   const body = (length: number): string =>
     JSON.stringify({ value: Buffer.alloc(length).toString("base64") });
@@ -151,7 +151,7 @@ test("long bodies come whole up to their bound, and are refused above it", async
   assert.match(rejected.body, /received message larger than max/);
 });
 
-test("a stream's lines come as they are written, and its end is told", async (t) => {
+test("a stream's lines are delivered as they are written, followed by the end of the stream", async (t) => {
   const events: string[] = [];
   const session = await openSession(t, events);
   const stream = session.request({ ":method": "POST", ":path": "/v3/watch" });

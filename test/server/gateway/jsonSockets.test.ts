@@ -55,11 +55,11 @@ async function openListener(
   return { url: `ws://127.0.0.1:${port}`, listener, streams, events };
 }
 
-/** A client, and what it hears. */
-class Talk {
+/** A client and the messages that it receives. */
+class SocketClient {
   readonly socket: WebSocket;
   readonly heard: string[] = [];
-  /** Status of a refusal, or code of the end. */
+  /** Status of a rejection, or code of the end. */
   end: number | undefined;
 
   constructor(url: string, protocols: string[] = [], options: ClientOptions = {}) {
@@ -92,9 +92,9 @@ class Talk {
   }
 }
 
-test("each message is a frame, in both directions, for as long as the socket is open", async (t) => {
+test("a WebSocket carries one message per frame in both directions", async (t) => {
   const { url, streams, events } = await openListener(t);
-  const talk = new Talk(`${url}/v3/watch`);
+  const talk = new SocketClient(`${url}/v3/watch`);
   talk.say('{"create_request":{}}', '{"create_request":{"watch_id":"7"}}');
   await turnsUntil(() => talk.heard.length === 2, "two answers");
   streams[0]?.write(encodeMessage("WatchResponse", { cancel_reason: "a\nb" }));
@@ -114,7 +114,7 @@ test("each message is a frame, in both directions, for as long as the socket is 
   assert.ok(!events.includes("half-close"));
 });
 
-test("a token comes as a protocol behind Bearer; headers count as over HTTP", async (t) => {
+test("a token is accepted as the subprotocol after Bearer, and headers apply as over HTTP", async (t) => {
   const { url, streams } = await openListener(t);
   const rows = [
     { protocols: ["Bearer", "abc.12"], headers: {}, spoken: "Bearer", want: "Bearer abc.12" },
@@ -122,7 +122,7 @@ test("a token comes as a protocol behind Bearer; headers count as over HTTP", as
     { protocols: [], headers: {}, spoken: "", want: undefined },
   ];
   for (const { protocols, headers, spoken, want } of rows) {
-    const talk = new Talk(`${url}/v3beta/watch`, protocols, { headers });
+    const talk = new SocketClient(`${url}/v3beta/watch`, protocols, { headers });
     talk.say('{"create_request":{}}');
     await turnsUntil(() => talk.heard.length === 1, "an answer");
     assert.equal(talk.socket.protocol, spoken);
@@ -131,23 +131,23 @@ test("a token comes as a protocol behind Bearer; headers count as over HTTP", as
   }
 });
 
-test("an error is the last message, and a call with one answer ends behind it", async (t) => {
+test("a WebSocket closes after an error or a unary response", async (t) => {
   const { url } = await openListener(t);
-  const late = new Talk(`${url}/v3/watch`, [], { headers: { "grpc-timeout": "50m" } });
+  const late = new SocketClient(`${url}/v3/watch`, [], { headers: { "grpc-timeout": "50m" } });
   assert.equal(await late.ended(), 1000);
   assert.match(late.heard.join(), /^{"error":{"grpc_code":4,"http_code":504,[^}]*}}$/);
-  const unreadable = new Talk(`${url}/v3/watch`);
+  const unreadable = new SocketClient(`${url}/v3/watch`);
   unreadable.say("{]");
   assert.equal(await unreadable.ended(), 1000);
   assert.match(unreadable.heard.join(), /^{"error":"invalid character [^}]*"code":3}$/);
-  // A long answer is one message, though it is written and sent in parts.
-  const single = new Talk(`${url}/v3/kv/range`);
+  // A long response is one message, though it is written and sent in parts.
+  const single = new SocketClient(`${url}/v3/kv/range`);
   single.say('{"limit":100}', '{"limit":100}');
   assert.equal(await single.ended(), 1000);
   assert.equal(single.heard.length, 1);
-  const answer: { kvs: { value: string }[] } = JSON.parse(single.heard[0] ?? "");
-  assert.equal(answer.kvs.length, 100);
-  assert.equal(Buffer.from(answer.kvs[99]?.value ?? "", "base64").length, 100_000);
+  const response: { kvs: { value: string }[] } = JSON.parse(single.heard[0] ?? "");
+  assert.equal(response.kvs.length, 100);
+  assert.equal(Buffer.from(response.kvs[99]?.value ?? "", "base64").length, 100_000);
 });
 
 test("upgrades with an unknown origin, host or path are rejected", async (t) => {
@@ -159,26 +159,28 @@ test("upgrades with an unknown origin, host or path are rejected", async (t) => 
     { path: "/v3/nothing", options: {}, want: 404 },
   ];
   for (const { path, options, want } of rows) {
-    assert.equal(await new Talk(url + path, [], options).ended(), want, path);
+    assert.equal(await new SocketClient(url + path, [], options).ended(), want, path);
   }
   assert.equal(streams.length, 0);
   for (const origin of ["https://a.example", url.replace("ws", "http")]) {
-    const talk = new Talk(`${url}/v3/watch`, [], { origin });
+    const talk = new SocketClient(`${url}/v3/watch`, [], { origin });
     talk.say('{"create_request":{}}');
     await turnsUntil(() => talk.heard.length === 1, "an answer");
     talk.socket.terminate();
   }
   const everybody = await openListener(t);
-  const talk = new Talk(`${everybody.url}/v3/watch`, [], { origin: "https://evil.example" });
+  const talk = new SocketClient(`${everybody.url}/v3/watch`, [], {
+    origin: "https://evil.example",
+  });
   talk.say('{"create_request":{}}');
   await turnsUntil(() => talk.heard.length === 1, "without rules all may ask, as over HTTP");
 });
 
-test("a slow reader holds up its watch, and gets all of it; a member that leaves says so", async (t) => {
+test("a slow reader receives all watch events, and is notified when the member stops", async (t) => {
   const { url, listener, streams, events } = await openListener(t, {
     limits: { streamBacklogBytesMax: 100_000 },
   });
-  const talk = new Talk(`${url}/v3/watch`);
+  const talk = new SocketClient(`${url}/v3/watch`);
   talk.say('{"create_request":{}}');
   await turnsUntil(() => talk.heard.length === 1, "it is created");
   talk.socket.pause();

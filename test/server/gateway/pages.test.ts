@@ -1,4 +1,4 @@
-// Pages as text, compressed for those who ask for it.
+// Text pages, compressed if the client accepts gzip.
 import assert from "node:assert/strict";
 import { connect } from "node:http2";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ import { Listener } from "../../../src/server/listener/listener.ts";
 
 const text = "etcd_server_has_leader 1\n".repeat(10_000);
 
-test("numbers are compressed for those who ask for it, over HTTP/1.1 and HTTP/2", async (t) => {
+test("metrics are compressed on request, over HTTP/1.1 and HTTP/2", async (t) => {
   const methods = { unary: new Map(), stream: new Map() };
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const pages = new Map([["/metrics", textPage("text/plain", () => text)]]);
@@ -29,12 +29,12 @@ test("numbers are compressed for those who ask for it, over HTTP/1.1 and HTTP/2"
   ];
   for (const [accepted, isCompressed] of rows) {
     const headers = { "accept-encoding": accepted, connection: "close" };
-    const answer = await fetch(`http://127.0.0.1:${port}/metrics`, { headers });
-    assert.equal(answer.headers.get("content-encoding"), isCompressed ? "gzip" : null, accepted);
-    const length = Number(answer.headers.get("content-length"));
+    const response = await fetch(`http://127.0.0.1:${port}/metrics`, { headers });
+    assert.equal(response.headers.get("content-encoding"), isCompressed ? "gzip" : null, accepted);
+    const length = Number(response.headers.get("content-length"));
     assert.equal(length < text.length / 10, isCompressed, accepted);
     // The client unfolds it.
-    assert.equal(await answer.text(), text);
+    assert.equal(await response.text(), text);
   }
   const session = connect(`http://127.0.0.1:${port}`);
   const stream = session.request({ ":path": "/metrics", "accept-encoding": "gzip" });

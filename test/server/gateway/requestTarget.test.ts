@@ -16,9 +16,9 @@ async function openListener(
   t: TestContext,
   { rules = {}, access }: { readonly rules?: ListenerRules; readonly access?: AccessRules } = {},
 ): Promise<number> {
-  const answer = encodeMessage("PutResponse", { header: { revision: 5 } });
+  const response = encodeMessage("PutResponse", { header: { revision: 5 } });
   const methods: MethodTable = {
-    unary: new Map([["/etcdserverpb.KV/Put", (call) => call.respond(answer)]]),
+    unary: new Map([["/etcdserverpb.KV/Put", (call) => call.respond(response)]]),
     stream: new Map(),
   };
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
@@ -39,7 +39,7 @@ async function say(port: number, line: string, headers = "host: a\r\n"): Promise
   return raw.text;
 }
 
-test("a target is compared without its escapes, its host and its old prefix", () => {
+test("a request target is matched without its escapes, host and legacy prefix", () => {
   const rows: readonly (readonly [sent: string, path: string, host?: string])[] = [
     ["/v3/kv/range", "/v3/kv/range"],
     ["/v3beta/kv/range", "/v3/kv/range"],
@@ -62,7 +62,7 @@ test("a target is compared without its escapes, its host and its old prefix", ()
   assert.equal(readTarget("/health?a=%2F&b").query.get("a"), "/");
 });
 
-test("a clean path has no empty steps and no dots", () => {
+test("a cleaned path has no empty or dot segments", () => {
   const rows = {
     "//a//b": "/a/b",
     "/a/../../b/": "/b/",
@@ -73,7 +73,7 @@ test("a clean path has no empty steps and no dots", () => {
   for (const [path, clean] of Object.entries(rows)) assert.equal(cleanPath(path), clean);
 });
 
-test("requests find their answer as etcd's do", async (t) => {
+test("request targets are routed as in etcd", async (t) => {
   const port = await openListener(t);
   const rows: readonly (readonly [line: string, want: RegExp])[] = [
     ["GET http://a/health HTTP/1.1", /^HTTP\/1.1 200 .*well$/s],
@@ -95,7 +95,7 @@ test("requests find their answer as etcd's do", async (t) => {
   for (const [line, want] of rows) assert.match(await say(port, line), want, line);
 });
 
-test("the host of a whole address counts, not that of the header", async (t) => {
+test("the host of an absolute URL overrides the Host header", async (t) => {
   const port = await openListener(t, { access: { cors: ["*"], hostWhitelist: ["good.example"] } });
   const header = "host: good.example\r\n";
   assert.match(await say(port, "GET /health HTTP/1.1", header), /^HTTP\/1.1 200 /);
@@ -117,7 +117,7 @@ async function head(session: ClientHttp2Session, path: string, method = "HEAD"):
   return method === "HEAD" ? [status, bytes] : status;
 }
 
-test("HEAD over HTTP/2 gets a head, and the connection goes on", async (t) => {
+test("HEAD over HTTP/2 returns only headers, and the connection stays usable", async (t) => {
   const session = connect(`http://127.0.0.1:${await openListener(t)}`);
   t.after(() => session.destroy());
   assert.deepEqual(await head(session, "/health"), [405, 0]);
@@ -126,7 +126,7 @@ test("HEAD over HTTP/2 gets a head, and the connection goes on", async (t) => {
   assert.equal(await head(session, "/health", "GET"), 200);
 });
 
-test("with TLS a name that is not on the list may ask over HTTP/2, too", async (t) => {
+test("with TLS, a host that is not on the allow list is also served over HTTP/2", async (t) => {
   const tls = { auto: true, own: makeCertificate(["127.0.0.1"], Date.now()) } as const;
   const access = { cors: ["*"], hostWhitelist: ["good.example"] };
   const secure = connect(`https://127.0.0.1:${await openListener(t, { rules: { tls }, access })}`, {

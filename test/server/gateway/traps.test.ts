@@ -20,10 +20,10 @@ interface TestListener {
 
 async function openListener(t: TestContext, access?: AccessRules): Promise<TestListener> {
   const seen: Record<string, unknown>[] = [];
-  const answer = encodeMessage("RangeResponse", { count: "1" });
+  const response = encodeMessage("RangeResponse", { count: "1" });
   const range = (call: UnaryCall, message: Uint8Array): void => {
     seen.push(decodeMessage("RangeRequest", Uint8Array.from(message)));
-    call.respond(answer);
+    call.respond(response);
   };
   const methods = { unary: new Map([["/etcdserverpb.KV/Range", range]]), stream: new Map() };
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
@@ -61,9 +61,9 @@ test("bad base64 is refused, whichever reader sees it", async (t) => {
   const { post, seen } = await openListener(t);
   for (const text of ["Zm9v=", "Z===", "====", "Zm9v!", "Zm 9v", "Zm9v\\u0000", "_+8=", "é"]) {
     for (const body of [`{"key":"${text}"}`, `{"key":"${text}","unknown":{}}`]) {
-      const answer = await post(body);
-      assert.equal(answer.status, 400, text);
-      assert.match(answer.text, rejection, text);
+      const response = await post(body);
+      assert.equal(response.status, 400, text);
+      assert.match(response.text, rejection, text);
     }
   }
   assert.equal(seen.length, 0);
@@ -77,7 +77,7 @@ test("base64 may be broken into lines, as many encoders do", async (t) => {
   }
 });
 
-test("a name that no enum has is refused, wherever it stands; numbers are taken", () => {
+test("an unknown enum name is rejected in any position, and enum numbers are accepted", () => {
   const reader = new JsonReader({ utf8: false });
   const read = (rpc: string, text: string): unknown => {
     const type = findMethod(rpc)?.request;

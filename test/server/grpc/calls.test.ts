@@ -35,19 +35,19 @@ import {
 } from "../../protocol/http2/testDoor.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-let door: TestHttpListener;
+let listener: TestHttpListener;
 let client: Client;
 
 before(async () => {
-  door = await openSharedListener();
-  client = new Client(`127.0.0.1:${door.port}`, credentials.createInsecure(), {
+  listener = await openSharedListener();
+  client = new Client(`127.0.0.1:${listener.port}`, credentials.createInsecure(), {
     "grpc.max_receive_message_length": -1,
   });
 });
 
 after(async () => {
   client.close();
-  await door.close();
+  await listener.close();
 });
 
 const same = (bytes: Buffer): Buffer => bytes;
@@ -60,9 +60,9 @@ function call(
 ): Promise<Buffer> {
   const options = { deadline: Date.now() + deadlineMs };
   return new Promise((resolve, reject) => {
-    client.makeUnaryRequest(path, same, same, message, metadata, options, (error, answer) => {
+    client.makeUnaryRequest(path, same, same, message, metadata, options, (error, response) => {
       if (error !== null) reject(error);
-      else resolve(answer ?? Buffer.alloc(0));
+      else resolve(response ?? Buffer.alloc(0));
     });
   });
 }
@@ -72,7 +72,7 @@ const rejectedWith = (code: number, details: string) => (error: ServiceError) =>
   return true;
 };
 
-test("grpc-js: messages of many lengths come back, one after another and together", async () => {
+test("grpc-js: messages of many lengths are echoed, sequentially and concurrently", async () => {
   const lengths = [0, 1, 4, 5, 16_378, 16_379, 16_380, 65_530, 65_531, 100_000, 2_097_152];
   for (const length of lengths) {
     assert.deepEqual(await call("/test.T/Echo", pattern(length)), pattern(length), `${length}`);
@@ -80,31 +80,32 @@ test("grpc-js: messages of many lengths come back, one after another and togethe
   const responses = await Promise.all(
     lengths.map((length) => call("/test.T/Echo", pattern(length))),
   );
-  for (const [i, answer] of responses.entries()) assert.deepEqual(answer, pattern(lengths[i] ?? 0));
+  for (const [i, response] of responses.entries())
+    assert.deepEqual(response, pattern(lengths[i] ?? 0));
 });
 
-test("grpc-js: an answer of 20 MiB", async () => {
+test("grpc-js: a 20 MiB response is delivered", async () => {
   const length = 20 << 20;
   assert.deepEqual(await call("/test.T/Big", Buffer.from(`${length}`)), pattern(length));
 });
 
-test("grpc-js: compressed requests of many lengths", async () => {
-  const gzip = new Client(`127.0.0.1:${door.port}`, credentials.createInsecure(), {
+test("grpc-js: compressed requests of many lengths are decoded", async () => {
+  const gzip = new Client(`127.0.0.1:${listener.port}`, credentials.createInsecure(), {
     "grpc.default_compression_algorithm": compressionAlgorithms.gzip,
   });
   for (const length of [0, 1, 1000, 200_000]) {
-    const answer = await new Promise<Buffer | undefined>((resolve, reject) => {
+    const response = await new Promise<Buffer | undefined>((resolve, reject) => {
       gzip.makeUnaryRequest("/test.T/Echo", same, same, pattern(length), (error, bytes) => {
         if (error !== null) reject(error);
         else resolve(bytes);
       });
     });
-    assert.deepEqual(answer, pattern(length), `${length}`);
+    assert.deepEqual(response, pattern(length), `${length}`);
   }
   gzip.close();
 });
 
-test("grpc-js: refusals keep code and text", async () => {
+test("grpc-js: errors keep their code and message", async () => {
   const rows = [
     { path: "/test.T/Refuse", message: 0, code: 5, details: "test: 100 % refusé" },
     {
@@ -128,7 +129,7 @@ test("grpc-js: refusals keep code and text", async () => {
   assert.deepEqual(await call("/test.T/Echo", pattern(3)), pattern(3));
 });
 
-test("grpc-js: metadata by name, binary values decoded", async () => {
+test("grpc-js: metadata is available by name, and binary values are decoded", async () => {
   const metadata = new Metadata();
   metadata.set("token", "abc.def");
   metadata.set("raw-bin", Buffer.from([0, 255, 10]));
@@ -137,7 +138,7 @@ test("grpc-js: metadata by name, binary values decoded", async () => {
     { name: "raw-bin", want: Buffer.from([0, 255, 10]) },
     { name: "missing", want: Buffer.from("none") },
     { name: "content-type", want: Buffer.from("application/grpc") },
-    { name: ":authority", want: Buffer.from(`127.0.0.1:${door.port}`) },
+    { name: ":authority", want: Buffer.from(`127.0.0.1:${listener.port}`) },
   ];
   for (const { name, want } of rows) {
     assert.deepEqual(await call("/test.T/Meta", Buffer.from(name), metadata), want, name);
@@ -237,21 +238,21 @@ const requestRows: readonly {
   },
 ];
 
-const decodeMessage = (answer: Response): string =>
-  decodeURIComponent(answer.trailers.get("grpc-message") ?? "");
+const decodeMessage = (response: Response): string =>
+  decodeURIComponent(response.trailers.get("grpc-message") ?? "");
 
 for (const { reason, body, more, code, message } of requestRows) {
-  test(`refused: ${reason}`, async () => {
-    const peer = await RawPeer.start(door.port);
+  test(`an invalid request body is rejected: ${reason}`, async () => {
+    const peer = await RawPeer.start(listener.port);
     peer.headers(1, grpcHeaders("/test.T/Echo", more));
     for (const part of body) peer.data(1, part);
     peer.data(1, Buffer.alloc(0), Flag.endStream);
-    const answer = await peer.answer(1);
+    const response = await peer.answer(1);
     assert.deepEqual(
-      [answer.trailers.get("grpc-status"), decodeMessage(answer)],
+      [response.trailers.get("grpc-status"), decodeMessage(response)],
       [`${code}`, message],
     );
-    assert.equal(answer.head.get(":status"), "200");
+    assert.equal(response.head.get(":status"), "200");
     peer.call(3, "/test.T/Echo", "next");
     assert.deepEqual((await peer.answer(3)).body, grpcMessage("next"));
     peer.destroy();
@@ -305,8 +306,8 @@ const headRows: readonly {
 ];
 
 for (const { reason, pairs, http, code } of headRows) {
-  test(`refused by its head: ${reason}`, async () => {
-    const peer = await RawPeer.start(door.port);
+  test(`invalid request headers are rejected: ${reason}`, async () => {
+    const peer = await RawPeer.start(listener.port);
     const [method, ...rest] = pairs;
     const block: Pair[] = [
       method ?? [":method", ""],
@@ -321,7 +322,7 @@ for (const { reason, pairs, http, code } of headRows) {
   });
 }
 
-test("grpc-js: a megabyte of metadata arrives; more, or too many of them, harm their own call alone", async (t) => {
+test("grpc-js: a megabyte of metadata is accepted, and excess metadata fails only its own call", async (t) => {
   const own = await openListener(t, { http2: { heldBytesPerConnectionMax: 2_500_000 } });
   const other = new Client(`127.0.0.1:${own.port}`, credentials.createInsecure());
   t.after(() => other.close());
@@ -364,7 +365,7 @@ test("grpc-js: a megabyte of metadata arrives; more, or too many of them, harm t
 });
 
 test("content types with a suffix, and a missing te, are served", async () => {
-  const peer = await RawPeer.start(door.port);
+  const peer = await RawPeer.start(listener.port);
   for (const [i, type] of ["application/grpc+proto", "application/grpc;v=1"].entries()) {
     const id = 2 * i + 1;
     peer.headers(
@@ -382,8 +383,8 @@ test("content types with a suffix, and a missing te, are served", async () => {
   peer.destroy();
 });
 
-test("a body trickled byte by byte, in any frames, with trailers at the end", async () => {
-  const peer = await RawPeer.start(door.port);
+test("a body is read correctly when it arrives byte by byte and ends with trailers", async () => {
+  const peer = await RawPeer.start(listener.port);
   const message = grpcMessage(pattern(300));
   peer.headers(1, grpcHeaders("/test.T/Echo"));
   for (const byte of message) peer.data(1, Buffer.from([byte]));
@@ -397,15 +398,15 @@ test("a body trickled byte by byte, in any frames, with trailers at the end", as
   peer.destroy();
 });
 
-test("a refusal before the end of the request stops the request without blame", async () => {
-  const peer = await RawPeer.start(door.port);
+test("a rejection before the end of the request resets the stream with NO_ERROR", async () => {
+  const peer = await RawPeer.start(listener.port);
   peer.headers(1, grpcHeaders("/test.T/Nothing"));
   await peer.answer(1);
   assert.equal(await peer.resetOf(1), 0);
   peer.destroy();
 });
 
-test("a deadline answers, cancels, and silences a late answer", async (t) => {
+test("an expired deadline fails the call, cancels the handler and drops its late response", async (t) => {
   const timers = new ManualTimers();
   const timed = await openListener(t, { timers });
   const peer = await RawPeer.start(timed.port);
@@ -415,9 +416,9 @@ test("a deadline answers, cancels, and silences a late answer", async (t) => {
   timers.advance(49);
   assert.equal(timed.seen.hung[0]?.cancelled, false);
   timers.advance(10);
-  const answer = await peer.answer(1);
+  const response = await peer.answer(1);
   assert.deepEqual(
-    [answer.trailers.get("grpc-status"), decodeMessage(answer)],
+    [response.trailers.get("grpc-status"), decodeMessage(response)],
     ["4", "context deadline exceeded"],
   );
   assert.equal(timed.seen.hung[0]?.cancelled, true);
@@ -428,41 +429,41 @@ test("a deadline answers, cancels, and silences a late answer", async (t) => {
 });
 
 test("a lost connection cancels its calls", async () => {
-  const peer = await RawPeer.start(door.port);
-  const hungBefore = door.seen.hung.length;
+  const peer = await RawPeer.start(listener.port);
+  const hungBefore = listener.seen.hung.length;
   peer.call(1, "/test.T/Hang", "");
   peer.call(3, "/test.T/Echo", "");
   await peer.answer(3);
   peer.destroy();
-  const hung = door.seen.hung[hungBefore];
+  const hung = listener.seen.hung[hungBefore];
   while (hung?.cancelled === false) await call("/test.T/Echo", pattern(1));
   assert.equal(hung?.cancelled, true);
   hung?.fail(new EtcdError(StatusCode.internal, "late"));
 });
 
 test("a bug in a method is reported, and ends only its call", async () => {
-  const peer = await RawPeer.start(door.port);
+  const peer = await RawPeer.start(listener.port);
   peer.call(1, "/test.T/Throw", "");
   assert.equal(await peer.resetOf(1), 2);
-  assert.match(`${door.seen.mistakes.pop()}`, /a bug/);
+  assert.match(`${listener.seen.mistakes.pop()}`, /a bug/);
   peer.call(3, "/test.T/Echo", "next");
   assert.deepEqual((await peer.answer(3)).body, grpcMessage("next"));
   peer.destroy();
 });
 
-test("answering twice is a mistake", async () => {
-  const peer = await RawPeer.start(door.port);
-  const hungBefore = door.seen.hung.length;
+test("responding twice is an internal error", async () => {
+  const peer = await RawPeer.start(listener.port);
+  const hungBefore = listener.seen.hung.length;
   peer.call(1, "/test.T/Hang", "");
   peer.call(3, "/test.T/Echo", "");
   await peer.answer(3);
-  const hung = door.seen.hung[hungBefore];
+  const hung = listener.seen.hung[hungBefore];
   hung?.respond(Buffer.from("once"));
   assert.throws(() => hung?.respond(Buffer.from("twice")), /answered once/);
   peer.destroy();
 });
 
-test("percentEncode", () => {
+test("percentEncode escapes the bytes that grpc-message does not allow", () => {
   const rows = [
     { text: "plain text, ~!", want: "plain text, ~!" },
     { text: "100 %", want: "100 %25" },
@@ -473,7 +474,7 @@ test("percentEncode", () => {
   for (const { text, want } of rows) assert.equal(percentEncode(text), want, JSON.stringify(text));
 });
 
-test("a long grpc-message is cut, and each refusal is encoded once", () => {
+test("a long grpc-message is truncated, and each error is encoded once", () => {
   const status = new StatusFields();
   const error = new EtcdError(StatusCode.internal, "x".repeat(50_000));
   const fields = status.of(error);

@@ -48,7 +48,7 @@ test("every deadline fires once, at its time or up to a tick later, unless remov
   );
 });
 
-test("a target may remove and add others while it fires", () => {
+test("a deadline callback may add and remove other deadlines", () => {
   const timers = new ManualTimers();
   const wheel = new DeadlineWheel(timers);
   const events: string[] = [];
@@ -69,7 +69,7 @@ test("a target may remove and add others while it fires", () => {
   assert.equal(wheel.count, 0, "removing twice does nothing");
 });
 
-test("a deadline of a day, through all levels", () => {
+test("a one-day deadline passes through all wheel levels and fires on time", () => {
   const timers = new ManualTimers();
   const wheel = new DeadlineWheel(timers);
   timers.advance(12_345);
@@ -84,14 +84,14 @@ test("a deadline of a day, through all levels", () => {
   assert.ok(firedMs >= 12_345 + dayMs && firedMs <= 12_345 + dayMs + tickMs, `${firedMs}`);
 });
 
-test("many deadlines share one alarm", () => {
+test("many deadlines share one timer", () => {
   const timers = new ManualTimers();
   const wheel = new DeadlineWheel(timers);
   for (let i = 0; i < 1000; i++) wheel.add(i * 10, { onDeadline() {} });
   assert.equal(timers.pending, 1);
 });
 
-test("grpc-timeout", () => {
+test("grpc-timeout values are parsed, and malformed ones are rejected", () => {
   const rows = [
     { text: "1H", want: 3_600_000 },
     { text: "2M", want: 120_000 },

@@ -49,7 +49,7 @@ interface Asked {
   readonly error_response?: { readonly error_code: number; readonly error_message: string };
 }
 
-function ask(version: string, ...questions: readonly object[]): readonly Asked[] {
+function ask(version: string, ...ttlRequests: readonly object[]): readonly Asked[] {
   const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
   const method = withReflection(served).stream.get(path);
   assert.ok(method, path);
@@ -69,7 +69,7 @@ function ask(version: string, ...questions: readonly object[]): readonly Asked[]
     fail: (error) => assert.fail(error.message),
   };
   const handler = method(call);
-  for (const question of questions) {
+  for (const question of ttlRequests) {
     handler.onMessage(Request.encode(Request.fromObject(question)).finish());
   }
   handler.onHalfClose();
@@ -78,7 +78,7 @@ function ask(version: string, ...questions: readonly object[]): readonly Asked[]
 }
 
 for (const version of ["v1", "v1alpha"]) {
-  test(`${version}: services and their definitions are told`, () => {
+  test(`${version}: reflection returns the services and their definitions`, () => {
     const [list, found] = ask(
       version,
       { host: "h", list_services: "*" },
@@ -102,7 +102,7 @@ for (const version of ["v1", "v1alpha"]) {
   });
 }
 
-test("what is not there is said so, and the stream goes on", () => {
+test("an unknown symbol or file returns an error, and the stream stays open", () => {
   const responses = ask(
     "v1",
     { file_containing_symbol: "no.Such" },

@@ -8,12 +8,12 @@ import { grpcHeaders, grpcMessage, RawPeer, setting, u32 } from "../../protocol/
 import { openListener, pattern } from "../../protocol/http2/testDoor.ts";
 
 const { data } = FrameType;
-const ended = (answer: { trailers: ReadonlyMap<string, string> }): string | undefined =>
-  answer.trailers.get("grpc-status");
+const ended = (response: { trailers: ReadonlyMap<string, string> }): string | undefined =>
+  response.trailers.get("grpc-status");
 
-test("grpc-js: a conversation, then half-close", async (t) => {
-  const door = await openListener(t);
-  const client = new Client(`127.0.0.1:${door.port}`, credentials.createInsecure());
+test("grpc-js: a bidirectional stream exchanges messages and ends after a half-close", async (t) => {
+  const listener = await openListener(t);
+  const client = new Client(`127.0.0.1:${listener.port}`, credentials.createInsecure());
   t.after(() => client.close());
   const same = (bytes: Buffer): Buffer => bytes;
   const stream = client.makeBidiStreamRequest("/test.T/Talk", same, same);
@@ -29,9 +29,9 @@ test("grpc-js: a conversation, then half-close", async (t) => {
   assert.equal(next, lengths.length);
 });
 
-test("messages cut anywhere come out one by one", async (t) => {
-  const door = await openListener(t);
-  const peer = await RawPeer.start(door.port);
+test("messages split at any byte are delivered one by one", async (t) => {
+  const listener = await openListener(t);
+  const peer = await RawPeer.start(listener.port);
   const messages = [0, 1, 5, 300, 2].map((length) => grpcMessage(pattern(length)));
   const bytes = Buffer.concat(messages);
   for (let step = 1; step < 12; step++) {
@@ -39,24 +39,26 @@ test("messages cut anywhere come out one by one", async (t) => {
     peer.headers(id, grpcHeaders("/test.T/Talk"));
     for (let at = 0; at < bytes.length; at += step) peer.data(id, bytes.subarray(at, at + step));
     peer.data(id, Buffer.alloc(0), Flag.endStream);
-    const answer = await peer.answer(id);
-    assert.deepEqual([answer.body, ended(answer)], [bytes, "0"], `by ${step}`);
+    const response = await peer.answer(id);
+    assert.deepEqual([response.body, ended(response)], [bytes, "0"], `by ${step}`);
   }
   peer.destroy();
 });
 
-test("a long conversation never runs out of window, nor of what may be held", async (t) => {
-  const door = await openListener(t, {
+test("a long-running stream exhausts neither its flow-control window nor its buffer limit", async (t) => {
+  const listener = await openListener(t, {
     http2: { heldBytesPerConnectionMax: 50_000, lentBytesPerConnectionMax: 50_000 },
   });
-  const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 0x7fff_ffff)]);
+  const peer = await RawPeer.start(listener.port, [
+    setting(Setting.initialWindowSize, 0x7fff_ffff),
+  ]);
   peer.window(0, 0x7000_0000);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
   // Never at a message border with the end of a frame, 6 MB altogether.
   const bytes = Buffer.concat(Array.from({ length: 600 }, () => grpcMessage(pattern(10_000))));
   let window = 65_535;
-  let answered = 0;
-  for (let at = 0; at < bytes.length || answered < bytes.length; ) {
+  let responded = 0;
+  for (let at = 0; at < bytes.length || responded < bytes.length; ) {
     const length = Math.min(9000, bytes.length - at, window, peer.connectionWindow);
     if (length > 0) {
       peer.data(1, bytes.subarray(at, at + length));
@@ -68,14 +70,14 @@ test("a long conversation never runs out of window, nor of what may be held", as
     const frame = await peer.next(() => true, "window or answer");
     if (frame.streamId !== 1) continue;
     if (frame.type === FrameType.windowUpdate) window += frame.payload.readUInt32BE(0);
-    if (frame.type === data) answered += frame.payload.length;
+    if (frame.type === data) responded += frame.payload.length;
   }
   peer.destroy();
 });
 
-test("write tells when to stop, onDrain when to go on; memory stays bounded", async (t) => {
-  const door = await openListener(t, { grpc: { streamBacklogBytesMax: 50_000 } });
-  const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 20_000)]);
+test("write and onDrain apply backpressure, so that memory stays bounded", async (t) => {
+  const listener = await openListener(t, { grpc: { streamBacklogBytesMax: 50_000 } });
+  const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 20_000)]);
   peer.window(0, 0x7000_0000);
   peer.headers(1, grpcHeaders("/test.T/Pour"));
   peer.data(1, grpcMessage("2000"));
@@ -86,7 +88,7 @@ test("write tells when to stop, onDrain when to go on; memory stays bounded", as
       ({ streamId, type }) => streamId === 1 && type !== FrameType.windowUpdate,
       "more",
     );
-    backlogMax = Math.max(backlogMax, door.seen.streams[0]?.backlogBytes ?? 0);
+    backlogMax = Math.max(backlogMax, listener.seen.streams[0]?.backlogBytes ?? 0);
     if (frame.type === data) {
       received += frame.payload.length;
       peer.window(1, frame.payload.length);
@@ -98,9 +100,9 @@ test("write tells when to stop, onDrain when to go on; memory stays bounded", as
   peer.destroy();
 });
 
-test("a stream that nobody reads slows neither its neighbours nor grows", async (t) => {
-  const door = await openListener(t, { grpc: { streamBacklogBytesMax: 50_000 } });
-  const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 5000)]);
+test("an unread stream stays bounded and does not slow other streams", async (t) => {
+  const listener = await openListener(t, { grpc: { streamBacklogBytesMax: 50_000 } });
+  const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 5000)]);
   peer.window(0, 0x7000_0000);
   for (let id = 1; id < 21; id += 2) {
     peer.headers(id, grpcHeaders("/test.T/Pour"));
@@ -110,13 +112,13 @@ test("a stream that nobody reads slows neither its neighbours nor grows", async 
     peer.call(id, "/test.T/Echo", "quick");
     assert.deepEqual((await peer.answer(id)).body, grpcMessage("quick"));
   }
-  for (const stream of door.seen.streams) assert.ok(stream.backlogBytes < 52_000);
+  for (const stream of listener.seen.streams) assert.ok(stream.backlogBytes < 52_000);
   peer.destroy();
 });
 
-test("a client that only asks and never takes is given no more window", async (t) => {
-  const door = await openListener(t, { grpc: { streamBacklogBytesMax: 10_000 } });
-  const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 0)]);
+test("a client that sends requests but reads no responses gets no more flow-control window", async (t) => {
+  const listener = await openListener(t, { grpc: { streamBacklogBytesMax: 10_000 } });
+  const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 0)]);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
   let window = 65_535;
   const message = grpcMessage(pattern(1000));
@@ -134,14 +136,14 @@ test("a client that only asks and never takes is given no more window", async (t
     ({ type, streamId }) => type === FrameType.windowUpdate && streamId === 1,
     "window",
   );
-  assert.ok(door.seen.events.includes("drain"));
+  assert.ok(listener.seen.events.includes("drain"));
   peer.destroy();
 });
 
-test("ways to end", async (t) => {
+test("a malformed or reset stream ends with the expected status and handler events", async (t) => {
   const timers = new ManualTimers();
-  const door = await openListener(t, { timers });
-  const peer = await RawPeer.start(door.port);
+  const listener = await openListener(t, { timers });
+  const peer = await RawPeer.start(listener.port);
   const rows = [
     {
       reason: "truncated",
@@ -168,21 +170,21 @@ test("ways to end", async (t) => {
   ];
   let id = 1;
   for (const { reason, body, flags, status, events } of rows) {
-    door.seen.events.length = 0;
+    listener.seen.events.length = 0;
     peer.headers(id, grpcHeaders("/test.T/Talk"));
     peer.data(id, body, flags);
     assert.equal(ended(await peer.answer(id)), status, reason);
-    assert.deepEqual(door.seen.events, events, reason);
+    assert.deepEqual(listener.seen.events, events, reason);
     id += 2;
   }
   peer.headers(id, grpcHeaders("/test.T/Talk"), Flag.endStream);
   assert.equal(ended(await peer.answer(id)), "0", "ended by its headers");
 });
 
-test("a deadline ends a stream at once, backlog or not", async (t) => {
+test("an expired deadline ends a stream immediately, even with a backlog", async (t) => {
   const timers = new ManualTimers();
-  const door = await openListener(t, { timers });
-  const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 0)]);
+  const listener = await openListener(t, { timers });
+  const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 0)]);
   peer.headers(1, grpcHeaders("/test.T/Pour", [["grpc-timeout", "1S"]]));
   peer.data(1, grpcMessage("10000"));
   await peer.next(({ type, streamId }) => type === FrameType.headers && streamId === 1, "the head");
@@ -190,30 +192,30 @@ test("a deadline ends a stream at once, backlog or not", async (t) => {
   const trailers = await peer.next(({ type }) => type === FrameType.headers, "the end");
   assert.equal(trailers.fields?.get("grpc-status"), "4");
   assert.equal(await peer.resetOf(1), ErrorCode.noError);
-  assert.deepEqual(door.seen.events, ["cancel"]);
+  assert.deepEqual(listener.seen.events, ["cancel"]);
   peer.destroy();
 });
 
 test("a bug in a handler is reported, and ends only its stream", async (t) => {
-  const door = await openListener(t);
-  const peer = await RawPeer.start(door.port);
+  const listener = await openListener(t);
+  const peer = await RawPeer.start(listener.port);
   peer.headers(1, grpcHeaders("/test.T/Trip"));
   peer.data(1, Buffer.concat([grpcMessage("x"), grpcMessage("y")]));
   assert.equal(await peer.resetOf(1), ErrorCode.internalError);
-  assert.equal(door.seen.mistakes.length, 1);
+  assert.equal(listener.seen.mistakes.length, 1);
   peer.call(3, "/test.T/Echo", "next");
   assert.deepEqual((await peer.answer(3)).body, grpcMessage("next"));
   peer.destroy();
 });
 
-test("more than may be queued ends the stream with RESOURCE_EXHAUSTED", async (t) => {
-  const door = await openListener(t, { http2: { queuedBytesPerConnectionMax: 100_000 } });
-  const peer = await RawPeer.start(door.port, [setting(Setting.initialWindowSize, 0)]);
+test("a backlog above the limit ends the stream with RESOURCE_EXHAUSTED", async (t) => {
+  const listener = await openListener(t, { http2: { queuedBytesPerConnectionMax: 100_000 } });
+  const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 0)]);
   peer.headers(1, grpcHeaders("/test.T/Pour"));
   peer.data(1, grpcMessage("1000"));
   // Without a bound the stream would wait for window: what is asked behind it is answered in any case.
   peer.call(3, "/test.T/Echo", "behind");
   assert.equal((await peer.heads(3)).get(1)?.get("grpc-status"), "8");
-  assert.deepEqual(door.seen.events, ["cancel"]);
+  assert.deepEqual(listener.seen.events, ["cancel"]);
   peer.destroy();
 });

@@ -23,7 +23,7 @@ const silent = { debug() {}, info() {}, warn() {}, error() {} };
 const parts = { log: silent, clock: systemClock };
 const line = (number: number): string => `${JSON.stringify({ number, text: "x".repeat(1_000) })}\n`;
 
-test("a reader that stands still costs lines, which are counted, and holds up nobody", async () => {
+test("a stalled reader causes lines to be dropped and counted, without blocking requests", async () => {
   const pipe = join(folder, "pipe");
   execFileSync("mkfifo", [pipe]);
   const held = openSync(pipe, constants.O_RDWR);
@@ -36,12 +36,12 @@ test("a reader that stands still costs lines, which are counted, and holds up no
     text += part;
   });
   await turnsUntil(() => /"dropped".*\n/.test(text), "what is missing is counted");
-  const told = text
+  const reported = text
     .split("\n")
     .slice(0, -1)
     .map((one) => JSON.parse(one));
-  const dropped = told.find((one) => one.dropped !== undefined)?.dropped;
-  const numbers = told.flatMap((one) => one.number ?? []);
+  const dropped = reported.find((one) => one.dropped !== undefined)?.dropped;
+  const numbers = reported.flatMap((one) => one.number ?? []);
   assert.ok(dropped > 0 && numbers.length > 0);
   assert.equal(numbers.length + dropped, sent);
   assert.deepEqual(numbers, [...numbers.keys()], "those that came first, whole and in order");
@@ -50,7 +50,7 @@ test("a reader that stands still costs lines, which are counted, and holds up no
   closeSync(held);
 });
 
-test("a pipe whose reader comes later holds up no start", async () => {
+test("a pipe without a reader does not block startup", async () => {
   const pipe = join(folder, "late");
   execFileSync("mkfifo", [pipe]);
   const file = new AccessFile({ to: pipe, hasReads: false }, parts);
@@ -66,9 +66,9 @@ test("a pipe whose reader comes later holds up no start", async () => {
 
 for (const isReplaced of [false, true]) {
   const after = isReplaced ? ", also behind an empty one" : "";
-  test(`a file that is moved away is begun anew${after}`, async () => {
+  test(`a moved access log file is recreated${after}`, async () => {
     const path = join(folder, `log${isReplaced}`);
-    const file = new AccessFile({ to: path, hasReads: false }, parts, { lookMs: 10 });
+    const file = new AccessFile({ to: path, hasReads: false }, parts, { checkMs: 10 });
     let number = 0;
     const writeUntilIn = (): Promise<void> => {
       const isIn = (): boolean => {
@@ -87,7 +87,7 @@ for (const isReplaced of [false, true]) {
   });
 }
 
-test("a file that cannot be written is said at the start", () => {
+test("an unwritable access log file is reported at startup", () => {
   const open = () => new AccessFile({ to: folder, hasReads: false }, parts);
   assert.throws(open, /--access-log: EISDIR/);
 });

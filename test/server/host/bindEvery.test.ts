@@ -28,7 +28,7 @@ async function bind({ host, port }: Address): Promise<Bound & Address> {
 
 const hostsOf = (bound: readonly Address[]): readonly string[] => bound.map(({ host }) => host);
 
-test("every address of a name gets the same port, and one that this machine has not is left out", async () => {
+test("all addresses of a host name are bound on one port, and non-local ones are skipped", async () => {
   // "::2" stands for IPv6 that is off.
   const addresses = named("::2", "127.0.0.1", "127.0.0.2");
   const bound = await bindEvery({ host: "name", port: 0 }, bind, addresses);
@@ -49,7 +49,7 @@ test("every address of a name gets the same port, and one that this machine has 
   await occupant.close();
 });
 
-test("another port is tried when one of any is taken on a further address", async () => {
+test("with port 0, another port is tried if the chosen one is in use on a later address", async () => {
   const [taken = 0] = await freePorts(1);
   const other = await bind({ host: "127.0.0.2", port: taken });
   let first = true;
@@ -68,14 +68,14 @@ test("another port is tried when one of any is taken on a further address", asyn
   await Promise.all([other, ...bound].map((one) => one.close()));
 });
 
-test("no address at all is an error with the name that the user wrote", async () => {
+test("a host name without a usable address fails with an error that names it", async () => {
   await assert.rejects(
     bindEvery({ host: "name", port: 1 }, bind, named("::2")),
     new BindError("name:1 ([::2]:1) is not an address of this machine"),
   );
 });
 
-test("a port for which rights are missing says which", async () => {
+test("a permission error names the port that could not be bound", async () => {
   const rejection = Object.assign(new Error("listen EACCES"), { code: "EACCES" });
   await assert.rejects(
     bindEvery({ host: "127.0.0.1", port: 80 }, () => Promise.reject(rejection)),
@@ -85,7 +85,7 @@ test("a port for which rights are missing says which", async () => {
   );
 });
 
-test("an address that is named twice for clients is bound once", async () => {
+test("a client address that is listed twice is bound once", async () => {
   const listener = new Listener();
   const [port = 0] = await freePorts(1);
   await bindClientListeners(listener, { host: "127.0.0.1", port });

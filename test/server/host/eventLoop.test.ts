@@ -16,7 +16,7 @@ function timersFor(t: TestContext, requestsMs: readonly number[]): unknown[] {
   return delays;
 }
 
-test("only an earlier request replaces the timer", (t) => {
+test("the turn timer is replaced only by an earlier deadline", (t) => {
   assert.deepEqual(timersFor(t, [20, 50, 19.5, 4.2, 20]), [20, 5]);
 });
 

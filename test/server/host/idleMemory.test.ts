@@ -7,7 +7,7 @@ import {
   busyShareMax,
   grownBytesMin,
   IdleMemory,
-  quietLooksMin,
+  idleChecksMin,
   thisThread,
 } from "../../../src/server/host/idleMemory.ts";
 
@@ -31,39 +31,39 @@ class Thread {
   }
 }
 
-test("garbage is collected once a thread has been idle for some looks, and then no more", () => {
+test("garbage is collected once after a thread has been idle for several checks", () => {
   const thread = new Thread();
   const idle = new IdleMemory(silentLog, thread);
-  idle.look();
+  idle.check();
   thread.used += grownBytesMin;
   thread.busy = 2 * busyShareMax;
-  for (let i = 0; i < 9; i++) idle.look();
+  for (let i = 0; i < 9; i++) idle.check();
   assert.equal(thread.collections, 0, "it is busy");
   thread.busy = 0;
-  for (let i = 1; i < quietLooksMin; i++) idle.look();
+  for (let i = 1; i < idleChecksMin; i++) idle.check();
   assert.equal(thread.collections, 0, "it may only have paused");
-  idle.look();
+  idle.check();
   assert.equal(thread.collections, 1);
-  for (let i = 0; i < 9; i++) idle.look();
+  for (let i = 0; i < 9; i++) idle.check();
   assert.equal(thread.collections, 1, "there is nothing to gain");
 });
 
-test("what is needed is looked at once", () => {
+test("memory that is still in use triggers only one collection", () => {
   const thread = new Thread();
   const idle = new IdleMemory(silentLog, thread);
-  idle.look();
+  idle.check();
   thread.used = thread.needed = 50 * grownBytesMin;
-  for (let i = 0; i < 9; i++) idle.look();
+  for (let i = 0; i < 9; i++) idle.check();
   assert.equal(thread.collections, 1);
   thread.used += grownBytesMin - 1;
-  for (let i = 0; i < 9; i++) idle.look();
+  for (let i = 0; i < 9; i++) idle.check();
   assert.equal(thread.collections, 1, "little more is no reason");
 });
 
-test("a store that was emptied is a reason, too", () => {
+test("emptying the store also triggers a collection", () => {
   const thread = new Thread();
   const idle = new IdleMemory(silentLog, thread, () => true);
-  for (let i = 0; i < quietLooksMin; i++) idle.look();
+  for (let i = 0; i < idleChecksMin; i++) idle.check();
   assert.equal(thread.collections, 1);
 });
 

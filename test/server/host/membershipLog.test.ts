@@ -7,11 +7,11 @@ import { textLine } from "../../../src/base/system.ts";
 import type { LinkInfo } from "../../../src/member/membership/memberInfo.ts";
 import { MembershipLog } from "../../../src/server/host/membershipLog.ts";
 
-test("added, promoted, moved and removed members are news, the first list is not", () => {
+test("added, promoted, updated and removed members are logged, but the initial list is not", () => {
   const lines: string[] = [];
-  const note = (message: string, fields: LogFields = {}): void =>
+  const update = (message: string, fields: LogFields = {}): void =>
     void lines.push([message, ...Object.values(fields).slice(1)].join(" "));
-  const news = new MembershipLog({ debug() {}, info: note, warn: note, error: note }, 1n);
+  const news = new MembershipLog({ debug() {}, info: update, warn: update, error: update }, 1n);
   const member = (id: number, url = `http://${id}`, isLearner = false): LinkInfo => ({
     id: MemberId(BigInt(id)),
     name: `m${id}`,
@@ -28,7 +28,7 @@ test("added, promoted, moved and removed members are news, the first list is not
     [member(1), member(2, "http://other"), member(3)],
     [member(1), member(3)],
   ];
-  for (const list of lists) news.note(list);
+  for (const list of lists) news.update(list);
   assert.deepEqual(lines, [
     "added member 3 http://3 true",
     "promoted member 3",
@@ -37,7 +37,7 @@ test("added, promoted, moved and removed members are news, the first list is not
   ]);
 });
 
-test("a line for people", () => {
+test("a membership change is logged as a readable text line", () => {
   const time = new Date("2026-01-02T03:04:05.678Z");
   const fields = { leader: 0xabcn, why: "no such file", isWell: false, empty: "" };
   assert.equal(

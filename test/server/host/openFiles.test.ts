@@ -28,7 +28,7 @@ async function openListener(t: TestContext, options: ListenerOptions) {
   const methods = { unary: new Map(), stream: new Map() };
   const http = openHttpFrontend({
     methods,
-    pages: new Map([["/health", (_request, reply) => reply.whole(200, [], "healthy")]]),
+    pages: new Map([["/health", (_request, reply) => reply.respond(200, [], "healthy")]]),
     onInternalError: assert.ifError,
   });
   listener.serve(methods, http);

@@ -7,19 +7,19 @@ import {
   errPasswordTooLong,
   errTooManyRequests,
 } from "../../../src/base/errors.ts";
-import { nobodysHash, PasswordPool, queueMax } from "../../../src/server/host/passwordPool.ts";
+import { dummyHash, PasswordPool, queueMax } from "../../../src/server/host/passwordPool.ts";
 
 const cheapest = 4;
 const pool = new PasswordPool(cheapest, assert.ifError);
 after(() => pool.close());
 
-const patient = { cancelled: false };
+const activeRequester = { cancelled: false };
 const hash = (password: string): Promise<string | EtcdError> =>
-  new Promise((resolve) => pool.hash(password, patient, resolve));
+  new Promise((resolve) => pool.hash(password, activeRequester, resolve));
 const check = (password: string, of: string | undefined): Promise<boolean | EtcdError> =>
-  new Promise((resolve) => pool.check({ password, hash: of }, patient, resolve));
+  new Promise((resolve) => pool.check({ password, hash: of }, activeRequester, resolve));
 
-test("hashes are bcrypt's, marked as Go marks them, each with a salt of its own", async () => {
+test("password hashes use bcrypt with Go's version prefix and a unique salt", async () => {
   const [one, other] = [await hash("right"), await hash("right")];
   assert.match(`${one}`, /^\$2a\$04\$[./A-Za-z0-9]{53}$/);
   assert.notEqual(one, other);
@@ -30,32 +30,35 @@ test("hashes are bcrypt's, marked as Go marks them, each with a salt of its own"
 });
 
 test("a user who does not exist costs as much as a wrong password", () => {
-  // bcrypt looks at nothing that is shorter, and at the cost in the hash alone.
-  assert.match(nobodysHash(12), /^\$2a\$12\$[./A-Za-z0-9]{53}$/);
+  // bcrypt ignores shorter hashes, and reads only the cost from this one.
+  assert.match(dummyHash(12), /^\$2a\$12\$[./A-Za-z0-9]{53}$/);
 });
 
-test("what was checked a moment ago is known at once; a full queue refuses", async () => {
+test("a recently verified password is cached, and a full queue rejects requests", async () => {
   const known = `${await hash("right")}`;
   await check("right", known);
-  let answer: boolean | EtcdError | undefined;
+  let response: boolean | EtcdError | undefined;
   const rejected: (boolean | EtcdError)[] = [];
   const others = Array.from({ length: queueMax + 10 }, (_, i) => check(`wrong ${i}`, known));
-  for (const other of others) void other.then((said) => said !== false && rejected.push(said));
-  pool.check({ password: "right", hash: known }, patient, (said) => {
-    answer = said;
+  for (const other of others)
+    void other.then((messages) => messages !== false && rejected.push(messages));
+  pool.check({ password: "right", hash: known }, activeRequester, (messages) => {
+    response = messages;
   });
-  assert.equal(answer, true);
+  assert.equal(response, true);
   await Promise.all(others);
   assert.ok(rejected.length > 0 && rejected.every((error) => error === errTooManyRequests));
 });
 
-test("nothing is worked out for clients that gave up", async () => {
+test("password tasks of cancelled requests are skipped", async () => {
   const known = `${await hash("right")}`;
   const gone = { cancelled: false };
   const responses: (boolean | EtcdError)[] = [];
   const first = check("wrong", known);
   for (let i = 0; i < 50; i++) {
-    pool.check({ password: `late ${i}`, hash: known }, gone, (said) => responses.push(said));
+    pool.check({ password: `late ${i}`, hash: known }, gone, (messages) =>
+      responses.push(messages),
+    );
   }
   const last = check("also wrong", known);
   gone.cancelled = true;

@@ -52,7 +52,7 @@ function arrive(machine: Machine, random: Prng): ApplierOptions {
   return state.parts;
 }
 
-test("it answers alike after crashes within compactions and long deletions", async () => {
+test("an index built by the check thread gives the same results after crashes during compactions and large deletions", async () => {
   const random = new Prng(seed);
   const [crashing, running] = [new Machine({ longDeletes }), new Machine()];
   const onProgress = () => assert.fail("the rows were read again");
@@ -92,7 +92,7 @@ test("a damaged or missing file yields no index", async () => {
   assert.equal(await survey(`${file}.missing`), undefined);
 });
 
-test("more messages than may wait all arrive", async () => {
+test("all messages arrive when their number exceeds the unread message limit", async () => {
   const machine = new Machine();
   const count = unreadMessagesMax + 2;
   for (let i = 0; i < count; i++) machine.apply(command.put(`${i}`.padEnd(groupKeyBytesMax)));

@@ -10,15 +10,15 @@ const log = { ...silentLog, warn: (message: string) => assert.fail(message) };
 /** Round n sends n requests to each of two members. */
 const requestsOf = (rounds: number): number => rounds * (rounds + 1);
 
-test("leader and follower serve every request of every kind", async () => {
+test("the warm-up serves every kind of request on both leader and follower", async () => {
   assert.equal(await warmUp({ isInUse: false, revision: 1, log }, bounds), requestsOf(16));
 });
 
-test("a member with a client does not begin", async () => {
+test("the warm-up does not start if the member already has a client", async () => {
   assert.equal(await warmUp({ isInUse: true, revision: 1, log }, bounds), 0);
 });
 
-test("the first client ends it", async () => {
+test("the warm-up stops when the first client connects", async () => {
   let looks = 0;
   const real = {
     get isInUse() {
@@ -30,7 +30,7 @@ test("the first client ends it", async () => {
   assert.equal(await warmUp(real, bounds), requestsOf(3));
 });
 
-test("a change that came through another member ends it", async () => {
+test("the warm-up stops when a write arrives through another member", async () => {
   let looks = 0;
   const real = {
     isInUse: false,
@@ -42,7 +42,7 @@ test("a change that came through another member ends it", async () => {
   assert.equal(await warmUp(real, bounds), requestsOf(3));
 });
 
-test("its time ends it in the middle of a round", async () => {
+test("the warm-up stops in the middle of a round when its time limit expires", async () => {
   const endless = { afterMs: 0, roundsMax: Number.POSITIVE_INFINITY, msMax: 0 };
   assert.ok((await warmUp({ isInUse: false, revision: 1, log }, endless)) < requestsOf(16));
 });

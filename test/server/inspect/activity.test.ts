@@ -12,14 +12,14 @@ import { drawOdds } from "../../../src/simulator/odds.ts";
 class Reader implements StreamCall {
   readonly cancelled = false;
   backlogBytes = 0;
-  pulses = 0;
+  samples = 0;
   metadata = (): undefined => undefined;
-  write = (): boolean => ++this.pulses > 0;
+  write = (): boolean => ++this.samples > 0;
   end = (): void => assert.fail("the stream has no end");
   fail = (error: Error): void => assert.fail(error);
 }
 
-test("a reader that lags gets no pulse, and the last one to leave ends all observing", (t) => {
+test("a lagging reader misses samples, and sampling stops when the last reader leaves", (t) => {
   const random = new Prng(1);
   const cluster = new SimCluster({
     random,
@@ -39,8 +39,8 @@ test("a reader that lags gets no pulse, and the last one to leave ends all obser
   slow.backlogBytes = 1;
   const streams = [quick, slow].map((reader) => activity.open(reader, member.service.access));
   t.mock.timers.tick(2 * sampleMs);
-  assert.ok(quick.pulses > 0);
-  assert.equal(slow.pulses, 0);
+  assert.ok(quick.samples > 0);
+  assert.equal(slow.samples, 0);
 
   for (const stream of streams) stream.onCancel();
   const status = t.mock.method(member.service, "status");

@@ -32,7 +32,7 @@ async function all<Item, Cursor>(
   return (await gather(read, { from, count: Number.POSITIVE_INFINITY })).items;
 }
 
-test("lists agree with a plain model, for all bytes and separators", async () => {
+test("key listings match a reference model for all bytes and separators", async () => {
   const random = new Prng(24);
   const draw = (): string =>
     `t${Array.from({ length: random.integer(8) }, () => "ab/\0\xff"[random.integer(5)]).join("")}`;
@@ -60,7 +60,7 @@ test("lists agree with a plain model, for all bytes and separators", async () =>
   }
 });
 
-test("a history spans all lives of a key, back to the compaction", async () => {
+test("a key's history spans all its generations since the last compaction", async () => {
   const first = (await client.put("h", "1")).header.revision;
   await client.put("h", "2");
   await client.put("other", "");
@@ -75,7 +75,7 @@ test("a history spans all lives of a key, back to the compaction", async () => {
   assert.equal(await history(), "1@4 0@3 2@2");
 });
 
-test("a pulse holds a bounded sample of the changes", async () => {
+test("an activity sample contains a bounded number of changes", async () => {
   await client
     .txn()
     .then(...Array.from({ length: 100 }, (_, i) => op.put(`many/${i}`, "")))
@@ -83,7 +83,7 @@ test("a pulse holds a bounded sample of the changes", async () => {
   assert.equal((await sampleOf(root)).changes.length, changesPerSampleMax);
 });
 
-test("requests that would hold the member are refused", async () => {
+test("requests that would block the member are rejected", async () => {
   const long = "a".repeat(251);
   const fields = { prefix: "", from: '\\"['.repeat(2_000), inValues: true, withDeleted: false };
   await inspect(root, "Search", { ...fields, text: long.slice(1) });
@@ -100,7 +100,7 @@ test("a lease shows fewer keys if they are long", async () => {
   assert.deepEqual([shown?.keyCount, shown?.keys.length], [3, 1]);
 });
 
-test("without a login nothing is told", async () => {
+test("unauthenticated dashboard calls return no data", async () => {
   using nobody = pageChannel(cluster);
   await assert.rejects(sampleOf(nobody), /user name is empty/);
   for (const name of [
@@ -118,7 +118,7 @@ test("without a login nothing is told", async () => {
   }
 });
 
-test("a user learns nothing of other keys", async () => {
+test("a user sees no keys outside its permissions", async () => {
   await sampleOf(ann);
   const seen: string[] = [];
   const heard = sampleOf(ann, ({ changes }) => {
@@ -157,16 +157,16 @@ test("a user learns nothing of other keys", async () => {
   }
   assert.deepEqual((await inspect(ann, "Queues", { from: 0 })).items, ["app/a/lock"]);
   assert.equal((await inspect(root, "Queues", { from: 0 })).items.length, 2);
-  for (const answer of [
+  for (const response of [
     await inspect(ann, "Leases", { from: 0 }),
     await inspect(ann, "Watchers", {}),
   ]) {
-    assert.match(JSON.stringify(answer), /app\/a\/lock/);
-    assert.doesNotMatch(JSON.stringify(answer), /app\/b|address/);
+    assert.match(JSON.stringify(response), /app\/a\/lock/);
+    assert.doesNotMatch(JSON.stringify(response), /app\/b|address/);
   }
 });
 
-test("the stream of a user ends with the user", async () => {
+test("a user's activity stream ends when the user is deleted", async () => {
   const ended = assert.rejects(
     sampleOf(ann, () => false),
     /the auth token is no longer valid/,

@@ -17,7 +17,7 @@ export function pageChannel(
   return Object.assign(channel, { [Symbol.dispose]: () => channel.close() });
 }
 
-/** Opens a stream of activity, which stays open. Resolves with the first pulse that matches. */
+/** Opens a stream of activity, which stays open. Resolves with the first sample that matches. */
 export function sampleOf(
   channel: Channel,
   matches: (pulse: ActivitySample) => boolean = () => true,

@@ -1,4 +1,4 @@
-// Who is served the page, and what its WebSocket may do.
+// Which clients are served the dashboard, and what its WebSocket may do.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
@@ -24,20 +24,20 @@ after(() => cluster.close());
 const [own = "", peer = ""] = cluster.endpoints;
 const rebound = own.replace("127.0.0.1", "other.example");
 
-async function answerTo(url: string, headers = {}): Promise<IncomingMessage> {
-  const [answer] = await once(get(url, { headers, agent: false }), "response");
-  return answer.resume();
+async function responseTo(url: string, headers = {}): Promise<IncomingMessage> {
+  const [response] = await once(get(url, { headers, agent: false }), "response");
+  return response.resume();
 }
 
-test("the page is off unless it is asked for, or dev listens on loopback", async () => {
+test("the dashboard is disabled unless it is requested or dev listens on loopback", async () => {
   await using plain = await Cluster.start({ members: 1 });
-  assert.equal((await answerTo(`http://${plain.endpoints[0]}/ui/`)).statusCode, 404);
+  assert.equal((await responseTo(`http://${plain.endpoints[0]}/ui/`)).statusCode, 404);
   const lines = [[], ["--host=::1"], ["--host=0.0.0.0"], ["--host=0.0.0.0", "--ui=write"]];
   const modes = lines.map((args) => devConfig(args).ui);
   assert.deepEqual(modes, ["read", "read", "off", "write"]);
 });
 
-test("a member with etcd's flags takes no orders, and logs who gave one", async (t) => {
+test("a member started with etcd's flags rejects dashboard actions and logs the requester", async (t) => {
   const dataDir = tempDir();
   const [clients = "", peers] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const child = new Child({
@@ -69,7 +69,7 @@ test("a member with etcd's flags takes no orders, and logs who gave one", async 
   await child.line({ pattern: /"remote":.*"Inspect\/Order".*add/, timeoutMs: 60_000 });
 });
 
-test("dev insists on a number of members only if it is set, since the dashboard may change it", () => {
+test("dev enforces the member count only if it is set explicitly, since the dashboard may change it", () => {
   const lines = [[], ["--members=3"], ["--client-ports=0,0,0"]];
   assert.deepEqual(
     lines.map((args) => devConfig(args).members),
@@ -77,18 +77,18 @@ test("dev insists on a number of members only if it is set, since the dashboard 
   );
 });
 
-test("files come with a strict policy, and only under known names", async () => {
-  const { statusCode, headers } = await answerTo(`http://${own}/ui/`);
+test("only known dashboard files are served, with a strict Content-Security-Policy", async () => {
+  const { statusCode, headers } = await responseTo(`http://${own}/ui/`);
   assert.equal(statusCode, 200);
   assert.match(
     `${headers["content-security-policy"]}`,
     /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'/,
   );
-  assert.equal((await answerTo(`http://${own}/ui/`, { host: rebound })).statusCode, 421);
-  assert.equal((await answerTo(`http://${own}/ui/member.js`)).statusCode, 404);
+  assert.equal((await responseTo(`http://${own}/ui/`, { host: rebound })).statusCode, 421);
+  assert.equal((await responseTo(`http://${own}/ui/member.js`)).statusCode, 404);
 });
 
-test("only pages of members may connect, whatever --cors says", async () => {
+test("only a member's origin may open the dashboard socket, regardless of --cors", async () => {
   const rows = [
     { host: own, origin: `http://${own}`, want: /open/ },
     { host: own, origin: `http://${peer}`, want: /open/ },
@@ -108,7 +108,7 @@ test("only pages of members may connect, whatever --cors says", async () => {
   }
 });
 
-test("advertised and listed names are served, and no name adds to the policy", () => {
+test("advertised and allow-listed hosts are served, and a host name cannot extend the security policy", () => {
   const clientUrls = () => ["http://a.example:2379", "http://b;sandbox:1", "unix://c"];
   const rules = new SiteRules({
     clientUrls,
@@ -134,7 +134,7 @@ test("advertised and listed names are served, and no name adds to the policy", (
   );
 });
 
-test("the member refuses the writes and orders of a page that may only read", async () => {
+test("a read-only dashboard's writes and actions are rejected", async () => {
   using channel = pageChannel(cluster);
   const client = new Client(channel);
   await assert.rejects(client.put("a", "1"), /is read-only/);
@@ -144,12 +144,12 @@ test("the member refuses the writes and orders of a page that may only read", as
   assert.equal(await client.get("a", { serializable: true }), undefined);
 });
 
-test("the door of other clients has none of the page's calls", async () => {
+test("the typed client's WebSocket does not serve dashboard calls", async () => {
   using channel = pageChannel(cluster, { path: "/v1/ws" });
   await assert.rejects(inspect(channel, "Order", { kind: "mend" }), /quorlet.Inspect/);
 });
 
-test("a request of another shape is refused", async () => {
+test("a malformed dashboard request is rejected", async () => {
   using channel = pageChannel(cluster);
   for (const text of [
     "",
@@ -168,13 +168,13 @@ test("a request of another shape is refused", async () => {
   }
 });
 
-test("a member serves a bounded number of pages", async () => {
+test("the number of dashboard connections is limited", async () => {
   using channel = pageChannel(cluster);
   await Promise.all(Array.from({ length: readersMax }, () => sampleOf(channel)));
   await assert.rejects(sampleOf(channel), /too many requests/);
 });
 
-test("a member's start runs no module of the page", () => {
+test("starting a member loads no dashboard module", () => {
   const built = (path: string): string => join(projectRoot, ".build", path);
   const started = new Set(["workers/member.js", "src/cli/serve/server.js"].map(built));
   for (const file of started) {

@@ -1,4 +1,4 @@
-// Clients behind WebSockets that are slow, deaf or gone.
+// WebSocket clients that are slow, unresponsive or disconnected.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -22,14 +22,14 @@ async function openListener(t: TestContext, more: Partial<ClientSocketLimits> = 
     ports.push(port);
     return { notifyLeader() {} };
   };
-  const door = new ClientSocketServer({ attach, limits: { ...limits, ...more } });
+  const listener = new ClientSocketServer({ attach, limits: { ...limits, ...more } });
   const server = createServer().on("upgrade", (request, socket, head) =>
-    door.accept(request, socket, head),
+    listener.accept(request, socket, head),
   );
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   t.after(() => {
-    door.close();
+    listener.close();
     server.close();
   });
   const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -41,7 +41,7 @@ async function openListener(t: TestContext, more: Partial<ClientSocketLimits> = 
   return { ports, dial };
 }
 
-test("a client that is slow to take an answer is not taken for silent", async (t) => {
+test("a client that reads a response slowly does not time out", async (t) => {
   const { ports, dial } = await openListener(t);
   const slow = await dial();
   slow.pause();
@@ -57,7 +57,7 @@ test("a client that is slow to take an answer is not taken for silent", async (t
   assert.equal((data as Buffer).length, longBytes);
 });
 
-test("a client that says nothing, or takes nothing, is given up", async (t) => {
+test("a client that stops sending or reading is disconnected", async (t) => {
   const { ports, dial } = await openListener(t, { stallMsMax: 50 });
   await once(await dial({ autoPong: false }), "close");
   const deaf = await dial();

@@ -48,7 +48,7 @@ async function urlOf(t: TestContext, methods: ReturnType<typeof methodsOf>): Pro
 const post = async (url: string, accept = "*/*"): Promise<string> =>
   (await fetch(url, { method: "POST", body: "{}", headers: { accept } })).text();
 
-test("JSON has the text of the whole message: as lines, as events and over a WebSocket", async (t) => {
+test("a large message gives the same JSON as lines, as server-sent events and over a WebSocket", async (t) => {
   const url = await urlOf(
     t,
     methodsOf((call) => writeParts(call, parts), sendAndEnd),
@@ -69,7 +69,7 @@ test("JSON has the text of the whole message: as lines, as events and over a Web
   await closed;
 });
 
-test("JSON: a failure within a message cuts the answer off, and too long a message is refused", async (t) => {
+test("JSON: a failure within a message aborts the response, and an oversized message is rejected", async (t) => {
   const failing = methodsOf((call) => {
     writeParts(call, parts);
     setImmediate(() => call.fail(errStopped));
@@ -101,15 +101,15 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
     onResponse: hear("a"),
     onLeader() {},
   };
-  const door = new BatchServer({
-    requestFlush: () => setImmediate(() => door.flush()),
+  const listener = new BatchServer({
+    requestFlush: () => setImmediate(() => listener.flush()),
     onInternalError,
     limits,
   });
   const writer = new BatchWriter();
   writer.define(0, path);
   writer.open({ id: 1, method: 0, creditBytes: 1_000, flags });
-  door.attach({
+  listener.attach({
     backlogBytes: 0,
     listen: (onBatch) => setImmediate(() => onBatch(writer.finish())),
     post: (batch) => assert.ok(readResponses(batch, visitor)),
@@ -117,12 +117,12 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
     onCapacity() {},
     close() {},
   });
-  door.serve(methodsOf(sendAndEnd));
+  listener.serve(methodsOf(sendAndEnd));
   await turnsUntil(() => /[.!]/.test(heard), "the stream ends");
   return heard;
 }
 
-test("batches carry parts only for a client that takes them, up to the limit of answers", async () => {
+test("batches contain message parts only if the client supports them, up to the response limit", async () => {
   const { takesParts } = StreamFlag;
   assert.match(await recordsOf(takesParts, { overdraftBytesMax: 1_000 }), /^p{30}mm\.$/);
   assert.equal(await recordsOf(0, {}), "mm.");

@@ -17,10 +17,10 @@ const bytesAll = 500_000;
 /** A client whose port takes what the test lets it; every call is answered with `parts`. */
 function opened(responseBytesMax = defaultSessionLimits.responseBytesMax) {
   const heard: string[] = [];
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   const hear = (line: string, bytes: Uint8Array): void => {
     heard.push(line);
-    pieces.push(bytes);
+    chunks.push(bytes);
   };
   const visitor: ResponseVisitor = {
     onPart: (id, bytes) => hear(`part of ${id}`, bytes),
@@ -44,13 +44,13 @@ function opened(responseBytesMax = defaultSessionLimits.responseBytesMax) {
     post: (batch: Uint8Array) => void assert.ok(readResponses(batch, visitor)),
     close: () => {},
   } satisfies SessionPort & { hasSpace: () => void };
-  const door = new BatchServer({
-    requestFlush: () => setImmediate(() => door.flush()),
+  const listener = new BatchServer({
+    requestFlush: () => setImmediate(() => listener.flush()),
     onInternalError: (error) => assert.fail(`${error}`),
     limits: { responseBytesMax },
   });
-  door.attach(port);
-  door.serve({
+  listener.attach(port);
+  listener.serve({
     unary: new Map([[path, (call) => call.respondInParts(parts)]]),
     stream: new Map(),
   });
@@ -64,15 +64,15 @@ function opened(responseBytesMax = defaultSessionLimits.responseBytesMax) {
     writer.cancel(id);
     deliver(writer.finish());
   };
-  return { heard, pieces, port, ask, cancel };
+  return { heard, chunks, port, ask, cancel };
 }
 
 async function turns(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await new Promise(setImmediate);
 }
 
-test("parts of two answers take turns, each in a turn of its own", async () => {
-  const { heard, pieces, ask } = opened();
+test("the parts of two responses are interleaved, one per turn", async () => {
+  const { heard, chunks, ask } = opened();
   ask(1, 2);
   await turns(6);
   assert.ok(heard.length < 8, `${heard.length} parts in 6 turns`);
@@ -82,11 +82,11 @@ test("parts of two answers take turns, each in a turn of its own", async () => {
     heard,
     each(1).flatMap((line, i) => [line, each(2)[i]]),
   );
-  const first = pieces.filter((_, i) => i % 2 === 0);
+  const first = chunks.filter((_, i) => i % 2 === 0);
   assert.equal(Buffer.compare(Buffer.concat(first), Buffer.concat(parts)), 0);
 });
 
-test("a client that takes nothing is sent nothing more, until it has room", async () => {
+test("a session stops sending until a stalled client has buffer space", async () => {
   const { heard, port, ask } = opened();
   port.backlogBytes = postedBytesMax + 1;
   ask(1);
@@ -105,7 +105,7 @@ test("a client that takes nothing is sent nothing more, until it has room", asyn
   assert.equal(heard.at(-1), "end of 1");
 });
 
-test("what waits counts, and what is cancelled does not", async () => {
+test("queued responses count towards the backlog, and cancelled ones do not", async () => {
   const { heard, ask, cancel } = opened(bytesAll + 1_000);
   ask(1, 2, 3);
   cancel(1);
@@ -116,7 +116,7 @@ test("what waits counts, and what is cancelled does not", async () => {
   assert.ok(heard.filter((line) => line === "part of 1").length === 0);
 });
 
-test("who asks for more credit than a stream may have is sent away", () => {
+test("a client that grants more than the maximum stream credit is disconnected", () => {
   const { creditBytesMax } = defaultSessionLimits;
   for (const [creditBytes, isKept] of [
     [creditBytesMax, true],
@@ -124,11 +124,11 @@ test("who asks for more credit than a stream may have is sent away", () => {
   ] as const) {
     let deliver = (_batch: Uint8Array): void => {};
     let isClosed = false;
-    const door = new BatchServer({
+    const listener = new BatchServer({
       requestFlush: () => {},
       onInternalError: (error) => assert.fail(`${error}`),
     });
-    door.attach({
+    listener.attach({
       backlogBytes: 0,
       listen: (onBatch) => {
         deliver = onBatch;
@@ -141,7 +141,7 @@ test("who asks for more credit than a stream may have is sent away", () => {
       },
     });
     const nothing = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
-    door.serve({ unary: new Map(), stream: new Map([["/watch", () => nothing]]) });
+    listener.serve({ unary: new Map(), stream: new Map([["/watch", () => nothing]]) });
     const writer = new BatchWriter();
     writer.define(0, "/watch");
     writer.open({ id: 1, method: 0, creditBytes, flags: 0 });

@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { lookEveryMs, RotatedFile } from "../../../src/server/logging/logFile.ts";
+import { checkEveryMs, RotatedFile } from "../../../src/server/logging/logFile.ts";
 import type { LogRotation } from "../../../src/server/logging/outputs.ts";
 
 const usual: LogRotation = {
@@ -23,8 +23,8 @@ const usual: LogRotation = {
   localtime: false,
   compress: false,
 };
-const asideName = /^etcd-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}\.log$/;
-/** Two of them have no room in a megabyte. */
+const rotatedName = /^etcd-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}\.log$/;
+/** Two of them do not fit in a megabyte. */
 const large = (letter: string): Buffer => Buffer.from(`${letter.repeat(600_000)}\n`);
 
 function folderFor(t: TestContext): string {
@@ -38,18 +38,18 @@ function firstLetters(folder: string): readonly string[] {
   return names.map((name) => readFileSync(join(folder, name), "latin1")[0] ?? "");
 }
 
-test("a file that would pass its size is put aside under the time, each with its lines whole", (t) => {
+test("a file at its size limit is rotated to a timestamped name without splitting lines", (t) => {
   const folder = join(folderFor(t), "made");
   const file = new RotatedFile(join(folder, "etcd.log"), usual);
   for (const letter of "abc") file.write(large(letter));
   const [first = "", second = "", last] = readdirSync(folder).sort();
-  assert.match(first, asideName);
-  assert.match(second, asideName);
+  assert.match(first, rotatedName);
+  assert.match(second, rotatedName);
   assert.equal(last, "etcd.log");
   assert.deepEqual(firstLetters(folder), ["a", "b", "c"]);
 });
 
-test("what another life wrote counts, and one long line is no reason for an empty file", (t) => {
+test("rotation counts the existing file size and leaves no empty file", (t) => {
   const folder = folderFor(t);
   const path = join(folder, "etcd.log");
   writeFileSync(path, large("a"));
@@ -60,7 +60,7 @@ test("what another life wrote counts, and one long line is no reason for an empt
   assert.equal(readFileSync(other).length, 3 << 20);
 });
 
-test("without rotation it grows, and its folder must be there", (t) => {
+test("without rotation, the log file keeps growing and its directory must exist", (t) => {
   const folder = folderFor(t);
   const file = new RotatedFile(join(folder, "etcd.log"));
   for (const letter of "abc") file.write(large(letter));
@@ -69,7 +69,7 @@ test("without rotation it grows, and its folder must be there", (t) => {
   assert.throws(() => RotatedFile.check(join(folder, "etcd.log", "below")), { code: "ENOTDIR" });
 });
 
-test("a file that was moved away is begun anew after a while", (t) => {
+test("a moved log file is recreated at the next check", (t) => {
   t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
   const folder = folderFor(t);
   const path = join(folder, "etcd.log");
@@ -78,13 +78,13 @@ test("a file that was moved away is begun anew after a while", (t) => {
   renameSync(path, `${path}.1`);
   file.write(Buffer.from("b"));
   assert.deepEqual(readdirSync(folder), ["etcd.log.1"]);
-  t.mock.timers.tick(lookEveryMs);
+  t.mock.timers.tick(checkEveryMs);
   file.write(Buffer.from("c"));
   assert.equal(readFileSync(`${path}.1`, "utf8"), "ab");
   assert.equal(readFileSync(path, "utf8"), "c");
 });
 
-test("only so many files are kept, for so long, and compressed if that is asked for", async (t) => {
+test("rotated files are limited by count and age, and compressed if configured", async (t) => {
   const folder = folderFor(t);
   const beside = ["etcd-notes.log", "other-2001-01-01T00-00-00.000.log"];
   for (const name of [...beside, "etcd-2001-01-01T00-00-00.000.log"]) {
@@ -97,7 +97,7 @@ test("only so many files are kept, for so long, and compressed if that is asked 
     compress: true,
   });
   for (const letter of "abcd") file.write(large(letter));
-  await file.tidied;
+  await file.pruning;
   const names = readdirSync(folder).sort();
   const aside = names.filter((name) => name.endsWith(".gz"));
   assert.deepEqual(
@@ -108,7 +108,7 @@ test("only so many files are kept, for so long, and compressed if that is asked 
   assert.deepEqual(texts, [large("b"), large("c")]);
 });
 
-test("a folder in place of the file is said", (t) => {
+test("a directory at the log file's path is reported as an error", (t) => {
   const folder = folderFor(t);
   mkdirSync(join(folder, "etcd.log"));
   const file = new RotatedFile(join(folder, "etcd.log"));

@@ -11,10 +11,10 @@ import { LogThread } from "../../../src/server/logging/logThread.ts";
 import { feedWriter, waitingBytesMax } from "../../../src/server/logging/outputs.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-test("a pipe that nobody reads: lines are dropped in no time, and counted when somebody does", async (t) => {
+test("lines for an unread pipe are dropped without blocking, and counted when reading resumes", async (t) => {
   const pipe = join(folderFor(t), "pipe");
   execFileSync("mkfifo", [pipe]);
-  // It opens the pipe, and reads when it is told to.
+  // It opens the pipe, and reads on request.
   const reader = spawn("sh", ["-c", 'exec 3<"$0"; echo open; read go; exec cat <&3', pipe]);
   t.after(() => reader.kill());
   const thread = new LogThread();
@@ -24,19 +24,19 @@ test("a pipe that nobody reads: lines are dropped in no time, and counted when s
   let lost = 0;
   for await (const text of createInterface({ input: reader.stdout })) {
     if (text === "open") {
-      // The thread waits for its reader, and nobody for the thread.
+      // The thread waits for its reader, but nothing waits for the thread.
       for (let bytes = 0; bytes < 2 * waitingBytesMax; bytes += line.length) write(line);
       reader.stdin.write("go\n");
     } else if (text.includes("lost")) lost += JSON.parse(text).lines;
     // The loss is reported in several parts if the thread writes during the burst.
     if (lost > 1_000) return;
-    // The one that comes through tells of those that did not.
+    // The next logged line reports how many were dropped.
     write(line);
   }
   assert.fail(`only ${lost} lines were reported as lost`);
 });
 
-test("two threads write to one file, and the end of the process waits for the last line", (t) => {
+test("two threads write to one file, and process exit waits for the last line", (t) => {
   const path = join(folderFor(t), "log");
   const thread = new LogThread();
   const outputs = { targets: [{ path }, { path: "/dev/full" }], format: "json" } as const;
@@ -47,7 +47,7 @@ test("two threads write to one file, and the end of the process waits for the la
   assert.equal(readFileSync(path, "utf8"), "line\n".repeat(100));
 });
 
-test("a process that ends before the thread has begun loses no line", (t) => {
+test("no line is lost if the process exits before the log thread starts", (t) => {
   const path = join(folderFor(t), "log");
   const thread = new LogThread();
   feedWriter(thread.feed({ targets: [{ path }], format: "json" }))("last words\n");
@@ -63,7 +63,7 @@ test("the last lines of a thread that has ended are kept", async (t) => {
     feedWriter(feed)("last words\n");
     feed.port.close();
     await once(feed.port, "close");
-    // The other side of the channel hears of it a moment later.
+    // The other side of the channel is notified a moment later.
     await turnsUntil(() => thread.endedFeeds === 1, "the end is known");
     if (isLate) thread.begin();
     while (readLength(path) === 0) thread.flush();

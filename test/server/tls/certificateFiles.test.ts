@@ -1,4 +1,4 @@
-// Certificates and keys as people save them, and what is said of those that cannot be used.
+// Certificate and key files in common formats, and the errors for unusable ones.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/ce
 
 const skip = hasOpenssl() ? false : noOpensslReason;
 
-test("pairs are read in the forms in which tools write them", { skip }, () => {
+test("certificate and key pairs are read in the formats that common tools write", { skip }, () => {
   using folder = new CertificateFolder();
   const { cert, key } = folder.issue("own");
   folder.openssl("ec -in own.key -out sec1");
@@ -45,7 +45,9 @@ test("pairs are read in the forms in which tools write them", { skip }, () => {
   }
 });
 
-test("a chain is shown in its order, whatever the order in the file", { skip }, () => {
+test("a certificate chain is presented in chain order, regardless of the file order", {
+  skip,
+}, () => {
   using folder = new CertificateFolder();
   using foreign = new CertificateFolder();
   const middle = folder.authority("middle");
@@ -78,7 +80,7 @@ test("RSA and Ed25519 keys are read", { skip }, () => {
   assert.match(readPair(cert, old).key, /PRIVATE KEY/);
 });
 
-test("files that cannot be used are refused by their names", { skip }, () => {
+test("an unusable certificate file is rejected with an error that names it", { skip }, () => {
   using folder = new CertificateFolder();
   const [{ cert, key }, other] = [folder.issue("own"), folder.issue("other")];
   const [pkcs8, legacy] = [folder.file("pkcs8"), folder.file("legacy")];
@@ -119,7 +121,9 @@ test("files that cannot be used are refused by their names", { skip }, () => {
   }
 });
 
-test("what the system trusts is found where its variables say", { skip }, () => {
+test("system CA certificates are loaded from the paths in the environment variables", {
+  skip,
+}, () => {
   using folder = new CertificateFolder();
   using other = new CertificateFolder();
   const subjects = (environment: Readonly<Record<string, string>>): readonly string[] =>

@@ -29,7 +29,7 @@ interface Caller extends Issued {
 
 type Callers = Readonly<Record<string, Caller>>;
 
-/** @returns a question: who of these gets in, at each door. Who comes again resumes its session. */
+/** @returns a check of which callers each listener accepts. Repeat callers resume their session. */
 async function openListeners(
   t: TestContext,
   { cert, key }: Issued,
@@ -51,12 +51,12 @@ async function openListeners(
   const sessions = new Map<string, Buffer>();
   return async (callers, offer = {}) => {
     const found: string[] = [];
-    for (const [door, port] of Object.entries({ client: clients.port, peer: peers.port })) {
+    for (const [listener, port] of Object.entries({ client: clients.port, peer: peers.port })) {
       for (const [name, caller] of Object.entries(callers)) {
-        const who = `${door} ${name}`;
+        const who = `${listener} ${name}`;
         const session = sessions.get(who);
         const keep = (made: Buffer): void => void sessions.set(who, made);
-        if (await isAnswered({ ...offer, port, ...(session && { session }) }, caller, keep))
+        if (await isAccepted({ ...offer, port, ...(session && { session }) }, caller, keep))
           found.push(who);
       }
     }
@@ -64,7 +64,7 @@ async function openListeners(
   };
 }
 
-function isAnswered(
+function isAccepted(
   offer: ConnectionOptions,
   caller: Caller,
   keep: (session: Buffer) => void,
@@ -80,9 +80,9 @@ function isAnswered(
   socket.on("session", keep);
   socket.write("GET / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
   return new Promise((resolve) => {
-    socket.on("data", (answer: Buffer) => {
+    socket.on("data", (response: Buffer) => {
       socket.destroy();
-      resolve(!answer.includes(" 403 "));
+      resolve(!response.includes(" 403 "));
     });
     socket.on("error", () => resolve(false));
     socket.on("close", () => resolve(false));
@@ -90,18 +90,18 @@ function isAnswered(
 }
 
 const atBoth = (...names: readonly string[]): readonly string[] =>
-  ["client", "peer"].flatMap((door) => names.map((name) => `${door} ${name}`));
+  ["client", "peer"].flatMap((listener) => names.map((name) => `${listener} ${name}`));
 
-test("any certificate among the trusted ones ends a chain, as in etcd", { skip }, async (t) => {
+test("any trusted certificate can be the anchor of a chain, as in etcd", { skip }, async (t) => {
   using folder = new CertificateFolder();
   using foreign = new CertificateFolder();
   const middle = folder.authority("middle");
-  const [leaf, stranger] = [folder.issue("leaf", { by: middle }), foreign.issue("stranger")];
+  const [leaf, untrusted] = [folder.issue("leaf", { by: middle }), foreign.issue("untrusted")];
   const callers = {
     alone: leaf,
     chain: { ...leaf, with: [middle] },
     "odd order": { ...leaf, with: [foreign.ca, folder.ca, middle] },
-    stranger,
+    untrusted,
   };
   const read = ({ cert }: Issued): string => readFileSync(cert, "utf8");
   folder.openssl("x509 -in middle.crt -outform DER -out der");
@@ -113,7 +113,7 @@ test("any certificate among the trusted ones ends a chain, as in etcd", { skip }
     [
       "text between two",
       folder.write("a", `one\n${read(foreign.ca)}two\n${read(middle)}`),
-      [...all, "stranger"],
+      [...all, "untrusted"],
     ],
     ["a mark and CRLF", folder.write("b", `\uFEFF${read(middle)}`.replaceAll("\n", "\r\n")), all],
     ["UTF-16", folder.write("c", Buffer.from(`\uFEFF${read(middle)}`, "utf16le")), all],
@@ -125,7 +125,9 @@ test("any certificate among the trusted ones ends a chain, as in etcd", { skip }
   }
 });
 
-test("serials on a revocation list are kept out, and nobody else", { skip }, async (t) => {
+test("only certificates whose serial number is on a revocation list are rejected", {
+  skip,
+}, async (t) => {
   using folder = new CertificateFolder();
   const middle = folder.authority("middle");
   const [good, bad] = [folder.issue("good", { by: middle }), folder.issue("bad", { by: middle })];
@@ -150,7 +152,9 @@ test("serials on a revocation list are kept out, and nobody else", { skip }, asy
   }
 });
 
-test("a list that changes counts from then on, and nobody gets in without", { skip }, async (t) => {
+test("a changed revocation list applies to new connections, and an invalid one rejects all", {
+  skip,
+}, async (t) => {
   using folder = new CertificateFolder();
   const middle = folder.authority("middle");
   const callers = {
@@ -179,7 +183,7 @@ test("a list that changes counts from then on, and nobody gets in without", { sk
   assert.deepEqual(await acceptedOf(callers), atBoth("two", "far"));
 });
 
-test("serials count for the issuer that has a list, where two issuers use the same", {
+test("a revoked serial number applies only to the issuer of the revocation list", {
   skip,
 }, async (t) => {
   using folder = new CertificateFolder();
@@ -200,10 +204,10 @@ test("serials count for the issuer that has a list, where two issuers use the sa
   assert.deepEqual(await acceptedOf({ bad, good }), atBoth("good"));
 });
 
-test("without a file of issuers those count that the system trusts", { skip }, async (t) => {
+test("without a trusted CA file, the system's CA certificates are used", { skip }, async (t) => {
   using folder = new CertificateFolder();
   using foreign = new CertificateFolder();
-  const callers = { known: folder.issue("known"), stranger: foreign.issue("stranger") };
+  const callers = { known: folder.issue("known"), untrusted: foreign.issue("untrusted") };
   const { SSL_CERT_FILE: before } = process.env;
   t.after(() => {
     if (before === undefined) delete process.env.SSL_CERT_FILE;
@@ -214,7 +218,7 @@ test("without a file of issuers those count that the system trusts", { skip }, a
   assert.deepEqual(await acceptedOf(callers), atBoth("known"));
 });
 
-test("names of hosts that callers must have, one of several", { skip }, async (t) => {
+test("a client certificate must match one of the allowed host names", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const named = (name: string, names: string): Issued =>
     folder.issue(name, { extensions: `subjectAltName=${names}` });
@@ -237,7 +241,7 @@ test("names of hosts that callers must have, one of several", { skip }, async (t
   }
 });
 
-test("what a certificate may be used for counts as in Go", { skip }, async (t) => {
+test("certificate key usages are enforced as in Go", { skip }, async (t) => {
   using folder = new CertificateFolder();
   using foreign = new CertificateFolder();
   const encipherment = "keyUsage=keyEncipherment,dataEncipherment";
@@ -250,13 +254,15 @@ test("what a certificate may be used for counts as in Go", { skip }, async (t) =
     encipherment: issue("encipherment", `${encipherment}\nextendedKeyUsage=serverAuth,clientAuth`),
     server: issue("server", "extendedKeyUsage=serverAuth"),
     "encipherment of a server": issue("server2", `${encipherment}\nextendedKeyUsage=serverAuth`),
-    "encipherment of a stranger": issue("stranger", encipherment, foreign.ca),
+    "encipherment of an untrusted CA": issue("untrusted", encipherment, foreign.ca),
   };
   const acceptedOf = await openListeners(t, callers.none, { trustedCaFile: folder.ca.cert });
   assert.deepEqual(await acceptedOf(callers), atBoth("none", "client", "any", "encipherment"));
 });
 
-test("versions and cipher suites hold at both doors", { skip }, async (t) => {
+test("TLS version and cipher suite limits apply to both client and peer listeners", {
+  skip,
+}, async (t) => {
   using folder = new CertificateFolder();
   const callers = { one: folder.issue("one") };
   const suite = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256";

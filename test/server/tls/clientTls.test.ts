@@ -1,4 +1,4 @@
-// Client TLS: who is let in, by which rules, on every address alike; certificates that change; unix
+// Client TLS: which clients are accepted, on every address; certificates that change; unix
 // sockets and split addresses.
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
@@ -28,12 +28,12 @@ import { encodeMessage } from "../../support/messages.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 const skip = hasOpenssl() ? false : noOpensslReason;
-const answer = encodeMessage("PutResponse", { header: { revision: 5 } });
+const response = encodeMessage("PutResponse", { header: { revision: 5 } });
 const text = '{"header":{"revision":"5"}}';
 
 function openListener(t: TestContext, options: ListenerOptions = {}): Listener {
   const methods: MethodTable = {
-    unary: new Map([["/etcdserverpb.KV/Put", (call: UnaryCall) => call.respond(answer)]]),
+    unary: new Map([["/etcdserverpb.KV/Put", (call: UnaryCall) => call.respond(response)]]),
     stream: new Map(),
   };
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
@@ -98,13 +98,13 @@ function putGrpc(port: number, { ca, cert, key }: Caller): Promise<string> {
   });
 }
 
-test("gRPC, HTTP/1.1 and HTTP/2 JSON come through one port with TLS", { skip }, async (t) => {
+test("one TLS port serves gRPC, and JSON over HTTP/1.1 and HTTP/2", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const { cert, key } = folder.issue("server");
   const port = await portOf(openListener(t), { tls: { certFile: cert, keyFile: key } });
   const ca = readFileSync(folder.ca.cert);
   assert.equal(await putJson(port, { ca }), text);
-  assert.equal(await putGrpc(port, { ca }), `revision ${answer.length}`);
+  assert.equal(await putGrpc(port, { ca }), `revision ${response.length}`);
   const session = connectHttp2(`https://127.0.0.1:${port}`, { ca });
   const stream = session.request({ ":method": "POST", ":path": "/v3/kv/put" });
   stream.end("{}");
@@ -114,7 +114,7 @@ test("gRPC, HTTP/1.1 and HTTP/2 JSON come through one port with TLS", { skip }, 
   assert.equal(body, text);
 });
 
-test("who has said all over TLS gets an answer, who leaves in the middle of a handshake is gone", async (t) => {
+test("a half-closed TLS client gets its response, and an aborted handshake frees its connection", async (t) => {
   const tls = { auto: true, own: makeCertificate(["127.0.0.1"], Date.now()) } as const;
   const listener = openListener(t, { http2: { handshakeMsMax: 600_000 } });
   const port = await portOf(listener, { tls });
@@ -132,7 +132,7 @@ test("who has said all over TLS gets an answer, who leaves in the middle of a ha
   assert.ok(got.endsWith(text), got);
 });
 
-test("without TLS nothing is understood on a TLS address", { skip }, async (t) => {
+test("a TLS address does not serve plaintext requests", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const { cert, key } = folder.issue("server");
   const port = await portOf(openListener(t), { tls: { certFile: cert, keyFile: key } });
@@ -149,10 +149,10 @@ test("without TLS nothing is understood on a TLS address", { skip }, async (t) =
 
 test("clients without a valid certificate are rejected on every address", { skip }, async (t) => {
   using folder = new CertificateFolder();
-  using stranger = new CertificateFolder();
+  using untrusted = new CertificateFolder();
   const server = folder.issue("server");
   const [good, bad] = [folder.issue("good"), folder.issue("bad")];
-  const other = stranger.issue("good");
+  const other = untrusted.issue("good");
   const crlFile = folder.revoke(bad);
   const tls = {
     certFile: server.cert,
@@ -174,7 +174,7 @@ test("clients without a valid certificate are rejected on every address", { skip
   });
   for (const port of ports) {
     assert.equal(await putJson(port, withFiles(good)), text);
-    assert.equal(await putGrpc(port, withFiles(good)), `revision ${answer.length}`);
+    assert.equal(await putGrpc(port, withFiles(good)), `revision ${response.length}`);
     for (const [who, caller] of [
       ["nobody", { ca }],
       ["a revoked one", withFiles(bad)],
@@ -184,16 +184,16 @@ test("clients without a valid certificate are rejected on every address", { skip
       assert.equal(await putGrpc(port, caller), "error 14", who);
     }
   }
-  // Each of them came several times, and is told of once by each address, with who it was.
-  const told = lines.map(({ error, subject }) => `${error} ${subject}`);
+  // Each connected several times, and is logged once per address, with its identity.
+  const reported = lines.map(({ error, subject }) => `${error} ${subject}`);
   const wanted = ["revoked bad", "SIGNATURE good", "didn't provide a certificate undefined"];
-  assert.equal(told.length, 2 * wanted.length, told.join("\n"));
+  assert.equal(reported.length, 2 * wanted.length, reported.join("\n"));
   for (const text of wanted) {
-    assert.equal(told.filter((line) => line.endsWith(text)).length, 2, told.join("\n"));
+    assert.equal(reported.filter((line) => line.endsWith(text)).length, 2, reported.join("\n"));
   }
 });
 
-test("certificates are read again when their files change; bad ones change nothing", {
+test("changed certificate files are reloaded, and invalid ones are ignored", {
   skip,
 }, async (t) => {
   using folder = new CertificateFolder();
@@ -225,7 +225,7 @@ test("certificates are read again when their files change; bad ones change nothi
   assert.equal(await shown(), "first");
 });
 
-test("versions and cipher suites are as asked for", { skip }, async (t) => {
+test("the configured TLS versions and cipher suites are enforced", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const { cert, key } = folder.issue("server");
   const files = { certFile: cert, keyFile: key };
@@ -235,12 +235,16 @@ test("versions and cipher suites are as asked for", { skip }, async (t) => {
   await assert.rejects(handshake({ port: newest, ca, maxVersion: "TLSv1.2" }));
   (await handshake({ port: newest, ca })).destroy();
   const cipherSuites = ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"];
-  const picky = await portOf(listener, { tls: { ...files, cipherSuites, maxVersion: "TLSv1.2" } });
-  const socket = await handshake({ port: picky, ca });
+  const strictServer = await portOf(listener, {
+    tls: { ...files, cipherSuites, maxVersion: "TLSv1.2" },
+  });
+  const socket = await handshake({ port: strictServer, ca });
   assert.equal(socket.getCipher().standardName, cipherSuites[0]);
   socket.destroy();
   const others = "ECDHE-ECDSA-AES128-GCM-SHA256";
-  await assert.rejects(handshake({ port: picky, ca, ciphers: others, maxVersion: "TLSv1.2" }));
+  await assert.rejects(
+    handshake({ port: strictServer, ca, ciphers: others, maxVersion: "TLSv1.2" }),
+  );
   assert.throws(() => opensslCiphers(["NONE"]), /unexpected TLS cipher suite "NONE"/);
 });
 
@@ -269,11 +273,11 @@ test("a connection without ClientHello, or with half of one, ends by deadline", 
   await Promise.all(ends);
 });
 
-test("a certificate of one's own is good for the hosts it names", async (t) => {
+test("a self-signed certificate is valid for the hosts that it names", async (t) => {
   const own = makeCertificate(["127.0.0.1", "::1", "localhost"], Date.now());
   const port = await portOf(openListener(t), { tls: { auto: true, own } });
   assert.equal(await putJson(port, { ca: own.cert }), text);
-  assert.equal(await putGrpc(port, { ca: own.cert }), `revision ${answer.length}`);
+  assert.equal(await putGrpc(port, { ca: own.cert }), `revision ${response.length}`);
   const socket = await handshake({ port, ca: own.cert, servername: "localhost" });
   assert.equal(socket.authorized, true);
   assert.match(
@@ -288,7 +292,7 @@ test("a certificate of one's own is good for the hosts it names", async (t) => {
   assert.match(await putJson(other, { ca: elsewhere.cert }), /^error ERR_TLS_CERT_ALTNAME_INVALID/);
 });
 
-test("unix sockets speak all of it, and an address may leave out HTTP/1", async (t) => {
+test("Unix sockets serve every protocol, and an address can disable HTTP/1", async (t) => {
   const folder = tempDir();
   const listener = openListener(t);
   const path = join(folder, "s");

@@ -16,7 +16,7 @@ const names: NameService = {
   },
 };
 
-test("a caller's address is one that its certificate names", async () => {
+test("a peer's address must be named in its certificate", async () => {
   const rows: readonly [reason: string, hosts: readonly string[], from: string, fault?: RegExp][] =
     [
       ["its address", ["10.0.0.9"], "10.0.0.9"],

@@ -33,11 +33,11 @@ interface Opened {
   readonly caller: SocketLink;
   readonly called: SocketLink;
   readonly url: string;
-  /** What each said in its log. */
+  /** The log lines of each end. */
   readonly said: { readonly caller: string[]; readonly called: string[] };
 }
 
-function noting(lines: string[]): Log {
+function recordingLogger(lines: string[]): Log {
   const note = (message: string, fields: object = {}): void =>
     void lines.push([message, ...Object.values(fields)].join(" "));
   return { ...silentLog, info: note, warn: note, error: note };
@@ -45,7 +45,7 @@ function noting(lines: string[]): Log {
 
 /** Member 1 calls member 2. */
 async function open(t: TestContext, { caller, called }: Ends): Promise<Opened> {
-  const said = { caller: [] as string[], called: [] as string[] };
+  const messages = { caller: [] as string[], called: [] as string[] };
   const link = (
     id: MemberId,
     settings: Ends["caller"],
@@ -62,29 +62,29 @@ async function open(t: TestContext, { caller, called }: Ends): Promise<Opened> {
     });
     return [made, tls];
   };
-  const [calling] = link(one, caller, noting(said.caller));
-  const [answering, tls] = link(two, called, noting(said.called));
+  const [calling] = link(one, caller, recordingLogger(messages.caller));
+  const [responding, tls] = link(two, called, recordingLogger(messages.called));
   const listener = await listenForPeers(
     {
-      accept: (...upgrade) => answering.accept(...upgrade),
+      accept: (...upgrade) => responding.accept(...upgrade),
       members: () => "[]",
     },
     { host: "127.0.0.1", port: 0, ...(tls && { tls }) },
   );
   t.after(() => {
     calling.close();
-    answering.close();
+    responding.close();
     return listener.close();
   });
   const url = `https://127.0.0.1:${listener.port}`;
-  answering.setPeer(one, "https://127.0.0.1:1");
+  responding.setPeer(one, "https://127.0.0.1:1");
   calling.setPeer(two, url);
-  return { caller: calling, called: answering, url, said };
+  return { caller: calling, called: responding, url, said: messages };
 }
 
 const files = ({ cert, key }: Issued): PeerTlsSettings => ({ certFile: cert, keyFile: key });
 
-test("members with certificates of one issuer talk", { skip }, async (t) => {
+test("members with certificates from the same CA connect", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const own = (name: string): PeerTlsSettings => ({
     ...files(folder.issue(name)),
@@ -98,8 +98,8 @@ test("members with certificates of one issuer talk", { skip }, async (t) => {
   caller.send(two, Uint8Array.of(7));
   await turnsUntil(() => got.length === 1, "a frame arrives");
   assert.deepEqual([...(got[0] ?? [])], [7]);
-  const asking = new PeerTls(own("three"), silentLog);
-  assert.equal(await fetchMembers(url, asking), "[]", "whoever joins may ask");
+  const requesting = new PeerTls(own("three"), silentLog);
+  assert.equal(await fetchMembers(url, requesting), "[]", "whoever joins may ask");
   await assert.rejects(fetchMembers(url, undefined), "but not without a certificate");
 });
 
@@ -111,56 +111,56 @@ test("bad peer: a missing or untrusted client certificate is rejected", { skip }
   const gone = folder.issue("gone");
   const crlFile = folder.revoke(gone);
   const elsewhere = folder.issue("elsewhere", { extensions: "subjectAltName=IP:10.9.9.9" });
-  const rows: readonly (Ends & { readonly reason: string; readonly calledSays: RegExp })[] = [
+  const rows: readonly (Ends & { readonly reason: string; readonly listenerLog: RegExp })[] = [
     {
       reason: "none",
       caller: { trustedCaFile },
       called,
-      calledSays: /didn't provide a certificate/,
+      listenerLog: /didn't provide a certificate/,
     },
     {
       reason: "another issuer's",
       called,
-      calledSays: /failed to verify client certificate: \w*SIGNATURE/,
+      listenerLog: /failed to verify client certificate: \w*SIGNATURE/,
       caller: { ...files(foreign.issue("one")), trustedCaFile },
     },
     {
       reason: "revoked",
-      calledSays: /certificate serial [0-9a-f]+ revoked/,
+      listenerLog: /certificate serial [0-9a-f]+ revoked/,
       caller: { ...files(gone), trustedCaFile },
       called: { ...called, crlFile },
     },
     {
       reason: "a client's, by its name",
-      calledSays: /client certificate authentication failed/,
+      listenerLog: /client certificate authentication failed/,
       caller: { ...files(folder.issue("one")), trustedCaFile },
       called: { ...called, allowedCn: "member" },
     },
     {
       reason: "another host",
-      calledSays: /client certificate authentication failed/,
+      listenerLog: /client certificate authentication failed/,
       caller: { ...files(folder.issue("one")), trustedCaFile },
       called: { ...called, allowedHostname: "member" },
     },
     {
       reason: "another member's, from where that one is not",
-      calledSays: /certificate is valid for 10\.9\.9\.9, not 127\.0\.0\.1/,
+      listenerLog: /certificate is valid for 10\.9\.9\.9, not 127\.0\.0\.1/,
       caller: { ...files(elsewhere), trustedCaFile },
       called,
     },
   ];
-  for (const { reason, calledSays, ...ends } of rows) {
-    const { caller, called: answering, said } = await open(t, ends);
-    await turnsUntil(() => said.called.length > 0, reason);
-    assert.match(said.called[0] ?? "", calledSays, reason);
-    await turnsUntil(() => said.caller.length > 0, reason);
+  for (const { reason, listenerLog, ...ends } of rows) {
+    const { caller, called: responding, said: messages } = await open(t, ends);
+    await turnsUntil(() => messages.called.length > 0, reason);
+    assert.match(messages.called[0] ?? "", listenerLog, reason);
+    await turnsUntil(() => messages.caller.length > 0, reason);
     assert.equal(caller.connected(two), false, reason);
-    assert.equal(answering.connected(one), false, reason);
+    assert.equal(responding.connected(one), false, reason);
     caller.close();
   }
 });
 
-test("the name or host that callers must have lets them in", { skip }, async (t) => {
+test("a peer with an allowed common name or host name is accepted", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const trustedCaFile = folder.ca.cert;
   const issued = folder.issue("one", { extensions: "subjectAltName=IP:10.9.9.9,DNS:one" });
@@ -178,16 +178,16 @@ test("bad peer: a server with an untrusted certificate receives no frame", {
 }, async (t) => {
   using folder = new CertificateFolder();
   using foreign = new CertificateFolder();
-  const { caller, said } = await open(t, {
+  const { caller, said: messages } = await open(t, {
     caller: { trustedCaFile: folder.ca.cert },
     called: files(foreign.issue("two")),
   });
-  await turnsUntil(() => said.caller.length > 0, "it says why");
-  assert.match(said.caller[0] ?? "", /certificate/);
+  await turnsUntil(() => messages.caller.length > 0, "it says why");
+  assert.match(messages.caller[0] ?? "", /certificate/);
   assert.equal(caller.connected(two), false);
 });
 
-test("a certificate for calls of its own is shown in place of the other", { skip }, async (t) => {
+test("a separate client certificate is used for outgoing connections", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const client = folder.issue("caller");
   const trustedCaFile = folder.ca.cert;
@@ -203,7 +203,7 @@ test("a certificate for calls of its own is shown in place of the other", { skip
   await turnsUntil(() => called.connected(one), "it is let in by that name");
 });
 
-test("self-made certificates hide what is said and are not checked", async (t) => {
+test("automatic self-signed certificates encrypt traffic but are not verified", async (t) => {
   const auto = (): AutoTls => ({
     auto: true,
     own: makeCertificate(["127.0.0.1"], Date.now()),
@@ -212,7 +212,7 @@ test("self-made certificates hide what is said and are not checked", async (t) =
   await turnsUntil(() => caller.connected(two) && called.connected(one), "they meet");
 });
 
-test("certificates are read again when their files change, on both sides", { skip }, async (t) => {
+test("both peers reload their certificates when the files change", { skip }, async (t) => {
   using folder = new CertificateFolder();
   using later = new CertificateFolder();
   const paths = { cert: `${folder.path}/live.crt`, key: `${folder.path}/live.key` };
@@ -227,17 +227,22 @@ test("certificates are read again when their files change, on both sides", { ski
   };
   put(folder);
   const settings = { ...files(paths), trustedCaFile: trusted };
-  const { caller, called, url, said } = await open(t, { caller: settings, called: settings });
+  const {
+    caller,
+    called,
+    url,
+    said: messages,
+  } = await open(t, { caller: settings, called: settings });
   await turnsUntil(() => called.connected(one), "with the first");
   put(later);
   called.removePeer(one);
   called.setPeer(one, "https://127.0.0.1:1");
-  await turnsUntil(() => said.called.some((line) => /reloaded/.test(line)), "it is noticed");
+  await turnsUntil(() => messages.called.some((line) => /reloaded/.test(line)), "it is noticed");
   await turnsUntil(() => called.connected(one) && caller.connected(two), "with the second");
-  assert.equal(await shownBy(url), "live1");
+  assert.equal(await presentedBy(url), "live1");
 });
 
-test("a renewed certificate is shown on every address", { skip }, async (t) => {
+test("a renewed certificate is presented on every address", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const [first, second] = [folder.issue("first"), folder.issue("second")];
   const live = { cert: folder.file("live.crt"), key: folder.file("live.key") };
@@ -255,13 +260,13 @@ test("a renewed certificate is shown on every address", { skip }, async (t) => {
     t.after(close);
     urls.push(`https://127.0.0.1:${port}`);
   }
-  assert.deepEqual(await Promise.all(urls.map(shownBy)), ["first", "first"]);
+  assert.deepEqual(await Promise.all(urls.map(presentedBy)), ["first", "first"]);
   use(second, 2);
-  assert.deepEqual(await Promise.all(urls.map(shownBy)), ["second", "second"]);
+  assert.deepEqual(await Promise.all(urls.map(presentedBy)), ["second", "second"]);
 });
 
 /** Common name of the certificate that is shown there. */
-function shownBy(url: string): Promise<string> {
+function presentedBy(url: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const asked = request(`${url}${membersPath}`, { rejectUnauthorized: false, agent: false });
     asked.on("socket", (socket) => {

@@ -26,7 +26,7 @@ interface Pair {
 
 const first = MemberId(1n);
 const second = MemberId(2n);
-const stranger = MemberId(3n);
+const unknownPeer = MemberId(3n);
 const backlogBytesMax = 262_144;
 
 async function portPair(): Promise<Pair> {
@@ -143,7 +143,7 @@ for (const { name, open } of [
   { name: "sockets of a mixed link", open: mixedSocketPair },
 ]) {
   suite(`a link over ${name}`, () => {
-    test("delivers in order, both ways, with the sender's id", async (t) => {
+    test("delivers frames in order in both directions, with the sender's ID", async (t) => {
       const pair = await open();
       t.after(pair.close);
       await pair.connect();
@@ -179,7 +179,7 @@ for (const { name, open } of [
       }
     });
 
-    test("gives small frames memory of their own", async (t) => {
+    test("copies each small frame into its own buffer", async (t) => {
       const pair = await open();
       t.after(pair.close);
       await pair.connect();
@@ -190,12 +190,12 @@ for (const { name, open } of [
         assert.ok(frame.buffer.byteLength <= 600, "pins a larger array");
     });
 
-    test("bulk: refuses when much is on its way, takes more when that arrived, loses nothing", async (t) => {
+    test("rejects bulk frames while the backlog is full, and resumes without loss", async (t) => {
       const pair = await open();
       t.after(pair.close);
       assert.equal(pair.one.sendBulk(second, frameOf(0)), false, "no peer yet");
       await pair.connect();
-      assert.equal(pair.one.sendBulk(stranger, frameOf(0)), false);
+      assert.equal(pair.one.sendBulk(unknownPeer, frameOf(0)), false);
       const received = collect(pair.two);
       // Bulk may have a connection of its own, which comes later.
       await turnsUntil(() => pair.one.sendBulk(second, frameOf(0, 262_144)), "the lane opens");
@@ -218,22 +218,22 @@ for (const { name, open } of [
       assert.equal(pair.one.counters.droppedFrames, 0, "what was refused is not lost");
     });
 
-    test("drops in silence what has nowhere to go", async (t) => {
+    test("silently drops frames for an unreachable peer", async (t) => {
       const pair = await open();
       t.after(pair.close);
       assert.equal(pair.one.connected(second), false);
       pair.one.send(second, frameOf(1));
       await pair.connect();
-      pair.one.send(stranger, frameOf(2));
+      pair.one.send(unknownPeer, frameOf(2));
       assert.equal(pair.one.counters.droppedFrames, 2);
-      assert.equal(pair.one.connected(stranger), false);
+      assert.equal(pair.one.connected(unknownPeer), false);
       const received = collect(pair.two);
       pair.one.send(second, frameOf(3));
       await turnsUntil(() => received.length === 1, "the third arrives");
       assert.deepEqual(received.map(numberOf), [3]);
     });
 
-    test("works again after the connection was lost, and repeats nothing", async (t) => {
+    test("resumes after a lost connection without duplicating frames", async (t) => {
       const pair = await open();
       t.after(pair.close);
       await pair.connect();
@@ -246,7 +246,7 @@ for (const { name, open } of [
       assert.deepEqual(received.map(numberOf), [1, 2]);
     });
 
-    test("keeps a bounded backlog for a peer that does not read, then goes on", async (t) => {
+    test("keeps a bounded backlog for a peer that does not read, and then resumes", async (t) => {
       const pair = await open();
       t.after(pair.close);
       await pair.connect();
@@ -286,7 +286,7 @@ for (const { name, open } of [
   });
 }
 
-test("a mixed link reaches one peer by a port and another by a socket, and lets them move", async (t) => {
+test("a mixed link reaches peers by port or socket, and a peer can switch between them", async (t) => {
   const third = MemberId(3n);
   const acceptor = socketLinkOf(third);
   const listener = await listenForPeers(acceptor, { host: "127.0.0.1", port: 0 });

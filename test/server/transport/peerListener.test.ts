@@ -87,7 +87,7 @@ for (const isTls of [false, true]) {
   });
 }
 
-test("at the limit, the address with most connections loses its oldest idle one", () => {
+test("at the connection limit, the oldest idle connection of the busiest address is closed", () => {
   const limit = new ConnectionLimit(4);
   const add = (value: string): Socket => {
     const socket = Object.defineProperty(new Socket(), "remoteAddress", { value });

@@ -20,13 +20,13 @@ function linkAndPort(t: TestContext, backlogBytesMax = 1_000_000): [PortLink, Me
   return [link, port2];
 }
 
-test("many small frames reach the bound as a few large ones do", (t) => {
+test("the backlog limit applies to many small frames as well as to a few large ones", (t) => {
   const [link] = linkAndPort(t, 100 * frameOverheadBytes);
   for (let i = 0; i < 1_000; i++) link.send(peer, Uint8Array.of(i));
   assert.ok(link.counters.droppedFrames > 890, `${link.counters.droppedFrames} dropped`);
 });
 
-test("an acknowledgement makes room, an absurd one does not", async (t) => {
+test("a valid acknowledgement reduces the backlog, and an impossible one is ignored", async (t) => {
   const [link, port] = linkAndPort(t, 10_000);
   const sendsNow = (): boolean => {
     const before = link.counters.droppedFrames;
@@ -42,7 +42,7 @@ test("an acknowledgement makes room, an absurd one does not", async (t) => {
   await turnsUntil(sendsNow, "there is room");
 });
 
-test("what is no frame is counted and hurts nobody", async (t) => {
+test("a message that is not a frame is counted and ignored", async (t) => {
   const [link, port] = linkAndPort(t);
   const frames: Uint8Array[] = [];
   link.onFrame = (_from, frame) => frames.push(frame);
@@ -70,7 +70,7 @@ test("a replaced port is closed and its late frames are ignored", async (t) => {
   assert.ok(link.connected(peer));
 });
 
-test("bytes are transferred from the measured size on, and only when they fill their buffer", async () => {
+test("a frame is transferred instead of copied only if it is large and fills its buffer", async () => {
   const rows = [
     { bytes: new Uint8Array(transferBytesMin - 1), gone: false, reason: "small" },
     { bytes: new Uint8Array(transferBytesMin), gone: true, reason: "large" },
@@ -90,7 +90,7 @@ test("bytes are transferred from the measured size on, and only when they fill t
   }
 });
 
-test("a muted peer is sent nothing over any port, and is still heard", async (t) => {
+test("frames to a muted peer are dropped on every port, and frames from it are still received", async (t) => {
   const [link, port] = linkAndPort(t);
   const heard: number[] = [];
   link.onFrame = (_from, frame) => heard.push(frame[0] ?? -1);
@@ -107,7 +107,7 @@ test("a muted peer is sent nothing over any port, and is still heard", async (t)
   assert.deepEqual(arrived, [Uint8Array.of(9)]);
 });
 
-test("a peer whose thread exits is reported as gone, except across a partition", async (t) => {
+test("the exit of a peer's thread is reported, except across a partition", async (t) => {
   for (const isPartitioned of [false, true]) {
     const [link, port] = linkAndPort(t);
     const gone: MemberId[] = [];

@@ -54,7 +54,9 @@ async function connect(from: End, to: End): Promise<void> {
   assert.equal(dialler.network.link.connected(MemberId(2n)), false);
 }
 
-describe("both ends log the cause", { skip: !hasOpenssl() && noOpensslReason }, () => {
+describe("both ends log the cause of a connection failure", {
+  skip: !hasOpenssl() && noOpensslReason,
+}, () => {
   const [own, other] = [new CertificateFolder(), new CertificateFolder()];
   after(() => {
     for (const folder of [own, other]) folder[Symbol.dispose]();

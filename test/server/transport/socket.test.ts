@@ -1,4 +1,4 @@
-// SocketLink beyond the contract: who is let in, what ends a connection, how it is opened again.
+// SocketLink beyond the contract: handshake checks, disconnection and reconnection.
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -22,7 +22,7 @@ const one = MemberId(1n);
 const two = MemberId(2n);
 const three = MemberId(3n);
 const nowhere = "http://127.0.0.1:1";
-const brisk = { redialMsMin: 1, redialMsMax: 2 };
+const shortTimeouts = { redialMsMin: 1, redialMsMax: 2 };
 
 function linkOf(
   t: TestContext,
@@ -35,7 +35,7 @@ function linkOf(
     self: { clusterId, id },
     random,
     log,
-    limits: { ...brisk, ...limits },
+    limits: { ...shortTimeouts, ...limits },
   });
   t.after(() => link.close());
   return link;
@@ -56,8 +56,8 @@ async function acceptor(t: TestContext, limits: Partial<SocketLinkLimits> = {}) 
 
 const goodHeaders = handshakeHeaders({ clusterId, id: one }, two);
 
-/** Opens a connection by hand. @returns the socket, or the status and reason of the refusal. */
-function dialByHand(
+/** Opens a connection by hand. @returns the socket, or the status and reason of the rejection. */
+function dialRaw(
   address: string,
   options: { path?: string; headers?: Record<string, string>; autoPong?: boolean } = {},
 ): Promise<WebSocket | { status: number | undefined; reason: string }> {
@@ -76,7 +76,7 @@ function dialByHand(
   });
 }
 
-test("strangers are refused with a reason", async (t) => {
+test("an invalid handshake is rejected with a reason", async (t) => {
   const { link, address } = await acceptor(t);
   const from = (id: bigint, to = two, cluster = clusterId): Record<string, string> =>
     handshakeHeaders({ clusterId: cluster, id: MemberId(id) }, to);
@@ -103,17 +103,17 @@ test("strangers are refused with a reason", async (t) => {
     },
   ];
   for (const { status, reason, ...dial } of rows) {
-    const answer = await dialByHand(address, dial);
-    assert.ok(!(answer instanceof WebSocket), `let in: ${JSON.stringify(dial)}`);
-    assert.equal(answer.status, status, answer.reason);
-    assert.match(answer.reason, reason);
+    const response = await dialRaw(address, dial);
+    assert.ok(!(response instanceof WebSocket), `let in: ${JSON.stringify(dial)}`);
+    assert.equal(response.status, status, response.reason);
+    assert.match(response.reason, reason);
   }
   assert.equal(link.counters.rejectedHandshakes, rows.length);
   assert.equal(link.connected(one), false);
 });
 
 test("bad peer: a removed member learns of its removal from any peer that it dials", async (t) => {
-  const standings = new Map<MemberId, PeerStatus>([
+  const statuses = new Map<MemberId, PeerStatus>([
     [one, "removed"],
     [three, "logReplaced"],
   ]);
@@ -122,10 +122,10 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     self: { clusterId, id: two },
     random: new Prng(1),
     log: silentLog,
-    limits: brisk,
+    limits: shortTimeouts,
     peerStatus: (id, { logId, peerUrls }) => {
       seen.push(`${id} ${logId} ${peerUrls}`);
-      return standings.get(id) ?? "unknown";
+      return statuses.get(id) ?? "unknown";
     },
   });
   const listener = await listenForPeers(target, { host: "127.0.0.1", port: 0 });
@@ -133,32 +133,32 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     target.close();
     return listener.close();
   });
-  const told: string[] = [];
+  const reported: string[] = [];
   const self = { clusterId, id: one, logId: 7, peerUrls: ["http://me:1"] };
   const link = new SocketLink({
     self,
     random: new Prng(2),
     log: silentLog,
-    limits: brisk,
-    onExcluded: (reason, peer) => told.push(`1 ${reason} by ${peer}`),
+    limits: shortTimeouts,
+    onExcluded: (reason, peer) => reported.push(`1 ${reason} by ${peer}`),
   });
   t.after(() => link.close());
   link.setPeer(two, `http://127.0.0.1:${listener.port}`);
-  await turnsUntil(() => told.length > 0, "the one that dials");
-  assert.equal(told[0], "1 removed by 2");
+  await turnsUntil(() => reported.length > 0, "the one that dials");
+  assert.equal(reported[0], "1 removed by 2");
   assert.equal(seen[0], "1 7 http://me:1");
   const higher = new SocketLink({
     self: { clusterId, id: three },
     random: new Prng(3),
     log: silentLog,
-    onExcluded: (reason) => told.push(`3 ${reason}`),
+    onExcluded: (reason) => reported.push(`3 ${reason}`),
   });
   t.after(() => higher.close());
   higher.setPeer(two, `ws://127.0.0.1:${listener.port}`);
-  await turnsUntil(() => told.includes("3 logReplaced"), "the member with the higher ID");
+  await turnsUntil(() => reported.includes("3 logReplaced"), "the member with the higher ID");
 });
 
-test("every address of a peer is dialled in turn, and each says once why it fails", async (t) => {
+test("each address of a peer is dialled in turn, and its failure is logged once", async (t) => {
   const { link: target, address } = await acceptor(t);
   const warnings: string[] = [];
   const warn: Log["warn"] = (_message, fields) => void warnings.push(String(fields?.address));
@@ -175,7 +175,7 @@ test("every address of a peer is dialled in turn, and each says once why it fail
   assert.deepEqual(each, new Set([...dead, `http://${address}`]));
 });
 
-test("a peer with other data than it began with is not talked to", async (t) => {
+test("a peer is rejected if its log ID changes", async (t) => {
   const { address } = await acceptor(t);
   const warnings: string[] = [];
   const warn: Log["warn"] = (_message, fields) => void warnings.push(String(fields?.why));
@@ -184,7 +184,7 @@ test("a peer with other data than it began with is not talked to", async (t) => 
     self: { clusterId, id: one },
     random: new Prng(2),
     log,
-    limits: brisk,
+    limits: shortTimeouts,
     peerStatus: () => "logReplaced",
   });
   t.after(() => link.close());
@@ -194,13 +194,13 @@ test("a peer with other data than it began with is not talked to", async (t) => 
   assert.equal(link.connected(two), false);
 });
 
-test("what a sender says about itself is taken whole or not at all", async (t) => {
+test("a sender's handshake details are either fully accepted or ignored", async (t) => {
   const seen: string[] = [];
   const target = new SocketLink({
     self: { clusterId, id: two },
     random: new Prng(1),
     log: silentLog,
-    limits: brisk,
+    limits: shortTimeouts,
     peerStatus: (_id, { logId, peerUrls }) => {
       seen.push(`${logId} ${peerUrls}`);
       return "unknown";
@@ -222,12 +222,12 @@ test("what a sender says about itself is taken whole or not at all", async (t) =
   ];
   for (const { logId, url, want } of rows) {
     const headers = { ...goodHeaders, "x-quorlet-birth": logId, "x-quorlet-peer-url": url };
-    await dialByHand(`127.0.0.1:${listener.port}`, { headers });
+    await dialRaw(`127.0.0.1:${listener.port}`, { headers });
     assert.equal(seen.pop(), want);
   }
 });
 
-test("who is about to join may ask for the members, a page in a browser may not", async (t) => {
+test("a joining member may fetch the member list, but a web page may not", async (t) => {
   let members: string | undefined;
   const listener = await listenForPeers(
     { accept: (_request, stream) => void stream.destroy(), members: () => members },
@@ -244,9 +244,9 @@ test("who is about to join may ask for the members, a page in a browser may not"
   assert.deepEqual([other.status, other.headers.get("upgrade")], [426, "websocket"]);
 });
 
-test("a removed member loses its connection and is refused", async (t) => {
+test("a removed member is disconnected and rejected", async (t) => {
   const { link, address } = await acceptor(t);
-  const socket = await dialByHand(address);
+  const socket = await dialRaw(address);
   assert.ok(socket instanceof WebSocket);
   let closed = false;
   socket.on("close", () => {
@@ -254,18 +254,18 @@ test("a removed member loses its connection and is refused", async (t) => {
   });
   link.removePeer(one);
   await turnsUntil(() => closed, "it is disconnected");
-  const again = await dialByHand(address);
+  const again = await dialRaw(address);
   assert.equal(again instanceof WebSocket ? 101 : again.status, 403);
 });
 
-test("what is no frame, or too large a one, ends the connection only", async (t) => {
+test("an invalid or oversized frame closes only its connection", async (t) => {
   const { link, address } = await acceptor(t, { frameBytesMax: 1_000 });
   const rows = [
     { sent: "text", reason: "text" },
     { sent: new Uint8Array(1_001), reason: "too large" },
   ];
   for (const [i, { sent, reason }] of rows.entries()) {
-    const socket = await dialByHand(address);
+    const socket = await dialRaw(address);
     assert.ok(socket instanceof WebSocket, reason);
     socket.send(sent);
     await turnsUntil(() => socket.readyState === WebSocket.CLOSED, reason);
@@ -274,12 +274,12 @@ test("what is no frame, or too large a one, ends the connection only", async (t)
   }
 });
 
-test("a peer that went silent is dropped", async (t) => {
+test("an unresponsive peer is disconnected", async (t) => {
   const { link, address } = await acceptor(t, { heartbeatMs: 2, missedHeartbeatsMax: 30 });
-  const dead = await dialByHand(address, { autoPong: false });
+  const dead = await dialRaw(address, { autoPong: false });
   assert.ok(dead instanceof WebSocket);
   await turnsUntil(() => !link.connected(one), "the half-open connection dies");
-  const alive = await dialByHand(address);
+  const alive = await dialRaw(address);
   assert.ok(alive instanceof WebSocket);
   let pings = 0;
   alive.on("ping", () => pings++);
@@ -288,9 +288,9 @@ test("a peer that went silent is dropped", async (t) => {
   alive.terminate();
 });
 
-test("a peer whose frame takes many beats to arrive is not silent", async (t) => {
+test("a peer does not time out while one frame takes many heartbeat intervals to arrive", async (t) => {
   const { link, address } = await acceptor(t, { heartbeatMs: 2, missedHeartbeatsMax: 30 });
-  const slow = await dialByHand(address, { autoPong: false });
+  const slow = await dialRaw(address, { autoPong: false });
   assert.ok(slow instanceof WebSocket);
   const frames: Uint8Array[] = [];
   link.onFrame = (_from, frame) => frames.push(frame);
@@ -303,9 +303,9 @@ test("a peer whose frame takes many beats to arrive is not silent", async (t) =>
 
 test("a newer connection of the same peer replaces the older", async (t) => {
   const { link, address } = await acceptor(t);
-  const older = await dialByHand(address);
+  const older = await dialRaw(address);
   assert.ok(older instanceof WebSocket);
-  const newer = await dialByHand(address);
+  const newer = await dialRaw(address);
   assert.ok(newer instanceof WebSocket);
   await turnsUntil(() => older.readyState === WebSocket.CLOSED, "the older is closed");
   const frames: Buffer[] = [];
@@ -316,7 +316,7 @@ test("a newer connection of the same peer replaces the older", async (t) => {
   newer.terminate();
 });
 
-test("a dialler hears why it was refused and keeps trying", async (t) => {
+test("a rejected dialler learns the reason and keeps retrying", async (t) => {
   const { link: target, address } = await acceptor(t);
   target.removePeer(one);
   const loud: string[] = [];
@@ -337,7 +337,7 @@ test("a dialler hears why it was refused and keeps trying", async (t) => {
   await turnsUntil(() => loud.length === 2, "after a success it is news again");
 });
 
-test("an answer of somebody else is not believed", async (t) => {
+test("a handshake response from the wrong member is rejected", async (t) => {
   const rows = [
     {
       headers: handshakeHeaders({ clusterId, id: three }, one),
@@ -369,7 +369,7 @@ test("an answer of somebody else is not believed", async (t) => {
   }
 });
 
-test("pauses between tries grow to their bound", async (t) => {
+test("the redial delay grows up to its limit", async (t) => {
   const server = createServer((_request, response) => response.writeHead(503).end());
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => server.close());
@@ -391,7 +391,7 @@ test("pauses between tries grow to their bound", async (t) => {
   }
 });
 
-test("frames travel unmasked, so that large ones cost no pass over their bytes", async (t) => {
+test("frames are sent unmasked, which avoids an extra pass over large payloads", async (t) => {
   const server = new WebSocketServer({ port: 0, host: "127.0.0.1" });
   t.after(() => server.close());
   server.on("headers", (lines) => {

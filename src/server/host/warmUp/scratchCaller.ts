@@ -1,5 +1,5 @@
 // A gRPC client without a socket. It sends the frames that stock clients send, so that V8 compiles
-// the same branches of the listener, and only counts the answers.
+// the same branches of the listener, and only counts the responses.
 import { Duplex } from "node:stream";
 import {
   connectionPreface,
@@ -28,7 +28,7 @@ export class ScratchCaller {
   #nextStreamId = 1;
   #openCalls = 0;
   #receivedBytes = 0;
-  #onAnswered = (): void => {};
+  #onResponse = (): void => {};
   /** Calls that were answered with a message, not with an error. */
   servedCalls = 0;
 
@@ -41,7 +41,7 @@ export class ScratchCaller {
         done();
       },
     });
-    this.socket.on("close", () => this.#onAnswered());
+    this.socket.on("close", () => this.#onResponse());
     this.socket.push(connectionPreface);
     this.#out.frame(FrameType.settings, Flag.none, 0, nothing);
     this.#out.frame(FrameType.settings, Flag.ack, 0, nothing);
@@ -63,7 +63,7 @@ export class ScratchCaller {
     }
     this.#openCalls = requests.length;
     return new Promise((resolve) => {
-      this.#onAnswered = resolve;
+      this.#onResponse = resolve;
       const chunks = out.take();
       this.socket.push(Buffer.concat(chunks));
       out.giveBack(chunks);
@@ -76,7 +76,7 @@ export class ScratchCaller {
       this.#receivedBytes += to - from;
       this.servedCalls++;
     } else if (type === FrameType.headers && flags & Flag.endStream) {
-      if (--this.#openCalls === 0) this.#onAnswered();
+      if (--this.#openCalls === 0) this.#onResponse();
     }
     return true;
   }

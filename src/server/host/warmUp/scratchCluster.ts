@@ -19,7 +19,7 @@ export class ScratchCluster {
   /** One for each member. */
   readonly callers: readonly ScratchCaller[];
 
-  /** @param onFault called if a member stops by itself. */
+  /** @param onFault called if a member stops unexpectedly. */
   constructor(onFault: (reason: string) => void) {
     const post = (message: FromMember): void => {
       if (message.kind === "fault") onFault(message.message);

@@ -1,4 +1,4 @@
-// What the page's orders leave in a data directory.
+// The effect of dashboard actions on a data directory.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
@@ -6,7 +6,7 @@ import { Cluster } from "../../../src/cluster/cluster.ts";
 import { inspect } from "../../../src/ui/live/inspect.ts";
 import { pageChannel } from "./pageCalls.ts";
 
-test("a directory starts again with the members that the page has left", async () => {
+test("a data directory restarts with the membership that was set in the dashboard", async () => {
   const dataDir = tempDir();
   {
     await using cluster = await Cluster.start({

@@ -8,7 +8,7 @@ import {
   waitingCallsMax,
 } from "../../../src/server/inspect/queryQueue.ts";
 
-test("one call runs in each turn, and a bounded number waits", async () => {
+test("the query queue runs one call per turn and limits the waiting calls", async () => {
   const queue = new QueryQueue();
   let served = 0;
   for (let i = 0; i < waitingCallsMax; i++) void queue.turn(1).then(() => served++);

@@ -11,7 +11,7 @@ import { isMajority, type TokenExchange, votersOf } from "./tokenExchange.ts";
 const stableReads = 5;
 const readIntervalMs = 250;
 
-interface Applicant {
+interface JoinCandidate {
   readonly id: MemberId;
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -21,7 +21,7 @@ interface Applicant {
 const conflict = (message: string): Error => new EnrollmentError(Status.conflict, message);
 const label = ({ id, name }: MemberInfo): string => name || id.toString(16);
 
-export class Admission {
+export class JoinController {
   readonly #member: Member;
   readonly #exchange: TokenExchange;
 
@@ -49,8 +49,8 @@ export class Admission {
   }
 
   /** Adds a learner. Nothing is removed until all checks have passed. */
-  async admit(applicant: Applicant): Promise<void> {
-    const { id, peerUrls } = applicant;
+  async admit(candidate: JoinCandidate): Promise<void> {
+    const { id, peerUrls } = candidate;
     const members = this.#member.service.members();
     const earlier = members.find((one) => one.id === id);
     if (
@@ -59,7 +59,7 @@ export class Admission {
     ) {
       throw new EnrollmentError(Status.idUsed, "the member ID has been used before");
     }
-    const obsolete = members.filter((one) => one.id !== id && isSuperseded(one, applicant));
+    const obsolete = members.filter((one) => one.id !== id && isSuperseded(one, candidate));
     for (const one of obsolete) {
       const responds = await this.#exchange.until((ids) => ids.has(one.id));
       if (responds || this.#member.service.status().leader === one.id) {
@@ -127,7 +127,7 @@ export class Admission {
 const isUnstarted = ({ isLearner, name }: MemberInfo): boolean => isLearner && name === "";
 
 /** @throws {EnrollmentError} if the member has the applicant's name or address and must stay. */
-function isSuperseded(member: MemberInfo, { name, peerUrls, replaces }: Applicant): boolean {
+function isSuperseded(member: MemberInfo, { name, peerUrls, replaces }: JoinCandidate): boolean {
   if (member.id === replaces) return true;
   const url = member.peerUrls.find((one) => peerUrls.includes(one));
   if (url === undefined && member.name !== name) return false;

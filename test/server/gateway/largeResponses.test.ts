@@ -34,7 +34,7 @@ function responseOf(counts: readonly number[], valueBytes = 3): readonly Uint8Ar
   return [text({ header: { revision: "7" } }), ...rows, text({ count: `${key}`, more: true })];
 }
 
-test("JSON in parts is the JSON of the whole", () => {
+test("a response converted in parts gives the same JSON as one converted at once", () => {
   const random = new Prng(3);
   const nothing = new Uint8Array(0);
   const responses = [
@@ -57,7 +57,7 @@ test("JSON in parts is the JSON of the whole", () => {
   }
 });
 
-test("JSON of a txn in parts is the JSON of the whole", () => {
+test("a txn response converted in parts gives the same JSON as one converted at once", () => {
   const random = new Prng(4);
   const txn = findMessage("etcdserverpb.TxnResponse");
   const header = { ids: encodeHeaderIds(1n, 2n), revision: 7, raftTerm: 3 };
@@ -72,8 +72,8 @@ test("JSON of a txn in parts is the JSON of the whole", () => {
         count: i,
       };
     });
-    const answer = { succeeded: random.oneIn(2), results };
-    const parts = encodeTxnParts(new Writer(), header, answer);
+    const response = { succeeded: random.oneIn(2), results };
+    const parts = encodeTxnParts(new Writer(), header, response);
     const json = new JsonParts(txn, { utf8: false });
     const got = parts.map((part) => json.next(part)).join("") + json.end();
     assert.equal(got, writeJson(Buffer.concat(parts), txn, { utf8: false }));
@@ -118,7 +118,7 @@ function overHttp2(port: number): Promise<string> {
   });
 }
 
-test("a long answer is the same over every HTTP, and other turns come between its parts", async (t) => {
+test("a large response is identical over each HTTP version, and yields between its parts", async (t) => {
   const parts = responseOf(
     Array.from({ length: 40 }, () => 200),
     300,
@@ -133,19 +133,19 @@ test("a long answer is the same over every HTTP, and other turns come between it
     if (!isOver) setImmediate(count);
   };
   count();
-  const answer = await client.ask({ method: "POST", path, body: "{}" });
+  const response = await client.ask({ method: "POST", path, body: "{}" });
   isOver = true;
-  assert.equal(answer.status, 200);
-  assert.equal(answer.headers["transfer-encoding"], "chunked");
-  assert.equal(answer.text, want);
+  assert.equal(response.status, 200);
+  assert.equal(response.headers["transfer-encoding"], "chunked");
+  assert.equal(response.text, want);
   assert.ok(turns >= parts.length, `${turns} turns`);
-  // The connection goes on behind it.
+  // The connection remains usable afterwards.
   assert.equal((await client.ask({ method: "POST", path, body: "{}" })).text, want);
   client.close();
   assert.equal(await overHttp2(port), want);
 });
 
-test("an answer of few bytes is written at once, with its length", async (t) => {
+test("a small response is written at once with a Content-Length", async (t) => {
   const port = await serve(t, responseOf([2, 3]));
   const client = new GatewayClient(`127.0.0.1:${port}`);
   const { headers, text: body } = await client.ask({ method: "POST", path, body: "{}" });
@@ -161,7 +161,7 @@ class SlowReply implements HttpReply {
   ended = "none";
   #events: Parameters<HttpReply["listen"]>[0] | undefined;
 
-  whole(): void {
+  respond(): void {
     assert.fail("in parts");
   }
   begin(): void {}
@@ -186,10 +186,10 @@ class SlowReply implements HttpReply {
   }
 }
 
-test("a client gets no more than it takes, and is given up when it takes nothing for long", async () => {
+test("a response respects backpressure, and a stalled client is disconnected", async () => {
   const stallMsMax = defaultGatewayLimits.responseStallMsMax;
   const turn = (): Promise<void> => new Promise(setImmediate);
-  for (const isDeaf of [false, true]) {
+  for (const isUnresponsive of [false, true]) {
     const timers = new ManualTimers();
     const reply = new SlowReply();
     const message = responseOf([1, 1, 1]);
@@ -203,7 +203,7 @@ test("a client gets no more than it takes, and is given up when it takes nothing
       assert.equal(reply.taken.length, length, "it waits");
       timers.advance(stallMsMax - 1_000);
       assert.equal(reply.ended, "none");
-      if (isDeaf) break;
+      if (isUnresponsive) break;
       // Slowly, but it takes.
       for (let step = 0; step < 5; step++) {
         reply.backlogBytes--;
@@ -216,8 +216,8 @@ test("a client gets no more than it takes, and is given up when it takes nothing
       await turn();
     }
     timers.advance(2_000);
-    assert.equal(reply.ended, isDeaf ? "abort" : "end");
-    if (isDeaf) continue;
+    assert.equal(reply.ended, isUnresponsive ? "abort" : "end");
+    if (isUnresponsive) continue;
     assert.equal(reply.taken, writeJson(Buffer.concat(message), type, { utf8: false }));
     assert.equal(deadlines.count, 0);
   }

@@ -1,5 +1,5 @@
 // The two connections of a pair of members, who opens them, which protocol they speak, and what is said
-// about those that are refused.
+// about those that are rejected.
 import assert from "node:assert/strict";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
@@ -21,7 +21,7 @@ const one = MemberId(1n);
 const two = MemberId(2n);
 const nowhere = "http://127.0.0.1:1";
 
-interface Told {
+interface Notifications {
   readonly versions?: ProtocolVersions;
   readonly log?: Log;
   readonly clusterId?: bigint;
@@ -33,15 +33,19 @@ interface PeerAdmission {
   stopListening(): void;
 }
 
-async function member(t: TestContext, id: MemberId, told: Told = {}): Promise<PeerAdmission> {
-  const { log = silentLog, versions, clusterId: cluster = clusterId } = told;
+async function member(
+  t: TestContext,
+  id: MemberId,
+  reported: Notifications = {},
+): Promise<PeerAdmission> {
+  const { log = silentLog, versions, clusterId: cluster = clusterId } = reported;
   const link = new SocketLink({
     self: { clusterId: cluster, id, ...(versions && { versions }) },
     random: new Prng(Number(id)),
     log,
     limits: { redialMsMin: 1, redialMsMax: 2 },
   });
-  // Reserved, so that connections are refused after `stopListening`.
+  // Reserved, so that connections are rejected after `stopListening`.
   const [port = 0] = await freePorts(1);
   const listener = await listenForPeers(link, { host: "127.0.0.1", port });
   t.after(() => {
@@ -60,7 +64,7 @@ interface Line {
   readonly reason: string;
 }
 
-function noting(lines: Line[]): Log {
+function recordingLogger(lines: Line[]): Log {
   const note =
     (level: Line["level"]): Log["warn"] =>
     (_message, fields) =>
@@ -68,8 +72,8 @@ function noting(lines: Line[]): Log {
   return { ...silentLog, warn: note("warn"), debug: note("debug") };
 }
 
-/** A server by hand in the place of member 2; its connections by lane. */
-async function handMade(t: TestContext): Promise<{ url: string; lanes: Map<string, WebSocket> }> {
+/** A fake server in place of member 2, with its connections by kind. */
+async function fakePeer(t: TestContext): Promise<{ url: string; lanes: Map<string, WebSocket> }> {
   const server = new WebSocketServer({ port: 0, host: "127.0.0.1" });
   const lanes = new Map<string, WebSocket>();
   server.on("headers", (lines) => {
@@ -87,8 +91,8 @@ async function handMade(t: TestContext): Promise<{ url: string; lanes: Map<strin
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, lanes };
 }
 
-test("a heartbeat is not stuck behind bulk that nobody reads", async (t) => {
-  const { url, lanes } = await handMade(t);
+test("a heartbeat is not blocked by unread bulk frames", async (t) => {
+  const { url, lanes } = await fakePeer(t);
   const { link } = await member(t, one);
   link.setPeer(two, url);
   await turnsUntil(() => lanes.size === 2, "both lanes open");
@@ -118,7 +122,7 @@ test("a heartbeat is not stuck behind bulk that nobody reads", async (t) => {
 });
 
 test("long frames keep their order, and a heartbeat overtakes them", async (t) => {
-  const { url, lanes } = await handMade(t);
+  const { url, lanes } = await fakePeer(t);
   const { link } = await member(t, one);
   link.setPeer(two, url);
   await turnsUntil(() => lanes.size === 2, "both lanes open");
@@ -136,7 +140,7 @@ test("long frames keep their order, and a heartbeat overtakes them", async (t) =
   assert.deepEqual(got, [7, 1, longBytes, 2, longBytes, 3]);
 });
 
-test("bulk goes both ways over one connection", async (t) => {
+test("one bulk connection carries frames in both directions", async (t) => {
   const [low, high] = [await member(t, one), await member(t, two)];
   const got: string[] = [];
   low.link.onFrame = (from, frame) => got.push(`1 from ${from}: ${frame}`);
@@ -150,8 +154,8 @@ test("bulk goes both ways over one connection", async (t) => {
   assert.deepEqual(new Set(got), new Set(["2 from 1: 1", "1 from 2: 2"]));
 });
 
-test("a bulk connection that breaks is opened again, and the main one lives on", async (t) => {
-  const { url, lanes } = await handMade(t);
+test("a broken bulk connection is reopened without affecting the main connection", async (t) => {
+  const { url, lanes } = await fakePeer(t);
   const { link } = await member(t, one);
   link.setPeer(two, url);
   await turnsUntil(() => lanes.size === 2, "both lanes open");
@@ -206,13 +210,16 @@ test("a member that cannot be dialled opens both connections, whatever its ID", 
   }
 });
 
-test("a peer is reported as gone only after a lost connection and a refused reconnect", async (t) => {
+test("a peer's exit is reported only after a lost connection and a refused reconnect", async (t) => {
   for (const [ownId, peerId] of [
     [one, two],
     [two, one],
   ] as const) {
     const lines: Line[] = [];
-    const [own, peer] = [await member(t, ownId, { log: noting(lines) }), await member(t, peerId)];
+    const [own, peer] = [
+      await member(t, ownId, { log: recordingLogger(lines) }),
+      await member(t, peerId),
+    ];
     const gone: MemberId[] = [];
     own.link.onExited = (id) => gone.push(id);
     // More attempts than fit into the grace period.
@@ -236,7 +243,7 @@ test("a peer is reported as gone only after a lost connection and a refused reco
   }
 });
 
-test("an older and a newer release speak the highest version that both know", async (t) => {
+test("an older and a newer release negotiate their highest common protocol version", async (t) => {
   const rows = [
     { low: { min: 1, max: 1 }, high: { min: 1, max: 2 }, want: 1 },
     { low: { min: 1, max: 3 }, high: { min: 2, max: 5 }, want: 3 },
@@ -252,19 +259,19 @@ test("an older and a newer release speak the highest version that both know", as
   }
 });
 
-test("trap: a peer of an unknown version is refused, once in the log of both", async (t) => {
+test("trap: a peer with an unknown protocol version is rejected, and both ends log it once", async (t) => {
   const rows = [
     { low: { min: 1, max: 1 }, high: { min: 2, max: 3 }, says: /: 1, this member supports 2-3$/ },
     { low: { min: 5, max: 6 }, high: { min: 2, max: 3 }, says: /: 5-6, this member supports 2-3$/ },
   ];
   for (const { low, high, says } of rows) {
     const lines = { low: [] as Line[], high: [] as Line[] };
-    const a = await member(t, one, { versions: low, log: noting(lines.low) });
-    const b = await member(t, two, { versions: high, log: noting(lines.high) });
+    const a = await member(t, one, { versions: low, log: recordingLogger(lines.low) });
+    const b = await member(t, two, { versions: high, log: recordingLogger(lines.high) });
     a.link.setPeer(two, b.url);
     await turnsUntil(() => lines.low.length > 3 && lines.high.length > 3, "it tries on");
-    for (const said of [lines.low, lines.high]) {
-      const loud = said.filter(({ level }) => level === "warn");
+    for (const messages of [lines.low, lines.high]) {
+      const loud = messages.filter(({ level }) => level === "warn");
       assert.equal(loud.length, 1, "once, not for each try");
       assert.match(loud[0]?.reason ?? "", says);
     }
@@ -276,17 +283,17 @@ test("trap: a peer of an unknown version is refused, once in the log of both", a
 test("bad peer: a member with the higher ID logs once that it is in another cluster", async (t) => {
   const { url } = await member(t, one);
   const lines: Line[] = [];
-  const { link } = await member(t, two, { clusterId: 5n, log: noting(lines) });
+  const { link } = await member(t, two, { clusterId: 5n, log: recordingLogger(lines) });
   link.setPeer(one, url);
   await turnsUntil(() => lines.length > 5, "it retries");
   const warnings = lines.filter(({ level }) => level === "warn").map(({ reason }) => reason);
   assert.deepEqual(warnings, ["refused with 412: cluster ID mismatch"]);
 });
 
-test("bad peer: refusals are loud once for each sender and reason in an interval, whoever comes", () => {
+test("bad peer: a rejection is logged as a warning once per sender, reason and interval", () => {
   const lines: Line[] = [];
   let nowMs = 0;
-  const rejections = new RejectionLog(noting(lines), { nowMs: () => nowMs });
+  const rejections = new RejectionLog(recordingLogger(lines), { nowMs: () => nowMs });
   const levelOf = (who: string, reason: string, expected = false): string | undefined => {
     rejections.note({ who, reason }, expected);
     return lines.at(-1)?.level;
