@@ -83,7 +83,7 @@ export function explained(
   const isOwn = error instanceof CallError;
   const detailed = new CallError(error.code, error.message, {
     reason: isOwn ? error.reason : reasonOf(error),
-    maybeApplied: isWrite && (isOwn ? error.maybeApplied : isUnsure(error)),
+    maybeApplied: isWrite && (isOwn ? error.maybeApplied : isOutcomeUnknown(error)),
     operation,
     cause: error.cause,
   });
@@ -106,7 +106,7 @@ function reasonOf({ code, message }: EtcdError): FailureReason {
  * Whether the operation may still be applied. After a timeout, the member does not know the result
  * of its proposal.
  */
-function isUnsure({ code, message }: EtcdError): boolean {
+function isOutcomeUnknown({ code, message }: EtcdError): boolean {
   const { unavailable, deadlineExceeded: late, canceled } = StatusCode;
   if (message === errNoLeader.message) return false;
   return code === unavailable || code === late || code === canceled || /timed out/.test(message);

@@ -99,7 +99,7 @@ import { type RevertOptions, type RevertResult, revertOptions, revertRange } fro
 import { type ScanOptions, scanOptions, scanRange } from "./scan.ts";
 import { writeWithTtl } from "./ttl.ts";
 import { compare, Txn } from "./txn.ts";
-import { ask } from "./unaryCall.ts";
+import { unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
 import type { WatchEvent } from "./watchEvent.ts";
@@ -173,7 +173,7 @@ export class Client implements KeyStore, Disposable {
       this.#scope.keys(rangeRequest(range, options)),
     );
     const info = { path: "/etcdserverpb.KV/Range", name: "get", keys: range };
-    const response = await ask(this.#channel, info, request, options);
+    const response = await unaryCall(this.#channel, info, request, options);
     return toRangeResult(parsed(decodeRangeResponse(ownResponse(response))), this.#scope);
   }
 
@@ -196,7 +196,7 @@ export class Client implements KeyStore, Disposable {
       this.#scope.put(putRequest({ key, value }, options)),
     );
     const info = { path: "/etcdserverpb.KV/Put", name: "put", keys: key, isWrite: true };
-    const response = await ask(this.#channel, info, request, options);
+    const response = await unaryCall(this.#channel, info, request, options);
     const kept = options.previous === true ? ownResponse(response) : response;
     return toPutResult(parsed(decodePutResponse(kept)), this.#scope);
   }
@@ -214,7 +214,7 @@ export class Client implements KeyStore, Disposable {
     );
     const path = "/etcdserverpb.KV/DeleteRange";
     const info = { path, name: "delete", keys: range, isWrite: true };
-    const response = await ask(this.#channel, info, request, options);
+    const response = await unaryCall(this.#channel, info, request, options);
     const kept = options.previous === true ? ownResponse(response) : response;
     return toDeleteResult(parsed(decodeDeleteRangeResponse(kept)), this.#scope);
   }
@@ -349,7 +349,7 @@ export class Client implements KeyStore, Disposable {
     return new Txn(async (request, options) => {
       const bytes = encodeTxnRequest(this.#writer, this.#scope.txn(request));
       const info = { path: "/etcdserverpb.KV/Txn", name: "txn", isWrite: true };
-      const response = await ask(this.#channel, info, bytes, options);
+      const response = await unaryCall(this.#channel, info, bytes, options);
       return toTxnResult(parsed(decodeTxnResponse(ownResponse(response))), this.#scope);
     });
   }
@@ -370,7 +370,7 @@ export class Client implements KeyStore, Disposable {
     };
     const bytes = encodeCompactionRequest(this.#writer, request);
     const info = { path: "/etcdserverpb.KV/Compact", name: "compact", isWrite: true };
-    const response = await ask(this.#channel, info, bytes, options);
+    const response = await unaryCall(this.#channel, info, bytes, options);
     return toHeader(parsed(decodeCompactionResponse(response)).header);
   }
 
@@ -509,7 +509,7 @@ export class Client implements KeyStore, Disposable {
     this.#writer.bool(0x08, true);
     const request = this.#writer.finish();
     const info = { path: "/etcdserverpb.Cluster/MemberList", name: "memberList" };
-    const response = await ask(this.#channel, info, request, options);
+    const response = await unaryCall(this.#channel, info, request, options);
     return serializable(parsed(decodeMemberList(response)));
   }
 
@@ -521,7 +521,9 @@ export class Client implements KeyStore, Disposable {
   async status(options: CallOptions = {}): Promise<StatusResult> {
     warnUnknownOptions("client.status", options, callOptions);
     const info = { path: "/etcdserverpb.Maintenance/Status", name: "status" };
-    return serializable(parsed(decodeStatus(await ask(this.#channel, info, emptyBytes, options))));
+    return serializable(
+      parsed(decodeStatus(await unaryCall(this.#channel, info, emptyBytes, options))),
+    );
   }
 
   /**

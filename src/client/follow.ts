@@ -57,9 +57,9 @@ export async function* pagesOf(
   let { revision } = options;
   let from = key;
   for (;;) {
-    const asked = { ...options, limit: size, ...(revision !== undefined && { revision }) };
+    const pageRequest = { ...options, limit: size, ...(revision !== undefined && { revision }) };
     const page = await retryWithin(options, (wait) =>
-      store.getAll({ key: from, rangeEnd }, { ...asked, ...wait }),
+      store.getAll({ key: from, rangeEnd }, { ...pageRequest, ...wait }),
     );
     yield page;
     const last = page.pairs.at(-1);

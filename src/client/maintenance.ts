@@ -25,7 +25,7 @@ import { messagesOf } from "./messages.ts";
 import { integerOf } from "./numbers.ts";
 import { addMemberOptions, callOptions, onlyCallOptions, waitOptions } from "./options.ts";
 import { parsed, serializable } from "./results.ts";
-import { ask } from "./unaryCall.ts";
+import { unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 
 export interface Alarm {
@@ -159,6 +159,6 @@ export class Maintenance {
   #call(name: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
     checkWriteOptions(name, options, callOptions);
     const path = `/etcdserverpb.${name.startsWith("Member") ? "Cluster" : "Maintenance"}/${name}`;
-    return ask(this.#channel, { path, name, isWrite: true }, request, options);
+    return unaryCall(this.#channel, { path, name, isWrite: true }, request, options);
   }
 }

@@ -52,12 +52,12 @@ export async function* scanRange(
   yield* first.pairs;
   let lastKey = first.pairs.at(-1)?.key;
   if (!first.more || lastKey === undefined) return;
-  const asked = { ...options, revision: options.revision || first.header.revision };
+  const pageRequest = { ...options, revision: options.revision || first.header.revision };
   const backoff = new Backoff();
   for (;;) {
     const rest: KeyRange = { key: keyAfter(lastKey), rangeEnd };
     try {
-      for await (const pair of streamOf(parts, rest, asked)) {
+      for await (const pair of streamOf(parts, rest, pageRequest)) {
         lastKey = pair.key;
         backoff.succeeded();
         yield pair;
@@ -65,7 +65,7 @@ export async function* scanRange(
       return;
     } catch (error) {
       if (error instanceof EtcdError && error.code === StatusCode.unimplemented) {
-        for await (const { pairs } of pagesOf(parts.store, rest, asked)) yield* pairs;
+        for await (const { pairs } of pagesOf(parts.store, rest, pageRequest)) yield* pairs;
         return;
       }
       // Continue after the last pair, on another member.

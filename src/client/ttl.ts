@@ -11,7 +11,7 @@ import { withTimeout } from "./connection/retry.ts";
 import { describe, ttlSecOf } from "./numbers.ts";
 import { leaseIdOf, type PutOptions, type WriteOptions } from "./requests.ts";
 import { parsed } from "./results.ts";
-import { ask } from "./unaryCall.ts";
+import { unaryCall } from "./unaryCall.ts";
 
 const grant = { path: "/etcdserverpb.Lease/LeaseGrant", name: "lease" };
 const revoke = { path: "/etcdserverpb.Lease/LeaseRevoke", name: "revoke" };
@@ -32,10 +32,12 @@ export function writeWithTtl<T>(
   });
   return withTimeout(options, async (wait) => {
     const limited = { ...options, ...wait };
-    const { id } = parsed(decodeLeaseTtlResponse(await ask(channel, grant, request, limited)));
+    const { id } = parsed(
+      decodeLeaseTtlResponse(await unaryCall(channel, grant, request, limited)),
+    );
     // If this fails, the unused lease expires.
     const discard = (): Promise<unknown> =>
-      ask(channel, revoke, encodeLeaseIdRequest(new Writer(), { id }), wait).catch(() => {});
+      unaryCall(channel, revoke, encodeLeaseIdRequest(new Writer(), { id }), wait).catch(() => {});
     try {
       const result = await write({ ...limited, lease: id });
       // An earlier attempt of a repeated write may have used the lease.

@@ -20,7 +20,7 @@ export interface CallInfo {
  * @param message is copied before this returns.
  * @throws {CallError}
  */
-export async function ask(
+export async function unaryCall(
   channel: Channel,
   info: CallInfo,
   message: Uint8Array,

@@ -112,18 +112,18 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   async #accepted(): Promise<number> {
-    if (!this.#taken) await this.#news();
+    if (!this.#taken) await this.#untilAccepted();
     const { from = 0 } = this.#options;
     // Members accept a watch in the past before they check whether its history is available.
     const isPast = from > 0 && from <= this.#takenAt && this.#received === from - 1;
     if (isPast && !(await this.#host.hasHistory(this.#range.key, from))) {
-      await this.#news();
+      await this.#untilAccepted();
     }
     return (this.#received ?? 0) + 1;
   }
 
   /** Resolves when a member accepts the watch, and rejects if the watch fails. */
-  async #news(): Promise<void> {
+  async #untilAccepted(): Promise<void> {
     await new Promise<WatchBatch | undefined>((resolve, reject) => {
       if (this.#over) reject(this.#endReason ?? watchClosed());
       else this.#awaitReady.push({ resolve, reject });

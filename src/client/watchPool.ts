@@ -22,13 +22,13 @@ import { realTime } from "./platform.ts";
 import type { KeyRange } from "./requests.ts";
 import { rangeRequest } from "./requests.ts";
 import { ownResponse } from "./results.ts";
-import { ask } from "./unaryCall.ts";
+import { unaryCall } from "./unaryCall.ts";
 import { Watch, type WatchHost, type WatchOptions } from "./watch.ts";
 import { CompactedError } from "./watchEvent.ts";
 
 const path = "/etcdserverpb.Watch/Watch";
 /** Watch id for messages about the whole stream. */
-const wholeStream = -1;
+const streamWatchId = -1;
 
 export class WatchPool implements WatchHost {
   readonly #channel: Channel;
@@ -37,8 +37,8 @@ export class WatchPool implements WatchHost {
   /** Watches on the stream, by their id. */
   readonly #live = new Map<number, Watch>();
   readonly #ids = new Map<Watch, number>();
-  /** Ids of unconfirmed watches. Members answer in the order of the requests. */
-  #asked: number[] = [];
+  /** Ids of unconfirmed watches. Members respond in the order of the requests. */
+  #unconfirmed: number[] = [];
   /** Watches without a stream. */
   readonly #waiting = new Set<Watch>();
   #stream: ClientStream | undefined;
@@ -79,7 +79,7 @@ export class WatchPool implements WatchHost {
     const request = rangeRequest(key, { revision, countOnly: true });
     try {
       await retryTransient(
-        () => ask(this.#channel, info, encodeRangeRequest(this.#writer, request)),
+        () => unaryCall(this.#channel, info, encodeRangeRequest(this.#writer, request)),
         undefined,
       );
       return true;
@@ -105,7 +105,7 @@ export class WatchPool implements WatchHost {
       const id = ++this.#lastId;
       this.#live.set(id, watch);
       this.#ids.set(watch, id);
-      this.#asked.push(id);
+      this.#unconfirmed.push(id);
       const create = watch.request(id);
       this.#stream.send(encodeWatchRequest(this.#writer, { kind: "create", create }));
     }
@@ -140,16 +140,16 @@ export class WatchPool implements WatchHost {
     }
     this.#backoff.succeeded();
     if (response.created) this.#onCreated(response);
-    else if (response.watchId === wholeStream) this.#onProgress(response.header.revision);
+    else if (response.watchId === streamWatchId) this.#onProgress(response.header.revision);
     else this.#onResponse(response);
   }
 
   #onCreated(response: WatchResponse): void {
-    const id = this.#asked.shift() ?? wholeStream;
+    const id = this.#unconfirmed.shift() ?? streamWatchId;
     const watch = this.#live.get(id);
     if (watch === undefined) return;
     if (!response.canceled) watch.onCreated(response.header.revision);
-    else if (this.#isLoggedOut(response)) this.#beginAnew();
+    else if (this.#isLoggedOut(response)) this.#reopen();
     else this.#fail(watch, id, cancelErrorOf(response.cancelReason));
   }
 
@@ -158,7 +158,7 @@ export class WatchPool implements WatchHost {
     const watch = this.#live.get(id);
     if (watch === undefined) return;
     const { canceled, compactRevision, cancelReason, events, header } = response;
-    if (this.#isLoggedOut(response)) this.#beginAnew();
+    if (this.#isLoggedOut(response)) this.#reopen();
     else if (canceled && compactRevision > 0) {
       this.#cancel(id);
       this.#fail(watch, id, new CompactedError(compactRevision));
@@ -168,7 +168,7 @@ export class WatchPool implements WatchHost {
   }
 
   #onProgress(revision: number): void {
-    const unconfirmed = new Set(this.#asked);
+    const unconfirmed = new Set(this.#unconfirmed);
     for (const [id, watch] of this.#live) if (!unconfirmed.has(id)) watch.onProgress(revision);
   }
 
@@ -177,7 +177,7 @@ export class WatchPool implements WatchHost {
   }
 
   /** Opens a new stream after a login, since the user of a stream cannot change. */
-  #beginAnew(): void {
+  #reopen(): void {
     this.#channel.logInAgain?.();
     this.#stream?.cancel();
     this.#onEnd(errStreamEnded);
@@ -192,7 +192,7 @@ export class WatchPool implements WatchHost {
     for (const watch of this.#live.values()) this.#waiting.add(watch);
     this.#live.clear();
     this.#ids.clear();
-    this.#asked = [];
+    this.#unconfirmed = [];
     if (this.#waiting.size === 0) return;
     this.#timer = realTime.start(() => {
       this.#timer = undefined;
@@ -204,7 +204,7 @@ export class WatchPool implements WatchHost {
     const all = [...this.#live.values(), ...this.#waiting];
     this.#live.clear();
     this.#ids.clear();
-    this.#asked = [];
+    this.#unconfirmed = [];
     this.#waiting.clear();
     for (const watch of all) watch.onFailed(error);
   }
@@ -227,7 +227,7 @@ export class WatchPool implements WatchHost {
   #closeIfIdle(): void {
     this.#stream?.cancel();
     this.#stream = undefined;
-    this.#asked = [];
+    this.#unconfirmed = [];
     realTime.stop(this.#timer);
     this.#timer = undefined;
   }

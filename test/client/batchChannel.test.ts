@@ -26,17 +26,17 @@ import {
   world,
 } from "./fakeMember.ts";
 
-test("the calls of a turn travel together and each gets its own answer", async (t) => {
+test("calls made in one event loop turn share a batch, and each gets its own response", async (t) => {
   const { client, members } = world(t, [echo]);
   const names = Array.from({ length: 500 }, (_, i) => `call ${i}`);
   const responses = await Promise.all(names.map((name) => client.unary(put, bytes(name))));
   assert.deepEqual(responses.map(text), names);
-  assert.deepEqual(members[0]?.asked, names);
-  // One for the greeting, one for the answers of the turn.
+  assert.deepEqual(members[0]?.requests, names);
+  // One for the greeting, one for the responses of the turn.
   assert.ok((members[0]?.flushes ?? 9) <= 2, `flushed ${members[0]?.flushes} times`);
 });
 
-test("a message may be reused once the call was made, and may be huge or empty", async (t) => {
+test("a request buffer may be reused after the call, and may be very large or empty", async (t) => {
   const { client } = world(t, [echo]);
   const shared = Buffer.from("one");
   const one = client.unary(put, shared);
@@ -53,7 +53,7 @@ test("a message may be reused once the call was made, and may be huge or empty",
   assert.equal(Buffer.compare(c, huge), 0);
 });
 
-test("a long answer comes in parts, others overtake it, and nobody sends what nobody wants", async (t) => {
+test("a large response is sent in chunks, does not block others, and stops when cancelled", async (t) => {
   // Shorter parts would share a turn.
   const parts = Array.from({ length: 200 }, (_, i) => new Uint8Array(40_000).fill(i));
   const { client, members } = world(t, [
@@ -61,15 +61,15 @@ test("a long answer comes in parts, others overtake it, and nobody sends what no
       text(message) === "long" ? call.respondInParts(parts) : call.respond(message),
   ]);
   const order: string[] = [];
-  const ask = async (what: string, signal?: AbortSignal): Promise<Uint8Array> => {
-    const answer = await client.unary(put, bytes(what), signal && { signal });
+  const send = async (what: string, signal?: AbortSignal): Promise<Uint8Array> => {
+    const response = await client.unary(put, bytes(what), signal && { signal });
     order.push(what);
-    return answer;
+    return response;
   };
-  const two = [ask("long"), ask("long")];
-  const few = ask("few");
-  for (const answer of await Promise.all(two)) {
-    assert.equal(Buffer.compare(answer, Buffer.concat(parts)), 0);
+  const two = [send("long"), send("long")];
+  const few = send("few");
+  for (const response of await Promise.all(two)) {
+    assert.equal(Buffer.compare(response, Buffer.concat(parts)), 0);
   }
   await few;
   assert.deepEqual(order, ["few", "long", "long"]);
@@ -78,15 +78,15 @@ test("a long answer comes in parts, others overtake it, and nobody sends what no
   const whole = member.flushes;
   assert.ok(whole >= 2 * parts.length, `${whole} flushes`);
   const ending = new AbortController();
-  const given = ask("long", ending.signal);
+  const given = send("long", ending.signal);
   await turnsUntil(() => member.flushes > whole + 3, "some parts are sent");
   ending.abort();
   await assert.rejects(given);
-  await ask("after");
+  await send("after");
   assert.ok(member.flushes < whole + parts.length, `${member.flushes - whole} flushes`);
 });
 
-test("refusals keep code and text; unknown methods are told as gRPC does", async (t) => {
+test("errors keep their code and message, and unknown methods fail as in gRPC", async (t) => {
   const { client } = world(t, [(call) => call.fail(errNoLeader)]);
   await assert.rejects(client.unary(put, bytes("x")), errNoLeader);
   const rows = [
@@ -102,15 +102,15 @@ test("refusals keep code and text; unknown methods are told as gRPC does", async
   }
 });
 
-test("what is asked before a member serves is answered once it does", async (t) => {
+test("a request sent before a member is ready completes once it is ready", async (t) => {
   const client = new BatchChannel();
   const member = new FakeMember(echo);
-  t.after(() => member.door.close());
+  t.after(() => member.server.close());
   t.after(() => client.close());
   attach(client, first, member);
   const early = client.unary(put, bytes("early"));
   await new Promise(setImmediate);
-  assert.equal(member.asked.length, 0);
+  assert.equal(member.requests.length, 0);
   member.serve();
   assert.equal(text(await early), "early");
 });
@@ -118,38 +118,38 @@ test("what is asked before a member serves is answered once it does", async (t) 
 test("the leader is preferred as soon as it is known", async (t) => {
   const { client, members } = world(t, [echo, echo]);
   await client.unary(put, bytes("anyone"));
-  members[0]?.door.notifyLeader(second, Term(1));
+  members[0]?.server.notifyLeader(second, Term(1));
   await turnsUntil(() => client.leader === second, "the leader is heard of");
   await client.unary(put, bytes("leader"));
-  assert.deepEqual(members[1]?.asked, ["leader"]);
+  assert.deepEqual(members[1]?.requests, ["leader"]);
 });
 
-test("when a member dies, reads are asked elsewhere and writes fail as unknown", async (t) => {
+test("when a member crashes, reads are retried elsewhere and writes fail with an unknown outcome", async (t) => {
   const { client, members } = world(t, [silent, echo]);
   const read = client.unary(range, bytes("read"));
   const write = client.unary(put, bytes("write"));
-  const judged = assert.rejects(
+  const rejected = assert.rejects(
     write,
     failsWith(StatusCode.unavailable, /possibly due to connection lost/),
   );
-  await turnsUntil(() => members[0]?.asked.length === 2, "the member has both");
+  await turnsUntil(() => members[0]?.requests.length === 2, "the member has both");
   members[0]?.port?.close();
   assert.equal(text(await read), "read");
-  await judged;
-  assert.deepEqual(members[1]?.asked, ["read"], "the write was not repeated");
+  await rejected;
+  assert.deepEqual(members[1]?.requests, ["read"], "the write was not repeated");
   assert.equal(text(await client.unary(put, bytes("next"))), "next");
 });
 
-test("a member without a leader is asked after the others, and its reads go to them", async (t) => {
+test("a member without a leader is tried last, and its reads are retried on the others", async (t) => {
   const leaderless: UnaryMethod = (call) => call.fail(errNoLeader);
   const { client, members } = world(t, [leaderless, echo]);
   assert.equal(text(await client.unary(range, bytes("read"))), "read");
-  assert.deepEqual(members[0]?.asked, ["read"]);
+  assert.deepEqual(members[0]?.requests, ["read"]);
   assert.equal(text(await client.unary(put, bytes("write"))), "write");
-  assert.deepEqual(members[0]?.asked, ["read"], "the write went to the other one at once");
+  assert.deepEqual(members[0]?.requests, ["read"], "the write went to the other one at once");
 });
 
-test("where no member has a leader, a read is asked a few times and fails", async (t) => {
+test("if no member has a leader, a read fails after a few attempts", async (t) => {
   const leaderless: UnaryMethod = (call) => call.fail(errNoLeader);
   const { client, members } = world(t, [leaderless, leaderless], { attemptsMax: 3 });
   await assert.rejects(
@@ -157,26 +157,26 @@ test("where no member has a leader, a read is asked a few times and fails", asyn
     failsWith(StatusCode.unavailable, /no leader/),
   );
   assert.equal(
-    members.reduce((sum, { asked }) => sum + asked.length, 0),
+    members.reduce((sum, { requests }) => sum + requests.length, 0),
     3,
   );
 });
 
-test("a read is not repeated for ever, and without members calls fail at once", async (t) => {
+test("read retries are limited, and calls fail immediately without members", async (t) => {
   const { client, members } = world(t, [silent, silent, silent], { attemptsMax: 2 });
   const read = client.unary(range, bytes("read"));
-  const judged = assert.rejects(read, failsWith(StatusCode.unavailable, /connection lost/));
+  const rejected = assert.rejects(read, failsWith(StatusCode.unavailable, /connection lost/));
   for (const member of members.slice(0, 2)) {
-    await turnsUntil(() => member.asked.length === 1, "the read arrives");
+    await turnsUntil(() => member.requests.length === 1, "the read arrives");
     member.port?.close();
   }
-  await judged;
-  assert.equal(members[2]?.asked.length, 0);
+  await rejected;
+  assert.equal(members[2]?.requests.length, 0);
   members[2]?.port?.close();
   await assert.rejects(untilNoMember(client), errNoLeader);
 });
 
-/** Asks until the client has noticed that its last member is gone. */
+/** Retries until the client has noticed that its last member is down. */
 async function untilNoMember(client: BatchChannel): Promise<void> {
   for (;;) {
     try {
@@ -187,19 +187,19 @@ async function untilNoMember(client: BatchChannel): Promise<void> {
   }
 }
 
-test("a member that comes back is used again", async (t) => {
+test("a member that reconnects is used again", async (t) => {
   const { client, members } = world(t, [echo]);
   await client.unary(put, bytes("before"));
   members[0]?.port?.close();
   const next = new FakeMember(echo);
-  t.after(() => next.door.close());
+  t.after(() => next.server.close());
   attach(client, first, next);
   next.serve();
   assert.equal(text(await client.unary(put, bytes("after"))), "after");
-  assert.deepEqual(next.asked, ["after"]);
+  assert.deepEqual(next.requests, ["after"]);
 });
 
-test("a deadline fails the call, tells the member, and ignores a late answer", async (t) => {
+test("an expired deadline fails the call, cancels it on the member, and ignores a late response", async (t) => {
   const { client, members } = world(t, [silent]);
   const late = client.unary(put, bytes("late"), { timeoutMs: 5 });
   await assert.rejects(late, failsWith(StatusCode.deadlineExceeded, /context deadline exceeded/));
@@ -214,7 +214,7 @@ test("a deadline fails the call, tells the member, and ignores a late answer", a
   assert.equal(text(await other), "fine");
 });
 
-test("a signal cancels the call here and there", async (t) => {
+test("an abort signal cancels the call on the client and on the member", async (t) => {
   const { client, members } = world(t, [silent]);
   const abort = new AbortController();
   const { signal } = abort;
@@ -227,7 +227,7 @@ test("a signal cancels the call here and there", async (t) => {
   await assert.rejects(again, failsWith(StatusCode.canceled, /canceled/));
 });
 
-test("bounds: calls, bytes and methods in flight fail with too many requests", async (t) => {
+test("exceeding the call, byte or method limit fails with too many requests", async (t) => {
   const tooMany = failsWith(StatusCode.unknown, /too many requests/);
   const limits = { callsMax: 3, callBytesMax: 100, methodsMax: 2 };
   const { client, members } = world(t, [silent], limits);
@@ -244,10 +244,10 @@ test("bounds: calls, bytes and methods in flight fail with too many requests", a
   await known;
 });
 
-test("the door refuses more open calls than it may hold", async (t) => {
+test("the server rejects calls beyond its limit of open calls", async (t) => {
   const member = new FakeMember(silent, 2);
   const client = new BatchChannel();
-  t.after(() => member.door.close());
+  t.after(() => member.server.close());
   t.after(() => client.close());
   attach(client, first, member);
   member.serve();
@@ -260,19 +260,19 @@ test("the door refuses more open calls than it may hold", async (t) => {
   assert.equal(member.open.length, 2);
 });
 
-test("a method that throws is a mistake of the member, not of the caller's thread", async (t) => {
-  const mistake = new Error("ours");
+test("an exception in a method is reported as the member's internal error, not thrown in the caller's thread", async (t) => {
+  const failure = new Error("ours");
   const { client, members } = world(t, [
     () => {
-      throw mistake;
+      throw failure;
     },
   ]);
   client.unary(put, bytes("x")).catch(() => {});
-  await turnsUntil(() => members[0]?.mistakes.length === 1, "it is reported");
-  assert.equal(members[0]?.mistakes[0], mistake);
+  await turnsUntil(() => members[0]?.internalErrors.length === 1, "it is reported");
+  assert.equal(members[0]?.internalErrors[0], failure);
 });
 
-test("the door closes a port that sends anything but calls", async (t) => {
+test("the server closes a port that sends an invalid message", async (t) => {
   const rows = [
     { sent: "text", reason: "not bytes" },
     { sent: Uint8Array.of(99), reason: "unknown record" },
@@ -292,17 +292,17 @@ test("the door closes a port that sends anything but calls", async (t) => {
     });
     port.postMessage(sent);
     await turnsUntil(() => closed, reason);
-    assert.equal(member.asked.length, 0, reason);
+    assert.equal(member.requests.length, 0, reason);
   }
 });
 
-test("calls of a client that is gone are cancelled", async (t) => {
+test("the calls of a disconnected client are cancelled", async (t) => {
   const { client, members } = world(t, [silent]);
   const call = client.unary(put, bytes("x"));
-  const judged = assert.rejects(call, failsWith(StatusCode.unavailable, /client is closed/));
+  const rejected = assert.rejects(call, failsWith(StatusCode.unavailable, /client is closed/));
   await turnsUntil(() => members[0]?.open.length === 1, "the call arrives");
   client.close();
-  await judged;
+  await rejected;
   await turnsUntil(() => members[0]?.open[0]?.cancelled === true, "the member notices");
   await assert.rejects(
     client.unary(put, bytes("x")),
@@ -310,7 +310,7 @@ test("calls of a client that is gone are cancelled", async (t) => {
   );
 });
 
-test("an idle client holds nothing alive, a call does, and closing leaves no handle", async (t) => {
+test("only a pending call keeps the process alive, and closing leaves no handle", async (t) => {
   const { client, members } = world(t, [silent]);
   const ports = (): number =>
     process.getActiveResourcesInfo().filter((name) => name === "MessagePort").length;
@@ -324,11 +324,15 @@ test("an idle client holds nothing alive, a call does, and closing leaves no han
   assert.equal(ports(), idle, "an idle port does not");
 });
 
-test("calls that wait in line go on when those before them fail", async (t) => {
+test("queued calls are sent when earlier calls fail", async (t) => {
   const reject: UnaryMethod = (call) => call.fail(errTooManyRequests);
   const { client, members } = world(t, [reject], { callsAtOnceMax: 2 });
-  const asked = ["1", "2", "3", "4", "5"];
-  const calls = await Promise.allSettled(asked.map((name) => client.unary(put, bytes(name))));
+  const requests = ["1", "2", "3", "4", "5"];
+  const calls = await Promise.allSettled(requests.map((name) => client.unary(put, bytes(name))));
   assert.ok(calls.every(({ status }) => status === "rejected"));
-  assert.deepEqual(members[0]?.asked, asked, "each was asked, and none waits for its deadline");
+  assert.deepEqual(
+    members[0]?.requests,
+    requests,
+    "each was asked, and none waits for its deadline",
+  );
 });

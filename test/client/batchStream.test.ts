@@ -23,21 +23,21 @@ import {
 
 interface OpenStream {
   readonly stream: ClientStream;
-  readonly heard: string[];
-  /** Undefined: it goes on. */
+  readonly received: string[];
+  /** Undefined while it is open. */
   readonly end: () => { readonly error: EtcdError | undefined } | undefined;
 }
 
 function openStream(client: BatchChannel, options: StreamOptions = {}): OpenStream {
-  const heard: string[] = [];
+  const received: string[] = [];
   let end: { error: EtcdError | undefined } | undefined;
   const reader = {
-    onMessage: (message: Uint8Array) => void heard.push(text(message)),
+    onMessage: (message: Uint8Array) => void received.push(text(message)),
     onEnd: (error: EtcdError | undefined) => {
       end = { error };
     },
   };
-  return { stream: client.stream(watchPath, reader, options), heard, end: () => end };
+  return { stream: client.stream(watchPath, reader, options), received, end: () => end };
 }
 
 /** The member's side of the stream that was opened last. */
@@ -48,54 +48,54 @@ async function accepted(member: FakeMember | undefined, count = 1): Promise<Fake
   return stream;
 }
 
-test("a stream speaks and listens; either side ends it", async (t) => {
+test("a stream sends and receives messages, and either side can end it", async (t) => {
   const { client, members } = world(t, [echo]);
-  const { stream, heard, end } = openStream(client);
+  const { stream, received, end } = openStream(client);
   const shared = Buffer.from("one");
   stream.send(shared);
   shared.write("two");
   stream.send(shared);
-  const { call, heard: asked } = await accepted(members[0]);
-  await turnsUntil(() => asked.length === 2, "both messages arrive");
-  assert.deepEqual(asked, ["one", "two"]);
+  const { call, received: requests } = await accepted(members[0]);
+  await turnsUntil(() => requests.length === 2, "both messages arrive");
+  assert.deepEqual(requests, ["one", "two"]);
   assert.ok(call.write(bytes("a")) && call.write(bytes("")));
-  await turnsUntil(() => heard.length === 2, "the answers arrive");
-  assert.deepEqual(heard, ["a", ""]);
+  await turnsUntil(() => received.length === 2, "the answers arrive");
+  assert.deepEqual(received, ["a", ""]);
   stream.halfClose();
   stream.send(bytes("too late"));
-  await turnsUntil(() => asked.length === 3, "the half-close arrives");
+  await turnsUntil(() => requests.length === 3, "the half-close arrives");
   call.write(bytes("last"));
   call.end();
   assert.equal(call.write(bytes("after")), false);
   await turnsUntil(() => end() !== undefined, "the end arrives");
   assert.deepEqual(
-    [heard.at(-1), end(), asked],
+    [received.at(-1), end(), requests],
     ["last", { error: undefined }, ["one", "two", "half-close"]],
   );
   const cancelled = openStream(client);
   const other = await accepted(members[0], 2);
   cancelled.stream.cancel();
   await turnsUntil(() => other.call.cancelled, "the member hears of it");
-  assert.deepEqual([other.heard, cancelled.end()], [["cancel"], undefined]);
+  assert.deepEqual([other.received, cancelled.end()], [["cancel"], undefined]);
   const failed = openStream(client);
   (await accepted(members[0], 3)).call.fail(errNoLeader);
   await turnsUntil(() => failed.end() !== undefined, "the failure arrives");
   assert.equal(failed.end()?.error?.message, errNoLeader.message);
 });
 
-test("a stream that is not read stops its member, and nothing else", async (t) => {
+test("an unread stream applies backpressure without blocking other calls", async (t) => {
   const { client, members } = world(t, [echo]);
   const windowBytes = 10_000;
-  const { stream, heard } = openStream(client, { windowBytes });
+  const { stream, received } = openStream(client, { windowBytes });
   stream.pause();
-  const { call, heard: said } = await accepted(members[0]);
+  const { call, received: said } = await accepted(members[0]);
   const message = new Uint8Array(1_000).fill(0x61);
   let written = 0;
   while (call.write(message)) written++;
   assert.equal(written, 9, "the tenth was sent and used up the window");
   assert.ok(call.backlogBytes < message.length);
   assert.equal(text(await client.unary(put, bytes("others"))), "others");
-  await turnsUntil(() => heard.length === 10, "what was sent arrives");
+  await turnsUntil(() => received.length === 10, "what was sent arrives");
   assert.deepEqual(said, []);
   stream.resume();
   await turnsUntil(() => said.length === 1, "the member may go on");
@@ -103,11 +103,11 @@ test("a stream that is not read stops its member, and nothing else", async (t) =
   assert.ok(call.write(message));
 });
 
-test("a method that goes on without credit is ended at a bound", async (t) => {
+test("a stream whose method ignores flow control is ended at the buffer limit", async (t) => {
   const { client, members } = world(t, [echo]);
   const { stream, end } = openStream(client, { windowBytes: 1 });
   stream.pause();
-  const { call, heard } = await accepted(members[0]);
+  const { call, received } = await accepted(members[0]);
   const message = new Uint8Array(8 << 20);
   let messages = 0;
   while (!call.cancelled) {
@@ -117,11 +117,11 @@ test("a method that goes on without credit is ended at a bound", async (t) => {
   assert.equal(messages, 8, "64 MiB");
   await turnsUntil(() => end() !== undefined, "the client hears of it");
   assert.equal(end()?.error?.code, StatusCode.resourceExhausted);
-  await turnsUntil(() => heard.length === 1, "so does the method");
-  assert.deepEqual(heard, ["cancel"]);
+  await turnsUntil(() => received.length === 1, "so does the method");
+  assert.deepEqual(received, ["cancel"]);
 });
 
-test("streams end with their member, with a signal, and with the client", async (t) => {
+test("a stream ends when its member stops, its signal aborts or the client closes", async (t) => {
   const { client, members } = world(t, [echo, echo]);
   const lost = openStream(client);
   await accepted(members[0]);
@@ -142,18 +142,18 @@ test("streams end with their member, with a signal, and with the client", async 
   await turnsUntil(() => late.end() !== undefined, "a closed channel opens nothing");
 });
 
-test("streams that follow the leader move when a later term has another one", async (t) => {
+test("streams that follow the leader move to the leader of a later term", async (t) => {
   const { client, members } = world(t, [echo, echo]);
-  members[0]?.door.notifyLeader(first, Term(2));
+  members[0]?.server.notifyLeader(first, Term(2));
   await turnsUntil(() => client.leader === first, "the leader is heard of");
   const stays = openStream(client);
   const follows = openStream(client, { followsLeader: true });
   await accepted(members[0], 2);
   assert.equal(members[0]?.streams[1]?.call.metadata("hasleader"), "true");
-  members[1]?.door.notifyLeader(second, Term(1));
+  members[1]?.server.notifyLeader(second, Term(1));
   await client.unary(put, bytes("old news"));
   assert.equal(client.leader, first, "an earlier term tells nothing");
-  members[1]?.door.notifyLeader(second, Term(3));
+  members[1]?.server.notifyLeader(second, Term(3));
   await turnsUntil(() => follows.end() !== undefined, "the follower ends");
   assert.equal(follows.end()?.error?.code, StatusCode.unavailable);
   assert.equal(stays.end(), undefined);
@@ -161,7 +161,7 @@ test("streams that follow the leader move when a later term has another one", as
   await accepted(members[1]);
 });
 
-test("bounds of streams: count here and there, and no more credit than members give", async (t) => {
+test("client and server limit the stream count, and credit never exceeds the member's limit", async (t) => {
   const { client, members } = world(t, [echo], { streamsMax: 1 });
   openStream(client);
   await accepted(members[0]);
@@ -173,7 +173,7 @@ test("bounds of streams: count here and there, and no more credit than members g
   const greedy = new BatchChannel();
   t.after(() => greedy.close());
   const member = new FakeMember(echo);
-  t.after(() => member.door.close());
+  t.after(() => member.server.close());
   attach(greedy, first, member);
   member.serve();
   // Members would close the client for it.

@@ -1,4 +1,4 @@
-// What programs learn from calls that fail, and input that no call can mean.
+// The details of call errors, and the rejection of invalid arguments.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdError, errCompacted, errNoLeader, errTimeout } from "../../src/base/errors.ts";
@@ -15,7 +15,7 @@ const failureOf = (promise: Promise<unknown>): Promise<CallError> =>
     (error: CallError) => error,
   );
 
-test("a refusal has etcd's code and text, what was asked, and the line that asked", async (t) => {
+test("a call error has etcd's code and message, the request and the caller's stack frame", async (t) => {
   const { client: channel } = world(t, [(call) => call.fail(errCompacted)]);
   const client = new Client(channel);
   async function linesOfTheProgram(): Promise<void> {
@@ -29,7 +29,7 @@ test("a refusal has etcd's code and text, what was asked, and the line that aske
   assert.match(error.stack ?? "", /linesOfTheProgram/);
 });
 
-test("a write that failed says whether it may have been done", async (t) => {
+test("a failed write reports whether it may have been applied", async (t) => {
   const rows = [
     { rejection: errTimeout, maybeApplied: true },
     { rejection: errNoLeader, maybeApplied: false },
@@ -43,12 +43,12 @@ test("a write that failed says whether it may have been done", async (t) => {
   }
 });
 
-test("aborted calls carry the reason of the signal, closed ones say who closed", async (t) => {
+test("an aborted call carries the signal's reason, and a closed call names what was closed", async (t) => {
   const { client: channel, members } = world(t, [silent]);
   const client = new Client(channel);
   const stop = new AbortController();
   const put = failureOf(client.put("k", "v", { signal: stop.signal }));
-  await turnsUntil(() => members[0]?.asked.length === 1, "it is sent");
+  await turnsUntil(() => members[0]?.requests.length === 1, "it is sent");
   const reason = new Error("the user went away");
   stop.abort(reason);
   const aborted = await put;
@@ -61,7 +61,7 @@ test("aborted calls carry the reason of the signal, closed ones say who closed",
   }
 });
 
-test("what is neither text nor bytes is refused before anything is sent", async (t) => {
+test("a key or value that is not a string or bytes is rejected before sending", async (t) => {
   const { client: channel, members } = world(t, [(call) => call.respond(new Uint8Array())]);
   const client = new Client(channel);
   for (const wrong of [8080, { a: 1 }, true, undefined, null, ["a"]]) {
@@ -84,7 +84,7 @@ test("what is neither text nor bytes is refused before anything is sent", async 
   for (const ttl of [Number.NaN, Number.POSITIVE_INFINITY, -1]) {
     await assert.rejects(client.lease({ ttl }), RangeError);
   }
-  assert.deepEqual(members[0]?.asked, []);
+  assert.deepEqual(members[0]?.requests, []);
   await client.put("k", Uint8Array.of(1, 2).buffer);
-  assert.equal(members[0]?.asked.length, 1, "a buffer is its bytes");
+  assert.equal(members[0]?.requests.length, 1, "a buffer is its bytes");
 });

@@ -1,4 +1,4 @@
-// The typed client: what it asks, byte for byte, and what it makes of answers.
+// The typed client: the exact bytes of its requests, and how it decodes responses.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../src/base/brand.ts";
@@ -43,16 +43,16 @@ const row = encodeKeyValue({
   lease: LeaseId(-9n),
 });
 
-/** Notes what was asked and answers with `answer`, within a larger array as a batch would be. */
+/** Records each request and returns `response`, within a larger array as in a batch. */
 class FakeChannel implements Channel {
   path = "";
   message: Uint8Array = new Uint8Array();
   options: CallOptions = {};
   closed = false;
-  readonly #answer: Uint8Array;
+  readonly #response: Uint8Array;
 
-  constructor(answer: Uint8Array = new Uint8Array()) {
-    this.#answer = Uint8Array.from(answer);
+  constructor(response: Uint8Array = new Uint8Array()) {
+    this.#response = Uint8Array.from(response);
   }
 
   async unary(path: string, message: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
@@ -60,8 +60,8 @@ class FakeChannel implements Channel {
     this.message = Uint8Array.from(message);
     this.options = options;
     const batch = new Uint8Array(10_000);
-    batch.set(this.#answer, 100);
-    return batch.subarray(100, 100 + this.#answer.length);
+    batch.set(this.#response, 100);
+    return batch.subarray(100, 100 + this.#response.length);
   }
 
   stream(): ClientStream {
@@ -76,14 +76,14 @@ class FakeChannel implements Channel {
 const utf8 = (value: unknown): unknown =>
   value instanceof Uint8Array ? Buffer.from(value).toString("latin1") : value;
 /** The fields that are not zero, bytes as text. */
-const told = (request: object): Record<string, unknown> =>
+const fieldsOf = (request: object): Record<string, unknown> =>
   Object.fromEntries(
     Object.entries(request)
       .map(([name, value]) => [name, utf8(value)])
       .filter(([, value]) => value !== "" && value !== 0 && value !== 0n && value !== false),
   );
 
-test("ranges say which keys they mean", async () => {
+test("range options are encoded as the correct key and range end", async () => {
   const rows = [
     { range: "a", want: { key: "a" } },
     { range: Uint8Array.of(0x61), want: { key: "a" } },
@@ -100,15 +100,15 @@ test("ranges say which keys they mean", async () => {
     const client = new Client(channel);
     await client.getAll(range);
     assert.equal(channel.path, "/etcdserverpb.KV/Range");
-    assert.deepEqual(told(decodeRangeRequest(channel.message)), want);
+    assert.deepEqual(fieldsOf(decodeRangeRequest(channel.message)), want);
     await client.delete(range);
     assert.equal(channel.path, "/etcdserverpb.KV/DeleteRange");
-    assert.deepEqual(told(decodeDeleteRangeRequest(channel.message)), want);
+    assert.deepEqual(fieldsOf(decodeDeleteRangeRequest(channel.message)), want);
   }
   assert.deepEqual([...prefixEnd(Uint8Array.of(255, 255))], [0], "no key comes after all of 0xff");
 });
 
-test("every option reaches its field", async () => {
+test("every option is encoded in its request field", async () => {
   const channel = new FakeChannel();
   const client = new Client(channel);
   await client.getAll("k", {
@@ -125,7 +125,7 @@ test("every option reaches its field", async () => {
     maxCreateRevision: 6,
     timeoutMs: 77,
   });
-  assert.deepEqual(told(decodeRangeRequest(channel.message)), {
+  assert.deepEqual(fieldsOf(decodeRangeRequest(channel.message)), {
     key: "k",
     limit: 1,
     revision: 2,
@@ -147,7 +147,7 @@ test("every option reaches its field", async () => {
     ignoreLease: true,
   });
   assert.equal(channel.path, "/etcdserverpb.KV/Put");
-  assert.deepEqual(told(decodePutRequest(channel.message)), {
+  assert.deepEqual(fieldsOf(decodePutRequest(channel.message)), {
     key: "k",
     value: "\xc3\xbc",
     lease: -1n,
@@ -156,14 +156,17 @@ test("every option reaches its field", async () => {
     ignoreLease: true,
   });
   await client.delete("k", { previous: true });
-  assert.deepEqual(told(decodeDeleteRangeRequest(channel.message)), { key: "k", prevKv: true });
+  assert.deepEqual(fieldsOf(decodeDeleteRangeRequest(channel.message)), { key: "k", prevKv: true });
   await client.compact(9, { physical: true });
-  assert.deepEqual(told(decodeCompactionRequest(channel.message)), { revision: 9, physical: true });
+  assert.deepEqual(fieldsOf(decodeCompactionRequest(channel.message)), {
+    revision: 9,
+    physical: true,
+  });
 });
 
-test("a pair is read with ease and keeps no batch alive", async () => {
-  const answer = { kind: "range", revision: 5, rows: [row], more: true, count: 9 } as const;
-  const client = new Client(new FakeChannel(encodeRangeResponse(writer, responseHeader, answer)));
+test("a key-value has text accessors and does not retain its batch buffer", async () => {
+  const response = { kind: "range", revision: 5, rows: [row], more: true, count: 9 } as const;
+  const client = new Client(new FakeChannel(encodeRangeResponse(writer, responseHeader, response)));
   const pair = await client.get("k");
   assert.ok(pair);
   assert.deepEqual([pair.keyText(), pair.text(), pair.json()], ["k", '{"a":1}', { a: 1 }]);
@@ -174,13 +177,13 @@ test("a pair is read with ease and keeps no batch alive", async () => {
   assert.deepEqual([all.header, all.more, all.count, all.pairs.length], [header, true, 9, 1]);
 });
 
-test("a key that is not there is undefined", async () => {
-  const answer = { kind: "range", revision: 5, rows: [], more: false, count: 0 } as const;
-  const client = new Client(new FakeChannel(encodeRangeResponse(writer, responseHeader, answer)));
+test("get returns undefined for a missing key", async () => {
+  const response = { kind: "range", revision: 5, rows: [], more: false, count: 0 } as const;
+  const client = new Client(new FakeChannel(encodeRangeResponse(writer, responseHeader, response)));
   assert.equal(await client.get("k"), undefined);
 });
 
-test("puts, deletes and compactions give header and previous pairs", async () => {
+test("put, delete and compact return the header and any previous key-values", async () => {
   const putResponse = { kind: "put", revision: 5, prevRow: row } as const;
   const put = new Client(new FakeChannel(encodePutResponse(writer, responseHeader, putResponse)));
   const putResult = await put.put("k", "v", { previous: true });
@@ -193,13 +196,13 @@ test("puts, deletes and compactions give header and previous pairs", async () =>
   assert.deepEqual(await new Client(compacting).compact(3), header);
 });
 
-test("a transaction is built, sent once and answered", async () => {
+test("a transaction is encoded, sent once and returns its results", async () => {
   const results = [
     { kind: "put", revision: 5, prevRow: undefined },
     { kind: "range", revision: 5, rows: [row], more: false, count: 1 },
   ] as const;
-  const answer = { kind: "txn", revision: 5, succeeded: true, results } as const;
-  const channel = new FakeChannel(encodeTxnResponse(writer, responseHeader, answer));
+  const response = { kind: "txn", revision: 5, succeeded: true, results } as const;
+  const channel = new FakeChannel(encodeTxnResponse(writer, responseHeader, response));
   const client = new Client(channel);
   const result = await client
     .txn()
@@ -233,13 +236,13 @@ test("a transaction is built, sent once and answered", async () => {
   assert.equal(second?.kind === "range" && second.pairs[0]?.text(), '{"a":1}');
 });
 
-test("awaiting a transaction that was not committed is told, not hung", async () => {
-  // Unknown, as the compiler refuses what this is about.
+test("awaiting an uncommitted transaction throws instead of hanging", async () => {
+  // Typed as unknown, since the compiler would reject these values.
   const txn: unknown = new Client(new FakeChannel()).txn();
   await assert.rejects(async () => txn, /call commit/);
 });
 
-test("the cluster is described", async () => {
+test("member list and status responses are decoded", async () => {
   const members = [
     {
       id: 2n ** 63n,
@@ -252,7 +255,7 @@ test("the cluster is described", async () => {
   const list = new FakeChannel(encodeMemberListResponse(writer, responseHeader, { members }));
   assert.deepEqual(await new Client(list).memberList(), { header, members });
   assert.deepEqual([...list.message], [8, 1], "linearizable");
-  const answer = {
+  const response = {
     version: "3.5.0",
     leader: 2n ** 63n,
     raftIndex: 11,
@@ -266,12 +269,12 @@ test("the cluster is described", async () => {
     isLearner: false,
   };
   const status = new FakeChannel(
-    encodeStatusResponse(writer, responseHeader, { ...answer, downgradeTarget: "3.5.0" }),
+    encodeStatusResponse(writer, responseHeader, { ...response, downgradeTarget: "3.5.0" }),
   );
-  assert.deepEqual(await new Client(status).status(), { header, ...answer });
+  assert.deepEqual(await new Client(status).status(), { header, ...response });
 });
 
-test("an answer that does not parse fails the call; close reaches the channel", async () => {
+test("a malformed response fails the call, and close() closes the channel", async () => {
   const channel = new FakeChannel(Uint8Array.of(0x0a, 0xff));
   const client = new Client(channel);
   await assert.rejects(client.get("k"), (error: EtcdError) => error.code === StatusCode.internal);

@@ -17,7 +17,7 @@ const stored = (value: Bytes): KeyValue =>
     lease: noLease,
   });
 
-test("a transform takes effect once", () => {
+test("a schema transform is applied only once", () => {
   const rows: readonly [z.ZodType, unknown, unknown][] = [
     [z.number().transform((seconds) => seconds * 1000), 5, 5000],
     [z.string().transform((text) => text.split(",")), "a,b", ["a", "b"]],

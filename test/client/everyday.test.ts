@@ -6,7 +6,7 @@ import { SocketChannel } from "../../src/client/connection/socketChannel.ts";
 import { Client, connect } from "../../src/client.ts";
 import { keySpace, testCluster } from "../../src/testing.ts";
 
-test("everyday calls", async (t) => {
+test("common client operations work against a cluster", async (t) => {
   const run = await testCluster(t);
   const [endpoint] = run.cluster.endpoints;
   using client = connect(`${endpoint}, ${endpoint}`);

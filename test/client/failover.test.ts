@@ -10,7 +10,7 @@ import { bytes, echo, first, put, range, silent, text, watchPath, world } from "
 for (const error of [errNoLeader, errStopped, errTimeout]) {
   test(`calls and watches leave a leader after "${error.message}"`, async (t) => {
     const { client, members } = world(t, [(call) => call.fail(error), echo]);
-    members[0]?.door.notifyLeader(first, Term(1));
+    members[0]?.server.notifyLeader(first, Term(1));
     await turnsUntil(() => client.leader === first, "the leader is known");
     const ended = new Promise((onEnd) =>
       client.stream(watchPath, { onMessage() {}, onEnd }, { followsLeader: true }),
@@ -18,7 +18,7 @@ for (const error of [errNoLeader, errStopped, errTimeout]) {
     await assert.rejects(client.unary(put, bytes("failed")), { message: error.message });
     await ended;
     await client.unary(put, bytes("next"));
-    assert.deepEqual(members[1]?.asked, ["next"], "the failed write is not repeated");
+    assert.deepEqual(members[1]?.requests, ["next"], "the failed write is not repeated");
   });
 }
 
@@ -37,13 +37,13 @@ test("a member on which a write times out does not get the next one", async (t) 
   const { client, members } = world(t, [silent, echo]);
   await assert.rejects(client.unary(put, bytes("a"), { timeoutMs: 500 }), { reason: "deadline" });
   await client.unary(put, bytes("b"));
-  assert.deepEqual(members[1]?.asked, ["b"]);
+  assert.deepEqual(members[1]?.requests, ["b"]);
 });
 
 test("an error about the whole cluster causes no failover", async (t) => {
   const { client, members } = world(t, [(call) => call.fail(errUnhealthy), echo]);
-  members[0]?.door.notifyLeader(first, Term(1));
+  members[0]?.server.notifyLeader(first, Term(1));
   await turnsUntil(() => client.leader === first, "the leader is known");
   for (const key of ["a", "b"]) await assert.rejects(client.unary(put, bytes(key)));
-  assert.deepEqual(members[1]?.asked, []);
+  assert.deepEqual(members[1]?.requests, []);
 });

@@ -1,4 +1,4 @@
-// Members that note what they are asked, behind real ports, and a client of them.
+// Fake members that record their requests, behind real ports, and a client for them.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
@@ -13,13 +13,13 @@ import type {
   UnaryMethod,
 } from "../../src/server/api/call.ts";
 import { BatchServer } from "../../src/server/listener/batchServer.ts";
-import { overMessagePort as doorPort } from "../../src/server/listener/sessionPort.ts";
+import { overMessagePort as serverPort } from "../../src/server/listener/sessionPort.ts";
 
 export const watchPath = "/etcdserverpb.Watch/Watch";
 
 export interface FakeStream {
   readonly call: StreamCall;
-  readonly heard: string[];
+  readonly received: string[];
 }
 
 export const put = "/etcdserverpb.KV/Put";
@@ -29,48 +29,48 @@ export const second = MemberId(2n);
 export const bytes = (text: string): Uint8Array => Buffer.from(text);
 export const text = (message: Uint8Array): string => Buffer.from(message).toString();
 
-/** A member that notes what it was asked; `answer` may leave a call open. */
+/** A member that records its requests. The handler may leave a call open. */
 export class FakeMember {
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
   readonly open: UnaryCall[] = [];
-  readonly mistakes: unknown[] = [];
-  readonly door: BatchServer;
+  readonly internalErrors: unknown[] = [];
+  readonly server: BatchServer;
   flushes = 0;
   /** The member's end of the last channel. */
   port: MessagePort | undefined;
 
-  constructor(answer: UnaryMethod, callsMax = 65_536) {
-    this.door = new BatchServer({
+  constructor(handler: UnaryMethod, callsMax = 65_536) {
+    this.server = new BatchServer({
       requestFlush: () => {
         this.flushes++;
-        setImmediate(() => this.door.flush());
+        setImmediate(() => this.server.flush());
       },
-      onInternalError: (error) => this.mistakes.push(error),
+      onInternalError: (error) => this.internalErrors.push(error),
       limits: { callsMax },
     });
     const method: UnaryMethod = (call, message) => {
-      this.asked.push(text(message));
+      this.requests.push(text(message));
       this.open.push(call);
-      answer(call, message);
+      handler(call, message);
     };
     const methods = {
       unary: new Map([put, range].map((path) => [path, method])),
       stream: new Map([[watchPath, (call: StreamCall) => this.#openStream(call)]]),
     };
-    this.serve = () => this.door.serve(methods);
+    this.serve = () => this.server.serve(methods);
   }
 
   readonly serve: () => void;
   readonly streams: FakeStream[] = [];
 
   #openStream(call: StreamCall): StreamHandler {
-    const heard: string[] = [];
-    this.streams.push({ call, heard });
+    const received: string[] = [];
+    this.streams.push({ call, received });
     return {
-      onMessage: (message) => void heard.push(text(message)),
-      onHalfClose: () => void heard.push("half-close"),
-      onDrain: () => void heard.push("drain"),
-      onCancel: () => void heard.push("cancel"),
+      onMessage: (message) => void received.push(text(message)),
+      onHalfClose: () => void received.push("half-close"),
+      onDrain: () => void received.push("drain"),
+      onCancel: () => void received.push("cancel"),
     };
   }
 
@@ -78,7 +78,7 @@ export class FakeMember {
   channel(): MessagePort {
     const { port1, port2 } = new MessageChannel();
     this.port = port2;
-    this.door.attach(doorPort(port2));
+    this.server.attach(serverPort(port2));
     return port1;
   }
 }
@@ -100,22 +100,22 @@ export function world(
   limits: Partial<BatchChannelLimits> = {},
 ): World {
   const client = new BatchChannel({ limits });
-  const members = responses.map((answer) => new FakeMember(answer));
+  const members = responses.map((handler) => new FakeMember(handler));
   members.forEach((member, i) => {
     attach(client, MemberId(BigInt(i + 1)), member);
     member.serve();
   });
   t.after(() => {
     client.close();
-    for (const member of members) member.door.close();
+    for (const member of members) member.server.close();
   });
   return { client, members };
 }
 
 export const failsWith = (code: StatusCode, message: RegExp) => (error: unknown) => {
-  const { name, code: found, message: said } = error as EtcdError;
+  const { name, code: found, message: text } = error as EtcdError;
   assert.equal(name, "EtcdError");
   assert.equal(found, code);
-  assert.match(said, message);
+  assert.match(text, message);
   return true;
 };

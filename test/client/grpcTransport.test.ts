@@ -39,7 +39,7 @@ async function serve(t: TestContext, scripts: readonly Script[], commandTimeoutM
     token: "",
     dialTimeoutMs: 30_000,
     commandTimeoutMs,
-    explains: true,
+    hasDetailedErrors: true,
   });
   t.after(() => {
     cluster.close();

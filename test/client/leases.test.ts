@@ -13,7 +13,7 @@ const aborted = (signal: AbortSignal): Promise<unknown> =>
   new Promise((resolve) => signal.addEventListener("abort", () => resolve(signal.reason)));
 
 withEachServer(({ client, server }) => {
-  test("a lease is granted, holds its keys, tells its time and takes them along", async () => {
+  test("a lease is granted, reports its TTL, and deletes its keys when revoked", async () => {
     const lease = await client().lease({ ttl: 30 });
     await client().put("leased", "v", { lease: lease.id });
     const time = await lease.timeToLive({ keys: true });
@@ -33,14 +33,14 @@ withEachServer(({ client, server }) => {
     await chosen.revoke();
   });
 
-  test("who loses a lease is told", async () => {
+  test("the holder of a lease is notified when it is lost", async () => {
     const lease = await client().lease({ ttl: 8 });
-    const told = aborted(lease.lost);
+    const reported = aborted(lease.lost);
     await client().revokeLease(lease.id);
-    assert.match(String(await told), /requested lease not found/);
+    assert.match(String(await reported), /requested lease not found/);
   });
 
-  test("twenty holders of a lock come one after the other, in the order of their keys", async () => {
+  test("twenty clients acquire a lock one at a time, in the order of their keys", async () => {
     const clients = Array.from({ length: 4 }, () => server().newClient());
     let inside = 0;
     const revisions: number[] = [];
@@ -48,7 +48,7 @@ withEachServer(({ client, server }) => {
       const lock = await (clients[i % clients.length] ?? client()).lock("contended", { ttl: 30 });
       assert.equal(++inside, 1, "one at a time");
       revisions.push(lock.revision);
-      // The fence: nobody of before may write any more.
+      // Fencing: an earlier holder can no longer write.
       const guard = compare("fence").value("<", String(lock.revision).padStart(12, "0"));
       const value = String(lock.revision).padStart(12, "0");
       const { succeeded } = await client().txn().if(guard).then(op.put("fence", value)).commit();
@@ -67,7 +67,7 @@ withEachServer(({ client, server }) => {
     for (const other of clients) other.close();
   });
 
-  test("who gives up waiting leaves the line; who dies is passed over", async () => {
+  test("a waiter that aborts leaves the lock queue, and a crashed one is skipped", async () => {
     const first = await client().lock("line", { ttl: 30 });
     assert.equal(Buffer.from(first.key).toString(), `line/${first.lease.id.toString(16)}`);
     const abort = new AbortController();
@@ -77,7 +77,7 @@ withEachServer(({ client, server }) => {
     abort.abort();
     await assert.rejects(second, (error: EtcdError) => error.code === StatusCode.canceled);
     assert.equal(await lines(), 1);
-    // A waiter whose lease is revoked under him.
+    // A waiter whose lease is revoked while it waits.
     const lease = await client().lease({ ttl: 30 });
     const third = assert.rejects(
       client().lock("line", { lease }),
@@ -91,7 +91,7 @@ withEachServer(({ client, server }) => {
     await lease.revoke();
   });
 
-  test("who holds something learns that its client was closed; gone is gone", async () => {
+  test("closing a client notifies the holders of its leases and locks", async () => {
     for (const close of [(own: Client) => own.close(), undefined]) {
       const own = server().newClient();
       const lock = await own.lock("closing", { ttl: 30 });
@@ -115,12 +115,12 @@ withEachServer(({ client, server }) => {
     }
   });
 
-  test("who waits longer than its lease lives enters the line again, with a new one", async () => {
+  test("a waiter whose lease expires rejoins the lock queue with a new lease", async () => {
     const first = await client().lock("long", { ttl: 30 });
     const leading = await client().election("long-lead").campaign("one", { ttl: 30 });
     const second = client().lock("long", { ttl: 8 });
     const next = client().election("long-lead").campaign("two", { ttl: 8 });
-    const stranger = server().newClient();
+    const otherClient = server().newClient();
     for (const [prefix, own] of [
       ["long/", first.lease.id],
       ["long-lead/", leading.lease.id],
@@ -129,7 +129,7 @@ withEachServer(({ client, server }) => {
         (await client().getAll({ prefix })).pairs.find(({ lease }) => lease !== own)?.lease;
       let id = await other();
       while (id === undefined) id = await other();
-      await stranger.revokeLease(id);
+      await otherClient.revokeLease(id);
       let again = await other();
       while (again === undefined) again = await other();
       assert.notEqual(again, id);
@@ -138,10 +138,10 @@ withEachServer(({ client, server }) => {
     await leading.resign();
     await (await second).unlock();
     await (await next).resign();
-    stranger.close();
+    otherClient.close();
   });
 
-  test("an election has one leader; the others read what it says and follow", async () => {
+  test("an election has one leader, whose value the other candidates read and observe", async () => {
     const election = client().election("election");
     assert.equal(await election.leader(), undefined);
     const stop = new AbortController();

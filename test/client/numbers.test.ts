@@ -1,4 +1,4 @@
-// Numbers that cannot be meant are refused by name, before anything is sent; those that only look odd do what they say.
+// Invalid numbers are rejected by argument name before anything is sent; unusual but valid ones work.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "../../src/client/client.ts";
@@ -9,7 +9,7 @@ import {
 
 const wrong = [-1, Number.NaN, Number.NEGATIVE_INFINITY, "5", null] as unknown as readonly number[];
 
-test("bounds of a client leave room for something", () => {
+test("client limits that would allow no requests are rejected", () => {
   for (const name of Object.keys(defaultBatchChannelLimits)) {
     for (const value of wrong) {
       const expected = new RegExp(`limits\\.${name} must be a number of at least [01]; received `);
@@ -19,7 +19,7 @@ test("bounds of a client leave room for something", () => {
   }
 });
 
-test("every call refuses what is no number, by a rejection", async () => {
+test("every method rejects its promise for an invalid numeric argument", async () => {
   const client = new Client(new BatchChannel());
   const rows: readonly [string, (value: number) => Promise<unknown>][] = [
     ["timeoutMs", (timeoutMs) => client.get("a", { timeoutMs })],

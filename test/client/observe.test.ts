@@ -13,7 +13,7 @@ import { Writer } from "../../src/protocol/proto/writer.ts";
 
 const header = { ids: encodeHeaderIds(1n, 2n), revision: 5, raftTerm: 3 };
 
-/** Answers every second call, and refuses the others. */
+/** Completes every second call, and rejects the others. */
 function halfBroken(tracer?: Tracer): Channel {
   let count = 0;
   return {
@@ -32,14 +32,14 @@ function halfBroken(tracer?: Tracer): Channel {
   };
 }
 
-test("subscribers of quorlet.call hear of each call, in the caller's own context", async () => {
-  const heard: string[] = [];
+test("subscribers of quorlet.call receive each call in the caller's async context", async () => {
+  const received: string[] = [];
   const calls = new Set<ObservedCall>();
   const note = (stage: string) => (message: unknown) => {
     const call = message as ObservedCall;
     calls.add(call);
     const { operation, error } = call;
-    heard.push(`${stage} ${operation}${error instanceof CallError ? ` ${error.reason}` : ""}`);
+    received.push(`${stage} ${operation}${error instanceof CallError ? ` ${error.reason}` : ""}`);
   };
   const request = new AsyncLocalStorage<unknown>();
   const channel = tracingChannel("quorlet.call");
@@ -62,7 +62,7 @@ test("subscribers of quorlet.call hear of each call, in the caller's own context
     channel.start.unbindStore(request);
   }
   await client.put("c", "3");
-  assert.deepEqual(heard, [
+  assert.deepEqual(received, [
     'start put "a"',
     'end put "a"',
     'asyncStart put "a"',
@@ -77,23 +77,23 @@ test("subscribers of quorlet.call hear of each call, in the caller's own context
   for (const { durationMs = -1 } of calls) assert.ok(durationMs >= 0);
 });
 
-test("a tracer makes a span of each call, with what went wrong", async () => {
-  const told: string[] = [];
+test("a tracer records a span for each call, including its error", async () => {
+  const reported: string[] = [];
   const tracer: Tracer = {
     startSpan: (name, { kind, attributes }) => {
-      told.push(`${name} ${kind} ${attributes["db.query.summary"]}`);
+      reported.push(`${name} ${kind} ${attributes["db.query.summary"]}`);
       return {
-        setAttribute: (key, value) => told.push(`${key}=${value}`),
-        setStatus: ({ code }) => told.push(`status ${code}`),
-        recordException: ({ message }) => told.push(message),
-        end: () => told.push("end"),
+        setAttribute: (key, value) => reported.push(`${key}=${value}`),
+        setStatus: ({ code }) => reported.push(`status ${code}`),
+        recordException: ({ message }) => reported.push(message),
+        end: () => reported.push("end"),
       };
     },
   };
   const client = new Client(halfBroken(tracer));
   await client.put("a", "1");
   await assert.rejects(client.put("b", "2"), CallError);
-  assert.deepEqual(told, [
+  assert.deepEqual(reported, [
     'quorlet put 2 put "a"',
     "end",
     'quorlet put 2 put "b"',

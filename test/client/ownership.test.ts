@@ -22,7 +22,7 @@ withEachServer(({ client, server }) => {
     "the holder revokes the lease": ({ lease }) => lease.revoke(),
   };
   for (const [name, cause] of Object.entries(losses)) {
-    test(`lost aborts when ${name}`, async () => {
+    test(`the lost signal aborts when ${name}`, async () => {
       const own = server().newClient();
       for (const acquire of [
         () => own.lock(name, { ttl }),
@@ -37,7 +37,7 @@ withEachServer(({ client, server }) => {
     });
   }
 
-  test("proclaiming and resigning are not losses", async () => {
+  test("proclaim() and resign() do not abort the lost signal", async () => {
     const leadership = await client().election("calm").campaign("a", { ttl });
     const watch = client().watch(leadership.key, { filters: ["noPut"] });
     await watch.ready();

@@ -1,4 +1,4 @@
-// Members that stand still, and more calls than a member takes at once.
+// Unresponsive members, and more calls than a member accepts at once.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noMember, Term } from "../../src/base/brand.ts";
@@ -21,18 +21,18 @@ import {
   world,
 } from "./fakeMember.ts";
 
-test("a read that a frozen leader leaves open is asked of the next one as soon as that is known", async (t) => {
+test("a read pending on a frozen leader is retried as soon as a new leader is known", async (t) => {
   const { client, members } = world(t, [silent, echo]);
   const read = client.unary(range, bytes("read"));
-  await turnsUntil(() => members[0]?.asked.length === 1, "the first has it");
-  members[1]?.door.notifyLeader(second, Term(2));
+  await turnsUntil(() => members[0]?.requests.length === 1, "the first has it");
+  members[1]?.server.notifyLeader(second, Term(2));
   assert.equal(text(await read), "read");
-  assert.deepEqual(members[1]?.asked, ["read"]);
+  assert.deepEqual(members[1]?.requests, ["read"]);
 });
 
-test("a member that says nothing keeps its writes until another leads, and no read or stream", async (t) => {
+test("an unresponsive member loses its reads and streams, but keeps its writes until the leader changes", async (t) => {
   const { client, members } = world(t, [silent, echo], { silenceMsMax: 50 });
-  const frozen = members[0]?.door;
+  const frozen = members[0]?.server;
   assert.ok(frozen);
   const write = client.unary(put, bytes("write")).then(
     () => assert.fail("answered"),
@@ -45,19 +45,19 @@ test("a member that says nothing keeps its writes until another leads, and no re
       ended = error?.code;
     },
   });
-  await turnsUntil(() => members[0]?.asked.length === 1, "the first has it");
-  // From now on nothing that the member says leaves it.
+  await turnsUntil(() => members[0]?.requests.length === 1, "the first has it");
+  // From now on, the member's messages are dropped.
   frozen.flush = () => {};
   const read = client.unary(range, bytes("read"));
   assert.equal(text(await read), "read");
   assert.equal(ended, StatusCode.unavailable);
-  members[1]?.door.notifyLeader(second, Term(2));
+  members[1]?.server.notifyLeader(second, Term(2));
   const { code, maybeApplied } = await write;
   assert.deepEqual([code, maybeApplied], [StatusCode.unavailable, true]);
-  assert.deepEqual(members[1]?.asked, ["read"], "no write is repeated");
+  assert.deepEqual(members[1]?.requests, ["read"], "no write is repeated");
 });
 
-test("calls beyond what a member takes at once wait in line, and keep their deadlines", async (t) => {
+test("calls beyond a member's concurrency limit are queued and keep their deadlines", async (t) => {
   const { client, members } = world(t, [silent], { callsAtOnceMax: 2 });
   const calls = ["a", "b", "c", "d"].map((name) => client.unary(put, bytes(name)));
   const late = client.unary(put, bytes("late"), { timeoutMs: 5 });
@@ -69,16 +69,16 @@ test("calls beyond what a member takes at once wait in line, and keep their dead
     open[i]?.respond(bytes(`${i}`));
   }
   assert.deepEqual((await Promise.all(calls)).map(text), ["0", "1", "2", "3"]);
-  assert.deepEqual(members[0]?.asked, ["a", "b", "c", "d"]);
+  assert.deepEqual(members[0]?.requests, ["a", "b", "c", "d"]);
 });
 
-test("twenty thousand calls of one turn are all answered", async (t) => {
+test("twenty thousand calls made in one event loop turn all complete", async (t) => {
   const { client } = world(t, [echo]);
   const calls = Array.from({ length: 20_000 }, (_, i) => client.unary(put, bytes(`${i}`)));
   assert.equal((await Promise.all(calls)).length, 20_000);
 });
 
-test("a timeout may be anything that a subtraction gives", async (t) => {
+test("a timeout may be fractional, negative or infinite, but not NaN", async (t) => {
   const { client, members } = world(t, [echo]);
   for (const timeoutMs of [0, -1, -5_000, Number.NEGATIVE_INFINITY]) {
     const late = client.unary(put, bytes("late"), { timeoutMs });
@@ -88,10 +88,10 @@ test("a timeout may be anything that a subtraction gives", async (t) => {
     assert.equal(text(await client.unary(put, bytes("x"), { timeoutMs })), "x", `${timeoutMs}`);
   }
   await assert.rejects(client.unary(put, bytes("x"), { timeoutMs: Number.NaN }), RangeError);
-  assert.equal(members[0]?.asked.length, 4);
+  assert.equal(members[0]?.requests.length, 4);
 });
 
-test("a follower that is busy keeps its writes for longer than it takes to be found silent", async (t) => {
+test("writes on a busy follower do not fail at the idle timeout", async (t) => {
   let isFoundSilent = false;
   const onSilent = (): boolean => {
     isFoundSilent = true;
@@ -101,31 +101,31 @@ test("a follower that is busy keeps its writes for longer than it takes to be fo
   const [busy, leader] = [new FakeMember(silent), new FakeMember(echo)];
   t.after(() => {
     client.close();
-    for (const { door } of [busy, leader]) door.close();
+    for (const { server } of [busy, leader]) server.close();
   });
   attach(client, first, busy);
   busy.serve();
   const write = client.unary(put, bytes("write"));
-  await turnsUntil(() => busy.asked.length === 1, "the first has it");
+  await turnsUntil(() => busy.requests.length === 1, "the first has it");
   attach(client, second, leader);
   leader.serve();
-  leader.door.notifyLeader(second, Term(2));
-  const flush = busy.door.flush.bind(busy.door);
-  busy.door.flush = () => {};
+  leader.server.notifyLeader(second, Term(2));
+  const flush = busy.server.flush.bind(busy.server);
+  busy.server.flush = () => {};
   await turnsUntil(() => isFoundSilent, "nothing is heard of it");
-  busy.door.flush = flush;
+  busy.server.flush = flush;
   busy.open[0]?.respond(bytes("done"));
-  busy.door.flush();
+  busy.server.flush();
   assert.equal(text(await write), "done");
 });
 
 test("a write fails early on a member that stays without a leader while another member leads", async (t) => {
   const { client, members } = world(t, [silent, echo], { silenceMsMax: 50 });
   const write = client.unary(put, bytes("write"));
-  await turnsUntil(() => members[0]?.asked.length === 1, "the write arrives");
-  members[0]?.door.notifyLeader(noMember, Term(1));
-  members[1]?.door.notifyLeader(second, Term(2));
+  await turnsUntil(() => members[0]?.requests.length === 1, "the write arrives");
+  members[0]?.server.notifyLeader(noMember, Term(1));
+  members[1]?.server.notifyLeader(second, Term(2));
   await assert.rejects(write, { code: StatusCode.unavailable, maybeApplied: true });
   await client.unary(put, bytes("next"));
-  assert.deepEqual(members[1]?.asked, ["next"]);
+  assert.deepEqual(members[1]?.requests, ["next"]);
 });

@@ -1,4 +1,4 @@
-// Watches of the client: order, the past, filters, refusals, ends.
+// Client watches: order, past revisions, filters, rejections and cancellation.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, StatusCode } from "../../src/base/errors.ts";
@@ -7,9 +7,10 @@ import type { Watch } from "../../src/client/watch.ts";
 import { CompactedError, type WatchBatch, type WatchEvent } from "../../src/client/watchEvent.ts";
 import { withEachServer } from "../support/clientServers.ts";
 
-const told = ({ kind, pair }: WatchEvent): string => `${kind} ${pair.keyText()}=${pair.text()}`;
+const describeEvent = ({ kind, pair }: WatchEvent): string =>
+  `${kind} ${pair.keyText()}=${pair.text()}`;
 
-/** Reads until `count` events were told, then closes. */
+/** Reads `count` events, then closes. */
 async function take(watch: Watch, count: number): Promise<readonly WatchEvent[]> {
   const events: WatchEvent[] = [];
   for await (const event of watch) if (events.push(event) === count) break;
@@ -17,21 +18,21 @@ async function take(watch: Watch, count: number): Promise<readonly WatchEvent[]>
 }
 
 withEachServer(({ client }) => {
-  test("puts and deletes are told in order, of the range and of nothing else", async () => {
+  test("a watch delivers the puts and deletes of its range only, in order", async () => {
     const watch = client().watch({ prefix: "order/" });
     await watch.ready();
     await client().put("order/a", "1");
     await client().put("elsewhere", "x");
     await client().put("order/b", "2");
     await client().delete("order/a");
-    assert.deepEqual((await take(watch, 3)).map(told), [
+    assert.deepEqual((await take(watch, 3)).map(describeEvent), [
       "put order/a=1",
       "put order/b=2",
       "delete order/a=",
     ]);
   });
 
-  test("a watch begins in the past, with the pairs before, and filters", async () => {
+  test("a watch supports a past start revision, previous values and filters", async () => {
     const { header } = await client().put("past", "1");
     await client().put("past", "2");
     await client().delete("past");
@@ -42,12 +43,12 @@ withEachServer(({ client }) => {
       ["put after undefined", "put after 1", "delete after 2"],
     );
     const deletes = await take(client().watch("past", { from, filters: ["noPut"] }), 1);
-    assert.deepEqual(deletes.map(told), ["delete past="]);
+    assert.deepEqual(deletes.map(describeEvent), ["delete past="]);
     const range = { key: "past", rangeEnd: "pasu" };
     assert.equal((await take(client().watch(range, { from }), 3)).length, 3);
   });
 
-  test("the events of a revision come together", async () => {
+  test("the events of one revision arrive in one batch", async () => {
     const watch = client().watch({ prefix: "txn/" });
     await watch.ready();
     await client()
@@ -58,7 +59,7 @@ withEachServer(({ client }) => {
     const batches: WatchBatch[] = [];
     for await (const batch of watch.batches()) if (batches.push(batch) === 2) break;
     assert.deepEqual(
-      batches.map(({ events }) => events.map(told)),
+      batches.map(({ events }) => events.map(describeEvent)),
       [
         ["put txn/a=1", "put txn/b=2"],
         ["delete txn/a=", "put txn/c=3"],
@@ -69,7 +70,7 @@ withEachServer(({ client }) => {
     }
   });
 
-  test("refusals and compactions end the reader with a clear word", async () => {
+  test("a rejected or compacted watch ends with a clear error", async () => {
     await assert.rejects(
       take(client().watch({ from: "b", to: "a" }), 1),
       (error: EtcdError) =>
@@ -89,10 +90,10 @@ withEachServer(({ client }) => {
     await assert.rejects(late.ready(), CompactedError);
     await assert.rejects(late.ready(), CompactedError, "also when it is over");
     const again = await take(client().watch("compacted", { from: header.revision }), 1);
-    assert.deepEqual(again.map(told), ["put compacted=last"]);
+    assert.deepEqual(again.map(describeEvent), ["put compacted=last"]);
   });
 
-  test("a signal ends the reader; so do break and close, and the watch is gone at the member", async () => {
+  test("abort, break and close each end a watch and cancel it on the member", async () => {
     const abort = new AbortController();
     const watch = client().watch("signal", { signal: abort.signal });
     const reader = take(watch, 1);
@@ -108,7 +109,7 @@ withEachServer(({ client }) => {
     assert.deepEqual(await end, []);
   });
 
-  test("a hundred watches share what they hear", async () => {
+  test("a hundred watches each receive the events of their own range", async () => {
     const watches = Array.from({ length: 100 }, (_, i) =>
       client().watch(i % 2 === 0 ? { prefix: "many/" } : `many/${i}`),
     );
@@ -116,7 +117,7 @@ withEachServer(({ client }) => {
     const counts = watches.map((watch, i) => take(watch, i % 2 === 0 ? 100 : 1));
     await Promise.all(Array.from({ length: 100 }, (_, i) => client().put(`many/${i}`, `${i}`)));
     for (const [i, events] of (await Promise.all(counts)).entries()) {
-      if (i % 2 === 1) assert.deepEqual(events.map(told), [`put many/${i}=${i}`]);
+      if (i % 2 === 1) assert.deepEqual(events.map(describeEvent), [`put many/${i}=${i}`]);
       else {
         const revisions = events.map(({ pair }) => pair.modRevision);
         assert.deepEqual(

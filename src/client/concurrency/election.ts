@@ -57,7 +57,7 @@ export class Election {
   /** The leader's key and value; undefined if there is no leader. */
   async leader(options: CallOptions = {}): Promise<KeyValue | undefined> {
     warnUnknownOptions("election.leader", options, callOptions);
-    return (await this.#look(onlyCallOptions(options))).pair;
+    return (await this.#readLeader(onlyCallOptions(options))).pair;
   }
 
   /**
@@ -72,7 +72,7 @@ export class Election {
   async *#observe(signal: AbortSignal | undefined): AsyncGenerator<KeyValue, void> {
     const options = signal && { signal };
     for (;;) {
-      const { pair, revision } = await retryTransient(() => this.#look(options), signal);
+      const { pair, revision } = await retryTransient(() => this.#readLeader(options), signal);
       try {
         if (pair !== undefined) yield* this.#valuesOf(pair, { from: revision + 1, ...options });
         else await this.#firstCandidate({ from: revision + 1, ...options });
@@ -83,7 +83,7 @@ export class Election {
     }
   }
 
-  async #look(
+  async #readLeader(
     options: CallOptions = {},
   ): Promise<{ pair: KeyValue | undefined; revision: number }> {
     const first = { sortBy: "create", order: "ascend", limit: 1, ...options } as const;

@@ -49,7 +49,7 @@ export class Lease implements AsyncDisposable {
   readonly #lost = new AbortController();
   /**
    * Time of this client at which the lease may have expired. It is counted from the sending of the
-   * answered request, so it is never too late.
+   * acknowledged request, so it is never too late.
    * @internal
    */
   deadlineMs: number;

@@ -26,12 +26,12 @@ import { timerMsMax, ttlSecOf } from "../numbers.ts";
 import { quietTimer, realTime, timer } from "../platform.ts";
 import { leaseIdOf } from "../requests.ts";
 import { parsed, serializable } from "../results.ts";
-import { ask } from "../unaryCall.ts";
+import { unaryCall } from "../unaryCall.ts";
 import { Lease, type LeaseHost, type LeaseOptions, type TimeToLive } from "./lease.ts";
 
 const keepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
 /** Shortest pause between two checks for due keep-alives. */
-const lookMsMin = 20;
+const checkMsMin = 20;
 
 export class LeaseKeeper implements LeaseHost {
   readonly #channel: Channel;
@@ -58,7 +58,7 @@ export class LeaseKeeper implements LeaseHost {
     const request = { ttlSec: ttlSecOf(ttl), id: leaseIdOf(id) };
     const grant = async (): Promise<Lease> => {
       const sentMs = realTime.nowMs();
-      const response = await ask(
+      const response = await unaryCall(
         this.#channel,
         { path: "/etcdserverpb.Lease/LeaseGrant", name: "lease", isWrite: true },
         encodeLeaseGrantRequest(this.#writer, request),
@@ -114,7 +114,7 @@ export class LeaseKeeper implements LeaseHost {
 
   async list(options: CallOptions): Promise<readonly bigint[]> {
     const info = { path: "/etcdserverpb.Lease/LeaseLeases", name: "leases" };
-    const response = await ask(this.#channel, info, emptyBytes, options);
+    const response = await unaryCall(this.#channel, info, emptyBytes, options);
     return serializable(parsed(decodeLeaseLeasesResponse(response)).leases);
   }
 
@@ -133,7 +133,10 @@ export class LeaseKeeper implements LeaseHost {
   async revokeId(id: LeaseId, options: CallOptions): Promise<void> {
     const info = { path: "/etcdserverpb.Lease/LeaseRevoke", name: "revoke", isWrite: true };
     const revoke = (wait: CallOptions): Promise<Uint8Array> =>
-      ask(this.#channel, info, encodeLeaseIdRequest(this.#writer, { id }), { ...options, ...wait });
+      unaryCall(this.#channel, info, encodeLeaseIdRequest(this.#writer, { id }), {
+        ...options,
+        ...wait,
+      });
     try {
       await retryWithin(options, revoke);
     } catch (error) {
@@ -156,7 +159,7 @@ export class LeaseKeeper implements LeaseHost {
   ): Promise<TimeToLive> {
     const request = encodeLeaseTimeToLiveRequest(this.#writer, { id, keys: options.keys });
     const info = { path: "/etcdserverpb.Lease/LeaseTimeToLive", name: "timeToLive" };
-    const response = await ask(this.#channel, info, request, options);
+    const response = await unaryCall(this.#channel, info, request, options);
     const { ttlSec, grantedTtlSec, keys } = parsed(decodeLeaseTimeToLiveResponse(response));
     return { ttl: ttlSec, grantedTtl: grantedTtlSec, keys: keys.map((key) => key.slice()) };
   }
@@ -173,7 +176,7 @@ export class LeaseKeeper implements LeaseHost {
     for (const lease of lost) lease.onLost(clientClosed());
   }
 
-  #look(): void {
+  #checkLeases(): void {
     this.#timer = undefined;
     const nowMs = realTime.nowMs();
     for (const lease of [...this.#left]) if (lease.deadlineMs <= nowMs) this.#lose(lease);
@@ -250,11 +253,11 @@ export class LeaseKeeper implements LeaseHost {
 
   /** Checks all leases, since they may have expired before their next keep-alive. */
   async #findExpired(): Promise<void> {
-    const look = async (lease: Lease): Promise<void> => {
+    const checkLeases = async (lease: Lease): Promise<void> => {
       const { ttl } = await this.timeToLive(lease.id, { keys: false });
       if (ttl < 0) this.#lose(lease);
     };
-    await Promise.all([...this.#leases.values(), ...this.#left].map(look));
+    await Promise.all([...this.#leases.values(), ...this.#left].map(checkLeases));
   }
 
   #lose(lease: Lease): void {
@@ -272,9 +275,9 @@ export class LeaseKeeper implements LeaseHost {
     for (const { nextKeepAliveMs, deadlineMs } of this.#leases.values()) {
       dueMs = Math.min(dueMs, deadlineMs, Math.max(nextKeepAliveMs, this.#reopenMs));
     }
-    const delayMs = Math.max(lookMsMin, Math.ceil(dueMs - realTime.nowMs()));
+    const delayMs = Math.max(checkMsMin, Math.ceil(dueMs - realTime.nowMs()));
     const startTimer = this.#leases.size > 0 ? timer : quietTimer;
-    this.#timer = startTimer(() => this.#look(), Math.min(delayMs, timerMsMax));
+    this.#timer = startTimer(() => this.#checkLeases(), Math.min(delayMs, timerMsMax));
   }
 
   #closeStream(): void {

@@ -37,14 +37,14 @@ const logInPath = "/etcdserverpb.Auth/Authenticate";
 /** Users and roles may change between the login and the call, so several attempts may be needed. */
 const triesMax = 5;
 /** If a token was valid for at least this long, the next login is not delayed. */
-const goodMs = 10_000;
+const stableTokenMs = 10_000;
 
 /**
  * Returns the channel unchanged if there is no user.
  * @throws {TypeError} for a user without a password.
  */
-export function asUser(channel: HeadedChannel, who: Partial<Credentials> = {}): Channel {
-  const { user, password } = who;
+export function asUser(channel: HeadedChannel, credentials: Partial<Credentials> = {}): Channel {
+  const { user, password } = credentials;
   if (user === undefined && password === undefined) return channel;
   if (typeof user !== "string" || user === "" || typeof password !== "string") {
     throw new TypeError("user and password must both be strings, and user must not be empty");
@@ -66,7 +66,7 @@ export class UserChannel implements Channel {
   readonly #channel: HeadedChannel;
   readonly #credentials: Credentials;
   readonly #backoff = new Backoff();
-  /** Number of logins. It shows whether a refusal concerns the latest one. */
+  /** Number of logins. It shows whether a rejection concerns the latest one. */
   #logins = 0;
   #loggedInMs = 0;
   #isLoggedIn = false;
@@ -146,14 +146,14 @@ export class UserChannel implements Channel {
   }
 
   async #authenticate(): Promise<void> {
-    if (realTime.nowMs() - this.#loggedInMs > goodMs) this.#backoff.succeeded();
+    if (realTime.nowMs() - this.#loggedInMs > stableTokenMs) this.#backoff.succeeded();
     const delayMs = this.#backoff.failed();
     if (delayMs > 0) await pause(delayMs, undefined);
     try {
       const { user, password } = this.#credentials;
       const request = encodePairRequest(new Writer(), [user, password]);
-      const answer = await this.#channel.unary(logInPath, request);
-      this.#channel.header("token", parsed(decodeToken(answer)));
+      const response = await this.#channel.unary(logInPath, request);
+      this.#channel.header("token", parsed(decodeToken(response)));
     } catch (error) {
       // While authentication is disabled, no token is needed. If it is enabled later, a refused
       // call leads to a new login.

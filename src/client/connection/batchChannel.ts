@@ -146,7 +146,7 @@ export class BatchChannel implements Channel {
     this.#options = options;
     this.#limits = { ...defaultBatchChannelLimits, ...options.limits };
     for (const [name, value] of Object.entries(this.#limits)) {
-      // 0 attempts means that reads are never repeated. Every other limit must leave room for something.
+      // 0 attempts means that reads are never repeated. Every other limit must be positive.
       boundOf(`limits.${name}`, value, name === "attemptsMax" ? 0 : 1);
     }
     const probe = () => ({ id: this.#nextId(), method: this.#methodOf(probePath) });
@@ -156,14 +156,14 @@ export class BatchChannel implements Channel {
       moveReads: (connection) => this.#moveReads(connection),
       giveUp: (connection) => {
         for (const call of connection.take(() => true))
-          this.#fail(call, unsure(errTimeoutLeaderFail));
+          this.#fail(call, unknownOutcome(errTimeoutLeaderFail));
       },
     });
     this.#hooks = {
       paths: this.#paths,
-      onResponse: (call, answer) => {
+      onResponse: (call, response) => {
         this.#release(call);
-        call.resolve(answer);
+        call.resolve(response);
         if (this.#waiting.count > 0) this.#sendWaiting();
       },
       onFailure: (call, error) => this.#onFailure(call, error),
@@ -233,7 +233,7 @@ export class BatchChannel implements Channel {
 
   #emit(member: string, kind: ConnectionEvent["kind"], reason = ""): void {
     const event = { member, kind, reason, why: reason };
-    // An error in a listener must not affect the callers that wait for answers.
+    // An error in a listener must not affect the callers that wait for responses.
     for (const { listener } of this.#listeners) queueMicrotask(() => listener(event));
   }
 
@@ -376,7 +376,7 @@ export class BatchChannel implements Channel {
   #requestFlush(): void {
     if (this.#flushRequested) return;
     this.#flushRequested = true;
-    // Do not use a microtask: callers that one batch of answers resumes make new calls in the same
+    // Do not use a microtask: callers that one batch of responses resumes make new calls in the same
     // turn.
     afterTurn(() => {
       this.#flushRequested = false;
@@ -396,11 +396,11 @@ export class BatchChannel implements Channel {
   #fail(call: PendingCall, error: EtcdError): void {
     this.#release(call);
     call.reject(error);
-    if (this.#waiting.count > 0) this.#fillSoon();
+    if (this.#waiting.count > 0) this.#scheduleSendWaiting();
   }
 
-  /** Sends waiting calls once all failures of this turn have made room. */
-  #fillSoon(): void {
+  /** Sends waiting calls once all failures of this turn have freed capacity. */
+  #scheduleSendWaiting(): void {
     if (this.#fillRequested) return;
     this.#fillRequested = true;
     afterTurn(() => {
@@ -429,7 +429,9 @@ export class BatchChannel implements Channel {
     this.#pool.remove(connection);
     this.#options.onLost?.(connection);
     if (connection.wasOpen) this.#emit(connection.key, "lost", connection.closeReason);
-    const lost = connection.wasOpen ? unsure(errTimeoutConnectionLost) : this.#noConnection();
+    const lost = connection.wasOpen
+      ? unknownOutcome(errTimeoutConnectionLost)
+      : this.#noConnection();
     const error = this.#closed ? clientClosed(true) : lost;
     const tooLong = connection.wasTooLong ? longestOf(calls) : undefined;
     for (const call of calls) {
@@ -440,7 +442,7 @@ export class BatchChannel implements Channel {
     for (const stream of streams) stream.onEnd(error);
     if (this.#closed) return;
     if (!connection.wasOpen) this.#waiting.onRejected(connection.key);
-    for (const call of this.#waiting.takeHopeless([...this.#pool.connections.keys()])) {
+    for (const call of this.#waiting.takeRejectedByAll([...this.#pool.connections.keys()])) {
       this.#fail(call, this.#noConnection());
     }
     this.#sendWaiting();
@@ -450,9 +452,9 @@ export class BatchChannel implements Channel {
     const onAbort = (): void => this.#abandon(call, callAborted(signal, call.attempts > 0));
     signal.addEventListener("abort", onAbort, { once: true });
     const { resolve, reject } = call;
-    call.resolve = (answer) => {
+    call.resolve = (response) => {
       signal.removeEventListener("abort", onAbort);
-      resolve(answer);
+      resolve(response);
     };
     call.reject = (error) => {
       signal.removeEventListener("abort", onAbort);
@@ -498,7 +500,7 @@ export class BatchChannel implements Channel {
 }
 
 /** The member may have performed the operation before the connection failed. */
-const unsure = ({ code, message }: EtcdError): CallError =>
+const unknownOutcome = ({ code, message }: EtcdError): CallError =>
   new CallError(code, message, { reason: "unavailable", maybeApplied: true });
 
 function longestOf(calls: readonly PendingCall[]): PendingCall | undefined {

@@ -24,10 +24,10 @@ const missedBeatsMax = 3;
 /** "Message too big" in RFC 6455. */
 const tooBigCode = 1009;
 
-/** Every member answers this call, even if it does not implement it. */
+/** Every member responds to this call, even if it does not implement it. */
 export const probePath = "/grpc.health.v1.Health/Check";
 /**
- * Checks without a sign of life before the member gets a probe. After twice as many, it counts as
+ * Checks without activity before the member gets a probe. After twice as many, it counts as
  * silent.
  */
 const quietChecksMax = 2;
@@ -50,7 +50,7 @@ export interface PendingCall {
   readonly repeat: Uint8Array | undefined;
   /** How often the call was sent. */
   attempts: number;
-  resolve: (answer: Uint8Array) => void;
+  resolve: (response: Uint8Array) => void;
   reject: (error: EtcdError) => void;
 }
 
@@ -58,7 +58,7 @@ export interface ConnectionHooks {
   /** The gRPC paths, by method number. */
   readonly paths: readonly string[];
   /** The call has left the connection and must be completed. */
-  onResponse(call: PendingCall, answer: Uint8Array): void;
+  onResponse(call: PendingCall, response: Uint8Array): void;
   onFailure(call: PendingCall, error: EtcdError): void;
   /** The member has rejected a request as unavailable. */
   onUnhealthy(connection: MemberConnection): void;
@@ -101,12 +101,12 @@ export class MemberConnection implements TransportListener {
   readonly #deferred: ((transport: Transport) => void)[] = [];
   readonly #calls = new Map<number, PendingCall>();
   readonly #streams = new Map<number, BatchStream>();
-  /** Received parts of incomplete answers, by call. */
+  /** Received parts of incomplete responses, by call. */
   readonly #parts = new Map<number, Uint8Array[]>();
   #member: MemberId | undefined;
   #definedCount = 0;
   #readiness: Readiness = 1;
-  /** Checks since the last sign of life, while calls or streams are open. */
+  /** Checks since the last activity, while calls or streams are open. */
   #quietChecks = 0;
   #progress = 0;
   #retired = false;
@@ -148,7 +148,7 @@ export class MemberConnection implements TransportListener {
     return this.#calls.size > 0 || this.#streams.size > 0;
   }
 
-  /** Whether the member has not even answered a probe while calls or streams are open. */
+  /** Whether the member has not even responded to a probe while calls or streams are open. */
   get isSilent(): boolean {
     return this.#retired || this.#quietChecks > 2 * quietChecksMax;
   }
@@ -210,7 +210,7 @@ export class MemberConnection implements TransportListener {
   /** Sends a call. The connection must have capacity for it. */
   add(call: PendingCall, message: Uint8Array): void {
     this.#define(call.method);
-    this.#holdIfIdle(true);
+    this.#keepProcessAlive(true);
     this.#calls.set(call.id, call);
     this.#transport?.call(call, message);
     this.#hooks.requestFlush();
@@ -219,7 +219,7 @@ export class MemberConnection implements TransportListener {
   open(spec: StreamSpec): BatchStream {
     const { id, method } = spec;
     this.#define(method);
-    this.#holdIfIdle(true);
+    this.#keepProcessAlive(true);
     const stream = new BatchStream(spec, {
       message: (message) => {
         const kept = this.wasOpen ? message : copyBytes(message);
@@ -370,12 +370,12 @@ export class MemberConnection implements TransportListener {
     if (taken === undefined) return undefined;
     open.delete(id);
     this.#parts.delete(id);
-    this.#holdIfIdle(false);
+    this.#keepProcessAlive(false);
     return taken;
   }
 
   /** Only open calls and streams keep the process alive. */
-  #holdIfIdle(isHeld: boolean): void {
+  #keepProcessAlive(isHeld: boolean): void {
     if (!this.isBusy) this.#transport?.hold(isHeld);
   }
 }

@@ -6,7 +6,7 @@ import type { MemberConnection } from "./memberConnection.ts";
 
 /** Checks for silence within `silenceMsMax`. */
 const checksPerSilence = 5;
-/** Writes fail after this many checks: 8 s by default. Members answer a write within 7 s. */
+/** Writes fail after this many checks: 8 s by default. Members respond to a write within 7 s. */
 const writeChecksMax = 4 * checksPerSilence;
 
 /** A member that is still the leader this long after a failure is preferred again. */
@@ -22,7 +22,7 @@ export interface MemberPoolHooks {
   onSilent(key: string): boolean;
   /** Sends the unanswered reads of a connection by the best one. */
   moveReads(connection: MemberConnection): void;
-  /** Fails the remaining calls of a connection, whose member will not answer them. */
+  /** Fails the remaining calls of a connection whose member will not respond to them. */
   giveUp(connection: MemberConnection): void;
 }
 
@@ -131,10 +131,10 @@ export class MemberPool {
       if (connection === best || !connection.isSilent) continue;
       connection.endStreams({ all: true });
       this.#hooks.moveReads(connection);
-      // If the silent member is still the leader, it may answer its writes.
+      // If the silent member is still the leader, it may complete its writes.
       if (!isLeaderElsewhere || connection.member === this.#leader) continue;
-      // A silent former leader will not answer writes any more, even if it recovers. Another member may
-      // only be busy. Every running member answers a write within this time, at least with an error.
+      // A silent former leader will not complete writes any more, even if it recovers. Another member may
+      // only be busy. Every running member responds to a write within this time, at least with an error.
       const hasLed = connection.member !== undefined && this.#pastLeaders.has(connection.member);
       if (!hasLed && connection.quietChecks < writeChecksMax) continue;
       this.#hooks.giveUp(connection);

@@ -6,7 +6,7 @@ import type { PendingCall } from "./memberConnection.ts";
 interface Waiting {
   readonly call: PendingCall;
   readonly message: Uint8Array;
-  /** Value of `#refusals` when the call was added. */
+  /** Value of `#rejections` when the call was added. */
   readonly rejections: number;
 }
 
@@ -14,7 +14,7 @@ export class WaitingCalls {
   /** In the order in which they were added. */
   readonly #calls = new Map<number, Waiting>();
   #rejections = 0;
-  /** For each connection, the number of its last refusal. */
+  /** For each connection, the number of its last rejection. */
   readonly #rejected = new Map<string, number>();
 
   get count(): number {
@@ -56,7 +56,7 @@ export class WaitingCalls {
    * Removes and returns the calls during whose wait all these connections failed, since further
    * attempts are unlikely to help.
    */
-  takeHopeless(keys: readonly string[]): readonly PendingCall[] {
+  takeRejectedByAll(keys: readonly string[]): readonly PendingCall[] {
     const since = Math.min(...keys.map((key) => this.#rejected.get(key) ?? 0));
     return this.#take((waiting) => waiting.rejections < since || keys.length === 0);
   }
