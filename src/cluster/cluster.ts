@@ -34,7 +34,7 @@ import { type ClusterSeed, isWhole, type MemberSeed } from "./identity.ts";
 import { feedTo } from "./logFeed.ts";
 import type { MemberState } from "./memberState.ts";
 import { Mesh } from "./mesh.ts";
-import { askToAdd, askToRemove } from "./operator.ts";
+import { requestAddMember, requestRemoveMember } from "./operator.ts";
 import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -209,7 +209,7 @@ export class Cluster implements AsyncDisposable {
     const { except } = options;
     const leads = ({ name, role }: Supervisor): boolean => role === "leader" && name !== except;
     const isLed = (): boolean => {
-      this.#throwIfGone([]);
+      this.#throwIfRemoved([]);
       return this.#supervisors.some(leads);
     };
     await whileHeld(() => within(this.#waiters.until(isLed), options));
@@ -233,7 +233,9 @@ export class Cluster implements AsyncDisposable {
     const name = this.#freeName();
     this.#names.add(name);
     const peerUrls = [`inproc://${name}`];
-    const id = MemberId(await this.asOwner((channel) => askToAdd(channel, { peerUrls, learner })));
+    const id = MemberId(
+      await this.asOwner((channel) => requestAddMember(channel, { peerUrls, learner })),
+    );
     const seed = { name, id, peerUrls, joined: true };
     await this.#location?.enlist(seed);
     const supervisor = this.#newSupervisor(seed, 0);
@@ -256,12 +258,12 @@ export class Cluster implements AsyncDisposable {
   async removeMember(id: bigint): Promise<void> {
     const wasMember = this.#seeds.has(MemberId(id));
     try {
-      await this.asOwner((channel) => askToRemove(channel, id));
+      await this.asOwner((channel) => requestRemoveMember(channel, id));
     } catch (error) {
-      // A member that removes itself may be disconnected before its answer arrives.
+      // A member that removes itself may be disconnected before its response arrives.
       if (!wasMember || !this.#removals.has(MemberId(id))) throw error;
     }
-    await this.#dismiss(MemberId(id));
+    await this.#stopRemoved(MemberId(id));
   }
 
   /**
@@ -316,23 +318,23 @@ export class Cluster implements AsyncDisposable {
    * Makes calls that need no user.
    * @internal
    */
-  async asOwner<T>(ask: (channel: Channel) => Promise<T>): Promise<T> {
+  async asOwner<T>(send: (channel: Channel) => Promise<T>): Promise<T> {
     const channel = this.#clients.connect("owner");
     try {
-      return await ask(channel);
+      return await send(channel);
     } finally {
       channel.close();
     }
   }
 
   /** Ends the thread of a member that the cluster has removed, unless it has already ended. */
-  #dismiss(id: MemberId): Promise<void> {
-    const begun = this.#removals.get(id) ?? this.#dismissOnce(id);
-    this.#removals.set(id, begun);
-    return begun;
+  #stopRemoved(id: MemberId): Promise<void> {
+    const removal = this.#removals.get(id) ?? this.#stopRemovedOnce(id);
+    this.#removals.set(id, removal);
+    return removal;
   }
 
-  async #dismissOnce(id: MemberId): Promise<void> {
+  async #stopRemovedOnce(id: MemberId): Promise<void> {
     const i = this.#supervisors.findIndex((supervisor) => supervisor.id === id);
     const [supervisor] = i < 0 ? [] : this.#supervisors.splice(i, 1);
     if (supervisor === undefined) return;
@@ -380,7 +382,7 @@ export class Cluster implements AsyncDisposable {
     this.#location = location;
     // If the cluster was closed meanwhile, nothing else would release the directory.
     if (this.#closing !== undefined) await location.release();
-    this.#throwIfGone([]);
+    this.#throwIfRemoved([]);
     for (const supervisor of this.#supervisors) await this.#boot(supervisor);
     this.#mesh.connect(this.#supervisors.map((supervisor) => supervisor.id));
     this.#started = true;
@@ -450,13 +452,13 @@ export class Cluster implements AsyncDisposable {
     const client = new Client(this.#clients.connect("owner"));
     const reading = new AbortController();
     const { signal } = reading;
-    let isAnswered = false;
+    let hasResponded = false;
     const read = retryTransient(() => client.memberList({ signal }), signal).finally(() => {
-      isAnswered = true;
+      hasResponded = true;
       this.#waiters.wake();
     });
     try {
-      await Promise.all([read, this.#until(() => isAnswered, noSupervisors)]);
+      await Promise.all([read, this.#until(() => hasResponded, noSupervisors)]);
     } finally {
       reading.abort();
       client.close();
@@ -465,14 +467,14 @@ export class Cluster implements AsyncDisposable {
 
   /** Waits for a linearizable read, at most for `settleMsMax`. */
   async #settled(): Promise<void> {
-    const ask = (channel: Channel): Promise<unknown> =>
+    const send = (channel: Channel): Promise<unknown> =>
       new Client(channel).memberList({ timeoutMs: settleMsMax, retryForMs: settleMsMax });
-    await this.asOwner(ask).catch(() => {});
+    await this.asOwner(send).catch(() => {});
   }
 
   /** @throws {StartError} also if the cluster removes the member meanwhile. */
   async #restart(supervisor: Supervisor): Promise<void> {
-    this.#throwIfGone([supervisor]);
+    this.#throwIfRemoved([supervisor]);
     this.#failures.delete(supervisor.id);
     if (supervisor.state === "down" || supervisor.state === "failed") supervisor.spawn();
     await this.#until(() => supervisor.state === "serving", [supervisor]);
@@ -502,16 +504,16 @@ export class Cluster implements AsyncDisposable {
         this.#detach(supervisor.id);
         this.#notify(supervisor, "failed", reason);
       },
-      onRemoved: (supervisor) => this.#dismissLater(supervisor.id),
+      onRemoved: (supervisor) => this.#stopRemovedLater(supervisor.id),
       onAction: (order) => runDashboardAction(this, order),
       onOthersRemoved: (ids) => {
-        for (const id of ids) this.#dismissLater(MemberId(id));
+        for (const id of ids) this.#stopRemovedLater(MemberId(id));
       },
     };
   }
 
-  #dismissLater(id: MemberId): void {
-    this.#dismiss(id).catch((error: unknown) => {
+  #stopRemovedLater(id: MemberId): void {
+    this.#stopRemoved(id).catch((error: unknown) => {
       this.#log.error("failed to record the removal of a member", { why: String(error) });
     });
   }
@@ -519,7 +521,7 @@ export class Cluster implements AsyncDisposable {
   async #rejoin(supervisor: Supervisor): Promise<void> {
     if (!(await this.#boot(supervisor))) return;
     this.faults.onBound(supervisor);
-    this.#mesh.redraw(supervisor.id);
+    this.#mesh.reconnect(supervisor.id);
     this.#clients.attach(supervisor);
   }
 
@@ -530,7 +532,7 @@ export class Cluster implements AsyncDisposable {
     }
   }
 
-  /** Disconnects peers and clients from a member, before anybody is told that it is down. */
+  /** Disconnects peers and clients from a member, before listeners are notified that it is down. */
   #detach(id: MemberId): void {
     this.#mesh.remove(id);
     this.#clients.detach(id);
@@ -561,9 +563,9 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** @throws {StartError} if the cluster was closed or a needed member removed. */
-  #throwIfGone(needed: readonly Supervisor[]): void {
-    const gone = needed.find((supervisor) => !this.#supervisors.includes(supervisor));
-    if (gone !== undefined) throw new StartError(`${gone.name} was removed from the cluster`);
+  #throwIfRemoved(needed: readonly Supervisor[]): void {
+    const removed = needed.find((supervisor) => !this.#supervisors.includes(supervisor));
+    if (removed !== undefined) throw new StartError(`${removed.name} was removed from the cluster`);
     if (this.#closing !== undefined) throw new StartError("the cluster was closed");
   }
 
@@ -578,7 +580,7 @@ export class Cluster implements AsyncDisposable {
         if (reached()) return true;
         const failure = needed.map(({ id }) => this.#failures.get(id)).find((reason) => reason);
         if (failure !== undefined) throw new StartError(failure);
-        this.#throwIfGone(needed);
+        this.#throwIfRemoved(needed);
         return false;
       },
       () => startupStatusOf(awaited),

@@ -117,7 +117,7 @@ class DiskLocation implements DataLocation {
   /** Members whose stores this engine has already opened, and converted if necessary. */
   readonly #opened = new Set<MemberId>();
   /** Changes of the directory that are still being written. */
-  #noting: Promise<unknown> = Promise.resolve();
+  #pendingWrites: Promise<unknown> = Promise.resolve();
 
   constructor(
     directory: ClaimedDataDir,
@@ -137,7 +137,7 @@ class DiskLocation implements DataLocation {
       mayCreate: boot.mayCreate,
       started: () => {
         const noted = boot.markStarted().then(() => this.#onOpened(id));
-        this.#noting = Promise.allSettled([this.#noting, noted]);
+        this.#pendingWrites = Promise.allSettled([this.#pendingWrites, noted]);
         return noted;
       },
     };
@@ -152,7 +152,7 @@ class DiskLocation implements DataLocation {
   }
 
   async release(): Promise<void> {
-    await this.#noting;
+    await this.#pendingWrites;
     await this.#directory.release();
   }
 

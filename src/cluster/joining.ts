@@ -38,7 +38,7 @@ export interface PlannedMember {
 export async function planMember(wanted: WantedMember): Promise<PlannedMember> {
   const found = await inspectDataDir(wanted.dataDir);
   if (found.kind === "ours") return returning(wanted, found.marker);
-  return wanted.initialState === "existing" ? joining(wanted) : begun(wanted);
+  return wanted.initialState === "existing" ? joining(wanted) : bootstrapping(wanted);
 }
 
 /**
@@ -53,22 +53,23 @@ function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
     throw new StartError(`${dataDir} holds the members ${names}: start them with quorlet dev`);
   }
   const self = { ...own, name, peerUrls };
-  const told = seedMembers(wanted.members, tokenFor(wanted.token, begunWith));
-  const isAsTold = told.clusterId === clusterId || own.joined === true || told.members.length === 0;
+  const configured = seedMembers(wanted.members, tokenFor(wanted.token, begunWith));
+  const matchesFlags =
+    configured.clusterId === clusterId || own.joined === true || configured.members.length === 0;
   // Directories of earlier releases do not contain the other members.
-  const known = peers ?? (told.clusterId === clusterId ? told.members : []);
+  const known = peers ?? (configured.clusterId === clusterId ? configured.members : []);
   const others = known.filter(({ id }) => id !== own.id);
   return {
     seed: { clusterId, members: [...others, self] },
     self,
-    ...(!isAsTold && {
+    ...(!matchesFlags && {
       warning: `${dataDir} determines the identity of this member: --initial-cluster and its token contradict it and are ignored`,
     }),
   };
 }
 
 /** One of the initial members, at any start. */
-function begun({ name, members, token }: WantedMember): PlannedMember {
+function bootstrapping({ name, members, token }: WantedMember): PlannedMember {
   const seed = seedMembers(members, token);
   const self = seed.members.find((member) => member.name === name);
   if (self === undefined) throw new StartError(`--initial-cluster must include the member ${name}`);
@@ -83,7 +84,7 @@ async function joining(wanted: WantedMember): Promise<PlannedMember> {
   // Stock clients add members only with http URLs; for a link, http and ws are the same.
   const isOwn = (url: string): boolean => own.includes(linkUrl(url));
   const selfIn = (seed: ClusterSeed) => seed.members.find(({ peerUrls }) => peerUrls.some(isOwn));
-  const running = await askAll(
+  const running = await queryPeers(
     others.flatMap(({ peerUrls }) => peerUrls),
     { tls: wanted.tls, isBest: (seed) => selfIn(seed) !== undefined },
   );
@@ -102,11 +103,11 @@ async function joining(wanted: WantedMember): Promise<PlannedMember> {
 }
 
 /**
- * Returns the first of the best answers, else the first of all: a member that lags may not know the
+ * Returns the first of the best responses, else the first of all: a member that lags may not know the
  * new one yet.
  * @throws {StartError} with the error of each URL if none responds.
  */
-async function askAll(
+async function queryPeers(
   urls: readonly string[],
   { tls, isBest }: { tls: PeerTls | undefined; isBest: (seed: ClusterSeed) => boolean },
 ): Promise<ClusterSeed> {
@@ -114,8 +115,8 @@ async function askAll(
     const members = parseMembers(JSON.parse(await fetchMembers(url, tls)));
     return members ?? Promise.reject(new Error(`${url} returned no member list`));
   });
-  const best = responses.map(async (answer) => {
-    const seed = await answer;
+  const best = responses.map(async (response) => {
+    const seed = await response;
     return isBest(seed) ? seed : Promise.reject(new Error("the member list may be outdated"));
   });
   return Promise.any(best)
@@ -132,7 +133,7 @@ async function askAll(
     });
 }
 
-/** @returns undefined if `json` is not a valid answer of a member. */
+/** @returns undefined if `json` is not a valid response of a member. */
 export function parseMembers(json: unknown): ClusterSeed | undefined {
   if (!isRecord(json) || !Array.isArray(json.members)) return undefined;
   const clusterId = idOf(json.clusterId);

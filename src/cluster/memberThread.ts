@@ -11,7 +11,7 @@ import { threadFile } from "./threadFile.ts";
 const leaveMsMax = 3_000;
 /** Longer limit for a thread with a batch under way, since the disk or the machine may be slow. */
 const batchMsMax = 60_000;
-const insistEveryMs = 50;
+const terminateRetryMs = 50;
 
 export interface MemberThreadHooks {
   onMessage(message: FromMember): void;
@@ -94,11 +94,11 @@ export class MemberThread {
   async #leave(extraMs = 0): Promise<void> {
     const endMs = realTime.nowMs() + extraMs + batchMsMax;
     // Terminating a thread during a batch of its store would end the whole process.
-    const insist = (): void => {
+    const retryTerminate = (): void => {
       if (this.#gate.close() || realTime.nowMs() > endMs) void this.#worker.terminate();
-      else timer = realTime.start(insist, insistEveryMs);
+      else timer = realTime.start(retryTerminate, terminateRetryMs);
     };
-    let timer = realTime.start(insist, extraMs + leaveMsMax);
+    let timer = realTime.start(retryTerminate, extraMs + leaveMsMax);
     await this.#exited;
     realTime.stop(timer);
   }

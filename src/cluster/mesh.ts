@@ -22,11 +22,11 @@ export class Mesh {
 
   /** Connects the members with each other and with all earlier ones. */
   connect(members: readonly MemberId[]): void {
-    for (const member of members) this.redraw(member);
+    for (const member of members) this.reconnect(member);
   }
 
   /** Creates new channels between a member that has just started and all others. */
-  redraw(member: MemberId): void {
+  reconnect(member: MemberId): void {
     this.#members.add(member);
     for (const peer of this.#members) {
       if (peer === member) continue;

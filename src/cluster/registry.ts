@@ -27,7 +27,7 @@ interface RegistryTls {
   readonly isVerified: boolean;
 }
 
-export interface RegistryQuestion {
+export interface RegistryQuery {
   readonly self: { readonly name: string; readonly peerUrls: readonly string[] };
   /** Aborting it ends the wait. */
   readonly signal: AbortSignal;
@@ -44,14 +44,14 @@ type FoundMember = Omit<MemberSeed, "id">;
  */
 export async function membersByRegistry(
   address: RegistryAddress,
-  question: RegistryQuestion,
+  query: RegistryQuery,
 ): Promise<readonly FoundMember[]> {
   const registry = connect(address.endpoints, {
     ...address.credentials,
     ...(address.tls && { tls: tlsOf(address.tls) }),
   });
   try {
-    return await register(registry, { ...question, token: address.token });
+    return await register(registry, { ...query, token: address.token });
   } finally {
     registry.close();
   }
@@ -59,9 +59,9 @@ export async function membersByRegistry(
 
 async function register(
   registry: Client,
-  question: RegistryQuestion & Pick<RegistryAddress, "token">,
+  query: RegistryQuery & Pick<RegistryAddress, "token">,
 ): Promise<readonly FoundMember[]> {
-  const { token, self, signal } = question;
+  const { token, self, signal } = query;
   const folder = `/_etcd/registry/${token}`;
   const members = { prefix: `${folder}/members/` };
   const ownKey = `${folder}/members/${memberId(self.peerUrls, token).toString(16)}`;
@@ -77,7 +77,7 @@ async function register(
     const { pairs, header } = await read();
     if (isFullWithout(ownKey, { pairs, size })) throw rejection("cluster is full");
     if (pairs.length >= size) return inOrder(pairs).slice(0, size).map(memberOf);
-    question.onWaiting(`${pairs.length} of ${size} members are in the registry`);
+    query.onWaiting(`${pairs.length} of ${size} members are in the registry`);
     const watch = registry.watch(members, { from: header.revision + 1, signal });
     try {
       for await (const _change of watch.batches()) break;

@@ -13,7 +13,7 @@ export const extendEverySec = 15;
  */
 const extendByUsec = 60_000_000;
 /** Longest delay of the process's end for its last message. */
-const lastWordMsMax = 1_000;
+const finalMessageMsMax = 1_000;
 const sendMsMax = 10_000;
 
 /**
@@ -27,7 +27,7 @@ export type RunProgram = (
 
 export interface ServiceManagerParts {
   /** Receives problems that a person has to fix. */
-  readonly complain: (line: string) => void;
+  readonly onWarning: (line: string) => void;
   /** By default, systemd accepts messages on behalf of this process only from root. */
   readonly isRoot?: boolean;
   readonly run?: RunProgram;
@@ -56,21 +56,21 @@ export function findServiceManager(
 }
 
 export class ServiceManager {
-  readonly #complain: (line: string) => void;
+  readonly #onWarning: (line: string) => void;
   readonly #isRoot: boolean;
   readonly #run: RunProgram;
   readonly #endStart: () => void;
   /** Unsent values by name; newer ones replace older ones. */
-  readonly #facts = new Map<string, string | number>();
+  readonly #unsent = new Map<string, string | number>();
   #quietSec = 0;
   #sending: Promise<void> | undefined;
-  #hasComplained = false;
+  #hasWarned = false;
 
   /** Extends systemd's time limit for the start until `ready`. */
   constructor(parts: ServiceManagerParts) {
-    const { complain, isRoot = process.getuid?.() === 0, run = runProgram } = parts;
+    const { onWarning, isRoot = process.getuid?.() === 0, run = runProgram } = parts;
     const { eachSecond = systemSeconds } = parts;
-    this.#complain = complain;
+    this.#onWarning = onWarning;
     this.#isRoot = isRoot;
     this.#run = run;
     this.#endStart = eachSecond(() => {
@@ -87,40 +87,40 @@ export class ServiceManager {
   /** Tells systemd that the process is ready. Later calls only change the status. */
   ready(status: string): void {
     this.#endStart();
-    this.#tell({ READY: 1, STATUS: status });
+    this.#notify({ READY: 1, STATUS: status });
   }
 
   /** Resolves when the message was sent, or after `lastWordMsMax`, so that the process can end. */
   async stopping(): Promise<void> {
     this.#endStart();
-    this.#tell({ STOPPING: 1, STATUS: "stops" });
+    this.#notify({ STOPPING: 1, STATUS: "stops" });
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, lastWordMsMax);
+      timer = setTimeout(resolve, finalMessageMsMax);
     });
     await Promise.race([this.#sending, late]);
     clearTimeout(timer);
   }
 
-  #extend(facts: Readonly<Record<string, string>> = {}): void {
+  #extend(unsent: Readonly<Record<string, string>> = {}): void {
     this.#quietSec = 0;
-    this.#tell({ EXTEND_TIMEOUT_USEC: extendByUsec, ...facts });
+    this.#notify({ EXTEND_TIMEOUT_USEC: extendByUsec, ...unsent });
   }
 
-  #tell(facts: Readonly<Record<string, string | number>>): void {
-    for (const [name, value] of Object.entries(facts)) this.#facts.set(name, value);
+  #notify(unsent: Readonly<Record<string, string | number>>): void {
+    for (const [name, value] of Object.entries(unsent)) this.#unsent.set(name, value);
     this.#sending ??= this.#send();
   }
 
   /** Runs one program at a time, so that messages stay in order. */
   async #send(): Promise<void> {
-    while (this.#facts.size > 0) {
-      const lines = [...this.#facts].map(([name, value]) => `${name}=${value}`);
-      this.#facts.clear();
+    while (this.#unsent.size > 0) {
+      const lines = [...this.#unsent].map(([name, value]) => `${name}=${value}`);
+      this.#unsent.clear();
       const reason = await this.#sendLines(lines);
-      if (reason === undefined || this.#hasComplained) continue;
-      this.#hasComplained = true;
-      this.#complain(reason);
+      if (reason === undefined || this.#hasWarned) continue;
+      this.#hasWarned = true;
+      this.#onWarning(reason);
     }
     this.#sending = undefined;
   }
@@ -131,8 +131,8 @@ export class ServiceManager {
       const failure = await this.#run(program, [...args, ...lines]);
       if (failure === "missing") continue;
       if (failure !== undefined) return `cannot notify systemd of readiness: ${failure.message}`;
-      const isHeard = program !== "systemd-notify" || this.#isRoot;
-      return isHeard ? undefined : "if systemd keeps waiting, add NotifyAccess=all to the unit";
+      const isAccepted = program !== "systemd-notify" || this.#isRoot;
+      return isAccepted ? undefined : "if systemd keeps waiting, add NotifyAccess=all to the unit";
     }
     return "cannot notify systemd of readiness: neither systemd-notify nor perl is installed; use Type=exec";
   }

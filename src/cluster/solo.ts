@@ -182,7 +182,7 @@ export class SoloMember {
   }
 
   /**
-   * Stops the member in order; everything that was answered is on disk. May be called repeatedly.
+   * Stops the member gracefully; every acknowledged write is on disk. May be called repeatedly.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();

@@ -5,7 +5,7 @@ import { StartError } from "../base/startError.ts";
 import { addressText } from "../server/host/address.ts";
 import type { MemberSeed } from "./identity.ts";
 
-export interface SrvQuestion {
+export interface SrvQuery {
   readonly domain: string;
   /** Suffix of the service name; "" for none. */
   readonly serviceName: string;
@@ -32,7 +32,7 @@ const services = [
  * @throws {StartError} if there are no records, or none of them is this member.
  */
 export async function discoverMembers(
-  { domain, serviceName, self }: SrvQuestion,
+  { domain, serviceName, self }: SrvQuery,
   resolver: SrvResolver,
 ): Promise<readonly Omit<MemberSeed, "id">[]> {
   const suffix = serviceName === "" ? "" : `-${serviceName}`;

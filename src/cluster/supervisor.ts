@@ -269,10 +269,10 @@ export class Supervisor {
     requestId,
     action,
   }: Extract<FromMember, { kind: "actionRequest" }>): Promise<void> {
-    const asker = this.#thread;
+    const requester = this.#thread;
     const outcome = await this.#hooks.onAction?.(action);
     // The action may have ended the requesting thread, and the next one has its own request IDs.
-    if (outcome && asker === this.#thread)
+    if (outcome && requester === this.#thread)
       this.post({ kind: "actionResponse", requestId, outcome });
   }
 

@@ -20,17 +20,17 @@ function candidates(here: string): readonly URL[] {
     (path) => new URL(path, here),
   );
   if (bundle === undefined || module === undefined) return [];
-  const rooms = ["../../src/", "../../workers/"].map((path) => new URL(path, here));
-  return isCurrent(bundle, rooms) ? [bundle] : [module];
+  const directories = ["../../src/", "../../workers/"].map((path) => new URL(path, here));
+  return isCurrent(bundle, directories) ? [bundle] : [module];
 }
 
 /** Whether no file in these folders, which may be missing, is newer than the bundle. */
-function isCurrent(bundle: URL, rooms: readonly URL[]): boolean {
+function isCurrent(bundle: URL, directories: readonly URL[]): boolean {
   const builtMs = statSync(bundle, { throwIfNoEntry: false })?.mtimeMs;
   if (builtMs === undefined) return false;
-  return rooms.filter(existsSync).every((room) =>
-    readdirSync(room, { recursive: true, encoding: "utf8" })
+  return directories.filter(existsSync).every((directory) =>
+    readdirSync(directory, { recursive: true, encoding: "utf8" })
       .filter((name) => name.endsWith(".js"))
-      .every((name) => statSync(new URL(name, room)).mtimeMs <= builtMs),
+      .every((name) => statSync(new URL(name, directory)).mtimeMs <= builtMs),
   );
 }

@@ -26,7 +26,7 @@ export interface WaitersOptions {
 }
 
 export class Waiters {
-  readonly #looks = new Set<() => void>();
+  readonly #checks = new Set<() => void>();
   readonly #eachSecond: EachSecond;
   readonly #log: Log;
   readonly #onWaiting: ((awaited: string) => void) | undefined;
@@ -39,23 +39,23 @@ export class Waiters {
 
   /** Checks all conditions again after a change. */
   wake(): void {
-    for (const look of [...this.#looks]) look();
+    for (const check of [...this.#checks]) check();
   }
 
   /** Resolves once `reached` returns true; rejects if it throws. */
   until(reached: () => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
-      const look = (): void => {
+      const check = (): void => {
         try {
           if (!reached()) return;
           resolve();
         } catch (error) {
           reject(error);
         }
-        this.#looks.delete(look);
+        this.#checks.delete(check);
       };
-      this.#looks.add(look);
-      look();
+      this.#checks.add(check);
+      check();
     });
   }
 
@@ -76,7 +76,7 @@ export class Waiters {
       const text = awaited();
       still = { text, seconds: text === still.text ? still.seconds + 1 : 0 };
       if (still.seconds >= standstillSec) this.wake();
-      else if (seconds % waitingLineSec === 0) this.#say(text, seconds);
+      else if (seconds % waitingLineSec === 0) this.#report(text, seconds);
     });
     try {
       await this.until(() => {
@@ -91,7 +91,7 @@ export class Waiters {
     }
   }
 
-  #say(awaited: string, seconds: number): void {
+  #report(awaited: string, seconds: number): void {
     this.#log.warn("startup is slow", { seconds, awaited });
     this.#onWaiting?.(awaited);
   }

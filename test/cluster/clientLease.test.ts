@@ -17,13 +17,13 @@ after(() => cluster.close());
 /** In seconds: where another leader comes too late for the first, it comes in time for the last. */
 const ttls = [3, 12, 50];
 
-test("a lease outlives its time and its leader while it is kept, and ends when let go", async () => {
+test("a lease with keep-alive survives its TTL and a failover, and expires once keep-alive stops", async () => {
   let lease: Lease | undefined;
   for (const ttl of ttls) {
     lease = await client.lease({ ttl });
     await client.put("kept", "v", { lease: lease.id, repeatable: true });
     await (await cluster.leader()).kill();
-    // Longer than it would live unkept.
+    // Longer than its TTL without keep-alive.
     const until = performance.now() + ttl * 1_000 + 500;
     const { lost } = lease;
     await turnsUntil(() => lost.aborted || performance.now() > until, "its time goes by");
@@ -43,7 +43,7 @@ test("a lease outlives its time and its leader while it is kept, and ends when l
   }
 });
 
-test("who holds something learns that its cluster was closed, long before a renewal is due", async () => {
+test("closing a cluster notifies lease holders before their next renewal", async () => {
   const short = await Cluster.start({ members: 1 });
   const lease = await short.client().lease({ ttl: 3_600 });
   await short.close();

@@ -23,14 +23,14 @@ before(async () => {
 });
 after(() => cluster.close());
 
-/** Reads until `count` events were told, then closes. */
+/** Reads `count` events, then closes. */
 async function take(watch: Watch, count: number): Promise<readonly WatchEvent[]> {
   const events: WatchEvent[] = [];
   for await (const event of watch) if (events.push(event) === count) break;
   return events;
 }
 
-/** Puts until told to stop; a put whose answer is lost is made again. @returns values that were answered. */
+/** Puts until stopped, and retries a put whose response is lost. @returns the acknowledged values. */
 function putSteadily(key: string): { stop(): Promise<number>; readonly done: () => number } {
   let stopped = false;
   let count = 0;
@@ -61,7 +61,7 @@ function putSteadily(key: string): { stop(): Promise<number>; readonly done: () 
 }
 
 /** Asserts that each value arrives exactly once, in order. */
-function judgeSteady(events: readonly WatchEvent[], key: string): void {
+function checkSteady(events: readonly WatchEvent[], key: string): void {
   let revision = 0;
   let value = 0;
   for (const { pair } of events) {
@@ -74,7 +74,7 @@ function judgeSteady(events: readonly WatchEvent[], key: string): void {
   }
 }
 
-test("a killed leader costs a watch nothing: no loss, no repeat", async () => {
+test("a watch loses and repeats no events when the leader is killed", async () => {
   const watch = client.watch("steady");
   await watch.ready();
   const seen: WatchEvent[] = [];
@@ -95,7 +95,7 @@ test("a killed leader costs a watch nothing: no loss, no repeat", async () => {
   await turnsUntil(() => seen.at(-1)?.pair.text() === `${count}`, "the last event");
   watch.close();
   await reading;
-  judgeSteady(seen, "steady");
+  checkSteady(seen, "steady");
   const history = await take(
     client.watch("steady", { from: seen[0]?.pair.modRevision ?? 0 }),
     seen.length,
@@ -106,7 +106,7 @@ test("a killed leader costs a watch nothing: no loss, no repeat", async () => {
   );
 });
 
-test("a leader that is cut off does not keep its watches", async () => {
+test("watches move away from a partitioned leader", async () => {
   const watch = client.watch("paused");
   await watch.ready();
   const seen: WatchEvent[] = [];
@@ -127,10 +127,10 @@ test("a leader that is cut off does not keep its watches", async () => {
   await turnsUntil(() => seen.at(-1)?.pair.text() === `${count}`, "the last event");
   watch.close();
   await reading;
-  judgeSteady(seen, "paused");
+  checkSteady(seen, "paused");
 });
 
-test("a reader that does not read holds nobody up, and what waits for it is bounded", async () => {
+test("a stalled watch reader blocks no other calls, and its buffer is bounded", async () => {
   // A member of the shared cluster may still lag, which would inflate `waiting`.
   await using fresh = await Cluster.start({ timing });
   const own = fresh.client();
@@ -158,7 +158,7 @@ test("a reader that does not read holds nobody up, and what waits for it is boun
   own.close();
 });
 
-test("a closed client ends its watches, and a program that is done ends by itself", async () => {
+test("closing a client ends its watches and lets the process exit", async () => {
   const own = cluster.client();
   const watch = own.watch("closed");
   await watch.ready();

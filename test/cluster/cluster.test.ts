@@ -23,7 +23,7 @@ function leaderOf(cluster: Cluster): number {
   return found;
 }
 
-test("a cluster in memory answers, loses its leader's thread, goes on, and gets it back", async () => {
+test("an in-memory cluster keeps serving when the leader's thread dies, and restarts it", async () => {
   const notices: MemberNotice[] = [];
   await using cluster = await Cluster.start({ timing, onMember: (notice) => notices.push(notice) });
   const client = cluster.client();
@@ -49,7 +49,7 @@ test("a cluster in memory answers, loses its leader's thread, goes on, and gets 
   }
 });
 
-test("a start counts as nobody's reads", async () => {
+test("startup does not increase the read counters", async () => {
   await using cluster = await Cluster.start();
   for (const endpoint of cluster.endpoints) {
     const page = await (await fetch(`http://${endpoint}/metrics`)).text();
@@ -57,7 +57,7 @@ test("a start counts as nobody's reads", async () => {
   }
 });
 
-test("data on disk outlives the cluster, and revisions continue", async () => {
+test("data on disk survives a cluster restart, and revisions continue", async () => {
   using dir = temporaryDir();
   const dataDir = join(dir.path, "data");
   let id = 0n;
@@ -82,11 +82,11 @@ test("a member that was down while others wrote catches up from the leader's log
   for (let i = 0; i < 200; i++) await client.put(`k${i}`, "v");
   await cluster.member(victim).restart();
   await cluster.member((victim + 1) % 3).kill();
-  // With one of the others gone, every answer needs the member that came back.
+  // With one of the others down, every quorum needs the restarted member.
   assert.equal((await client.put("last", "v")).header.revision, 202);
 });
 
-test("a port in use is one clear line, and nothing is made", async () => {
+test("a port in use causes a one-line error and creates no files", async () => {
   using dir = temporaryDir();
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -101,7 +101,7 @@ test("a port in use is one clear line, and nothing is made", async () => {
   server.close();
 });
 
-test("a directory in use, of another size, or not ours is one clear line each", async () => {
+test("a directory that is locked, foreign or of another cluster size causes a one-line error", async () => {
   using dir = temporaryDir();
   const dataDir = join(dir.path, "data");
   {
@@ -120,7 +120,7 @@ test("a directory in use, of another size, or not ours is one clear line each", 
   });
 });
 
-test("a closed cluster refuses its clients and leaves no handle open", () => {
+test("a closed cluster rejects client calls and leaves no handle open", () => {
   const script = `
     import { Cluster } from ${JSON.stringify(join(projectRoot, ".build/src/quorlet.js"))};
     const cluster = await Cluster.start({ members: 3 });
@@ -129,7 +129,7 @@ test("a closed cluster refuses its clients and leaves no handle open", () => {
     await cluster.close();
     await client.put("k", "w").then(() => process.exit(3), () => {});
   `;
-  // The process ends by itself only when nothing is left open.
+  // The process exits only when no handle is left open.
   const run = spawnSync(process.execPath, ["--input-type=module", "-e", script], {
     timeout: 200_000,
     encoding: "utf8",
@@ -137,7 +137,7 @@ test("a closed cluster refuses its clients and leaves no handle open", () => {
   assert.equal(run.status, 0, run.stderr);
 });
 
-test("what etcd refuses, the embedded client refuses with etcd's words", async () => {
+test("the embedded client rejects invalid requests with etcd's error messages", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const client = cluster.client();
   await assert.rejects(client.put("", "v"), (error: unknown) => {
@@ -147,12 +147,12 @@ test("what etcd refuses, the embedded client refuses with etcd's words", async (
   });
 });
 
-test("one member with a log that nobody can read stays down with its reason; the others serve", async () => {
+test("a member with an unreadable log stays down and reports the reason, while the others serve", async () => {
   using dir = temporaryDir();
   const dataDir = join(dir.path, "data");
   const log = await leaveLog(dataDir);
   const bytes = readFileSync(log);
-  // The head of the segment and its copy: without them no checksum can be judged.
+  // The segment header and its copy: without them no checksum can be verified.
   for (const at of [20, 2068]) bytes[at] = (bytes[at] ?? 0) ^ 1;
   writeFileSync(log, bytes);
   const notices: MemberNotice[] = [];
@@ -165,7 +165,7 @@ test("one member with a log that nobody can read stays down with its reason; the
   await checkPairs(cluster);
 });
 
-test("one member with a damaged log is refilled by the others, and counts again", async () => {
+test("a member with a damaged log is repaired from its peers and rejoins the quorum", async () => {
   using dir = temporaryDir();
   const dataDir = join(dir.path, "data");
   flipBit(await leaveLog(dataDir), "k3");
@@ -200,12 +200,12 @@ async function checkPairs(cluster: Cluster): Promise<void> {
   assert.equal((await served(() => client.put("k", "v"))).header.revision, 22);
 }
 
-/** A member that is being refilled refuses what it is asked, and nothing has happened then. */
-async function served<T>(ask: () => Promise<T>): Promise<T> {
+/** A member under log repair rejects requests without applying them. */
+async function served<T>(send: () => Promise<T>): Promise<T> {
   const endMs = performance.now() + 30_000;
   for (;;) {
     try {
-      return await ask();
+      return await send();
     } catch (error) {
       const isRejected = error instanceof EtcdError && error.message === "etcdserver: no leader";
       if (!isRejected || performance.now() > endMs) throw error;

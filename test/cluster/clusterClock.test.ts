@@ -1,4 +1,4 @@
-// Time that passes at once: what ends with it ends, and nothing else happens.
+// Advancing the cluster's clock expires leases and history, and has no other effect.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { Cluster } from "../../src/cluster/cluster.ts";
 import { graceMsOf } from "../../src/member/leases/leaseProposals.ts";
 import { stableTiming as timing } from "../support/timing.ts";
 
-test("leases end when their time is over, and their holders know it", async () => {
+test("advancing the clock expires leases and notifies their holders", async () => {
   await using cluster = await Cluster.start({ members: 3, timing });
   const client = cluster.client();
   const terms = async (): Promise<number> => (await client.getAll("x")).header.term;
@@ -37,7 +37,7 @@ test("leases end when their time is over, and their holders know it", async () =
   assert.equal(await terms(), term, "nobody is elected for it");
 });
 
-test("time passes for members that stand still, too, and a new leader goes by its own", async () => {
+test("advancing the clock also affects paused members, and a new leader uses its own clock", async () => {
   await using cluster = await Cluster.start({ members: 3 });
   const client = cluster.client();
   const holder = cluster.client();
@@ -53,7 +53,7 @@ test("time passes for members that stand still, too, and a new leader goes by it
   assert.equal(await client.get("a", { retryForMs: 60_000 }), undefined);
 });
 
-test("history goes as it would in that time", async () => {
+test("advancing the clock triggers automatic compaction", async () => {
   const autoCompaction = { mode: "periodic", periodMs: 3_600_000 } as const;
   await using cluster = await Cluster.start({ members: 1, autoCompaction });
   const client = cluster.client();
@@ -69,7 +69,7 @@ test("history goes as it would in that time", async () => {
   assert.equal((await client.get("a"))?.text(), "2");
 });
 
-test("time goes forwards, by a length that can be read", async () => {
+test("the clock advances only by a valid, non-negative duration", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   for (const span of [-1, Number.NaN, Number.POSITIVE_INFINITY, "", "soon", "-1h"]) {
     await assert.rejects(cluster.clock.advance(span), RangeError, String(span));

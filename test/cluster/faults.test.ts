@@ -6,9 +6,9 @@ import { Cluster } from "../../src/quorlet.ts";
 import { KvClient } from "../support/kvClient.ts";
 import { retryTransient } from "../support/turns.ts";
 
-/** Short elections, so that a member that hears nobody notices soon. */
+/** Short election timeouts, so that a partitioned member notices soon. */
 const timing = { tickMs: 20, electionTicks: 10, heartbeatTicks: 1 };
-/** Longer than any test: only `mend` ends it. */
+/** Longer than any test: only healing ends it. */
 const foreverMs = 60_000;
 
 interface Cast {
@@ -38,30 +38,30 @@ const leaderOf = (cluster: Cluster, except?: string): string | undefined =>
 const handleOf = (cluster: Cluster, wanted: string) =>
   cluster.members.find(({ name }) => name === wanted) ?? assert.fail(`${wanted} is a member`);
 
-/** A member refuses while it knows no leader. */
-const soon = <T>(ask: () => Promise<T> | T): Promise<T> => retryTransient(ask, "it is answered");
+/** A member rejects requests while it has no leader. */
+const soon = <T>(send: () => Promise<T> | T): Promise<T> => retryTransient(send, "it is answered");
 
-test("a leader that stands still is replaced, answers nobody, and obeys when it goes on", () =>
+test("a paused leader is replaced, does not respond, and becomes a follower when it resumes", () =>
   play(async ({ cluster, leader, followers, at }) => {
     await soon(() => at(leader).put("k", "before"));
     cluster.faults.pause(leader, foreverMs);
     await cluster.faults.applied();
     await cluster.leader({ except: leader });
     assert.notEqual((await cluster.leader()).name, leader, "the leader of the newest term");
-    let answered = false;
+    let responded = false;
     const read = soon(() => at(leader).get("k")).finally(() => {
-      answered = true;
+      responded = true;
     });
     for (let i = 0; i < 20; i++) await soon(() => at(followers[0]).put("k", `${i}`));
-    assert.equal(answered, false, "a thread that stands still answers nothing");
+    assert.equal(responded, false, "a thread that stands still answers nothing");
     cluster.faults.heal();
     assert.equal((await read)?.value, "19");
   }));
 
-test("a pause ends by itself", () =>
+test("a timed pause ends automatically", () =>
   play(async ({ cluster, leader, at }) => {
     cluster.faults.pause(leader, 1);
-    // Only one that really stood still loses its office; where elections are slow, not the first time.
+    // The leader is replaced only if it was really paused; with slow elections this may take several attempts.
     let pauses = 0;
     for (; leaderOf(cluster, leader) === undefined; pauses++) {
       cluster.faults.pause(leader, 600);
@@ -90,7 +90,7 @@ test("applied() waits for a pause to begin, but not to end", async () => {
   }
 });
 
-test("a paused member can be killed, and comes back", () =>
+test("a paused member can be killed and restarted", () =>
   play(async ({ cluster, followers: [victim], at }) => {
     cluster.faults.pause(victim, foreverMs);
     await cluster.faults.applied();
@@ -100,7 +100,7 @@ test("a paused member can be killed, and comes back", () =>
     await soon(() => at(victim).put("k", "v"));
   }));
 
-test("a leader that is cut off is replaced; healed, it has what the others wrote", () =>
+test("a partitioned leader is replaced and catches up after the partition heals", () =>
   play(async ({ cluster, leader, followers, at }) => {
     await soon(() => at(leader).put("k", "before"));
     for (const peer of followers) cluster.faults.partition(leader, peer);
@@ -112,23 +112,23 @@ test("a leader that is cut off is replaced; healed, it has what the others wrote
     assert.equal((await soon(() => at(leader).get("k")))?.value, "19");
   }));
 
-test("a cut in one direction lets the other one through, and outlives restarts", () =>
+test("a one-way partition leaves the other direction open and survives restarts", () =>
   play(async ({ cluster, leader, followers: [mute, other], at }) => {
     cluster.faults.partition(mute, leader, "oneWay");
     cluster.faults.partition(mute, other, "oneWay");
     await cluster.faults.kill(mute);
     await handleOf(cluster, mute).restart();
-    // It hears the leader, which alone can have told it who leads.
+    // It receives from the leader, since only the leader can have announced itself.
     await soon(async () => assert.equal(await at(mute).leader(), (await cluster.leader()).id));
     await soon(() => at(leader).put("k", "v"));
-    // It is not heard: with the third one gone the leader has no majority.
+    // Its messages are dropped: with the third member down, the leader has no majority.
     await cluster.faults.kill(other);
     await assert.rejects(at(leader).put("k", "w"), "one of three is no majority");
     cluster.faults.heal();
     await soon(() => at(leader).put("k", "x"));
   }));
 
-test("names and durations that make no sense are refused", () =>
+test("faults with invalid member names or durations are rejected", () =>
   play(async ({ cluster: { faults }, leader, followers: [peer], at }) => {
     assert.throws(
       () => faults.pause("m9", 10),

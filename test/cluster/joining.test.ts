@@ -1,5 +1,5 @@
-// Who a member is: what its data directory says; else, for one that was added, what the others say, of whom one that
-// lags does not know of it yet.
+// A member's identity comes from its data directory or, for a newly added member, from its peers.
+// A lagging peer may not list it yet.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
@@ -23,7 +23,7 @@ const member = (id: string, peerUrl: string, name = "") => ({
 const old = JSON.stringify({ clusterId: "c", members: [member("1", "http://127.0.0.1:1", "m1")] });
 const current = JSON.stringify({ clusterId: "c", members: [member("4", newcomer)] });
 
-/** Plans `m4` beside servers that answer the question about members. */
+/** Plans `m4` against servers that respond to the member list request. */
 async function planBeside(
   responses: readonly ((response: ServerResponse) => void)[],
 ): Promise<bigint> {
@@ -57,17 +57,17 @@ async function planBeside(
   }
 }
 
-test("who knows the new member is believed, however soon one that lags answers", async () => {
+test("a joining member uses the peer that lists it, even if a lagging peer responds first", async () => {
   const late: ServerResponse[] = [];
-  let isOldTold = false;
-  // The second answers when the first has.
+  let hasOldResponded = false;
+  // The second responds after the first.
   const goOn = (): void => {
-    if (isOldTold) for (const response of late.splice(0)) response.end(current);
+    if (hasOldResponded) for (const response of late.splice(0)) response.end(current);
   };
   const id = await planBeside([
     (response) => {
       response.on("finish", () => {
-        isOldTold = true;
+        hasOldResponded = true;
         goOn();
       });
       response.end(old);
@@ -80,7 +80,7 @@ test("who knows the new member is believed, however soon one that lags answers",
   assert.equal(id, 4n);
 });
 
-test("whom nobody knows is told so", async () => {
+test("joining fails with an error if no peer lists the member", async () => {
   const answer = (response: ServerResponse): void => void response.end(old);
   await assert.rejects(planBeside([answer, answer]), (error: unknown) => {
     assert.ok(error instanceof StartError);
@@ -109,7 +109,7 @@ async function planAgain(
   return await planMember({ ...same, dataDir, initialState: "new", ...flags });
 }
 
-test("a directory in use says who the member is, whatever the flags say", async () => {
+test("an existing data directory determines the member's identity, regardless of flags", async () => {
   const four = [...three, { name: "n4", peerUrls: [url("n4")] }];
   const moved = [{ name: "n1", peerUrls: [url("moved")] }, ...three.slice(1)];
   const rows: readonly { reason: string; flags: Partial<WantedMember>; isWarned: boolean }[] = [
@@ -132,12 +132,12 @@ test("a directory in use says who the member is, whatever the flags say", async 
   }
 });
 
-test("a member has the name that it is given now, as with etcd", async () => {
+test("a restarted member takes its newly configured name, as in etcd", async () => {
   const { self } = await planAgain(marker, { name: "pod-7", members: [] });
   assert.deepEqual(self, { ...n1, name: "pod-7" });
 });
 
-test("a directory of quorlet dev serves one member alone; several belong together", async () => {
+test("a dev directory can be served by a single member only if it has one member", async () => {
   const members: readonly MemberSeed[] = seedCluster(3, "dev").members;
   const [m1, ...rest] = members;
   assert.ok(m1);

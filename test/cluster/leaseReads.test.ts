@@ -1,4 +1,4 @@
-// Reads that a leader answers by its lease: only where that was asked for.
+// Lease reads, which a leader serves only if they are enabled.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "../../src/quorlet.ts";
@@ -7,53 +7,56 @@ import { KvClient } from "../support/kvClient.ts";
 /** A lease longer than any test; the first leader is chosen without waiting for it. */
 const timing = { tickMs: 20, electionTicks: 5_000, heartbeatTicks: 1 };
 const foreverMs = 60_000;
-/** Answers of the leader that need nobody else, meanwhile. */
+/** Meanwhile, requests that the leader serves without its followers. */
 const roundTrips = 20;
 
 interface Response {
-  /** Undefined: none came while the others stood still. */
+  /** Undefined if no response arrived while the others were paused. */
   alone: string | undefined;
-  /** When they went on. */
+  /** The response after they resumed. */
   healed: string | undefined;
 }
 
-/** What a leader answers to a linearizable read while all others stand still. */
-async function askAlone(options: { leaseReads?: boolean }): Promise<Response> {
+/** The leader's response to a linearizable read while all other members are paused. */
+async function readWithoutFollowers(options: { leaseReads?: boolean }): Promise<Response> {
   await using cluster = await Cluster.start({ members: 3, timing, ...options });
   const leader = cluster.members.find(({ role }) => role === "leader");
   assert.ok(leader, "one of them leads");
   const client = new KvClient(leader.endpoint);
   try {
-    // The put is committed: a majority has answered this leader, as a lease needs it.
+    // The put is committed: a majority has responded to this leader, as a lease requires.
     await client.put("k", "v");
     await client.get("k");
     for (const { name } of cluster.members) {
       if (name !== leader.name) cluster.faults.pause(name, foreverMs);
     }
     await cluster.faults.applied();
-    const answer: Response = { alone: undefined, healed: undefined };
+    const response: Response = { alone: undefined, healed: undefined };
     const read = client.get("k").then((pair) => pair?.value);
-    if (options.leaseReads) answer.alone = await read;
+    if (options.leaseReads) response.alone = await read;
     else {
       void read.then((value) => {
-        answer.alone = value;
+        response.alone = value;
       });
       for (let i = 0; i < roundTrips; i++) assert.ok(await client.isLeader());
-      const { alone } = answer;
+      const { alone } = response;
       cluster.faults.heal();
-      answer.healed = await read;
-      answer.alone = alone;
+      response.healed = await read;
+      response.alone = alone;
     }
-    return answer;
+    return response;
   } finally {
     client.close();
   }
 }
 
-test("a leader that hears nobody answers reads by its lease", async () => {
-  assert.deepEqual(await askAlone({ leaseReads: true }), { alone: "v", healed: undefined });
+test("a leader serves lease reads without contacting its followers", async () => {
+  assert.deepEqual(await readWithoutFollowers({ leaseReads: true }), {
+    alone: "v",
+    healed: undefined,
+  });
 });
 
-test("without the option each read is confirmed by a quorum", async () => {
-  assert.deepEqual(await askAlone({}), { alone: undefined, healed: "v" });
+test("without lease reads, a quorum confirms each read", async () => {
+  assert.deepEqual(await readWithoutFollowers({}), { alone: undefined, healed: "v" });
 });

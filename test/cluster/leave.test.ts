@@ -1,4 +1,4 @@
-// A member's thread ends, whatever goes wrong on its way out.
+// A member's thread exits even if its shutdown fails.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -9,7 +9,7 @@ import type { MemberThreadData } from "../../src/server/host/control.ts";
 import { serverSettings } from "../../src/server/host/settings.ts";
 import { runnable } from "../support/paths.ts";
 
-test("a door that cannot be closed does not keep the thread of a member that crashed", async () => {
+test("the thread of a crashed member exits even if its listener cannot be closed", async () => {
   const data: MemberThreadData = {
     name: "m1",
     id: 1n,

@@ -1,5 +1,5 @@
-// A start takes as long as it needs while it comes further, says how far it is, and names what it waited for when
-// it stands still. Seconds pass when the test says so.
+// Startup continues and reports progress for as long as it advances, and names what it waited for when
+// it stalls. The test controls the clock.
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
@@ -72,7 +72,7 @@ class SlowStart {
     this.done.catch(() => undefined);
   }
 
-  /** @param onRow how the disk takes its time. */
+  /** @param onRow simulates disk latency. */
   open(onRow: (row: number) => void): void {
     const reports = new StartReports(this.time, (progress) => {
       this.#doing = progressText(progress);
@@ -93,7 +93,7 @@ class SlowStart {
   }
 }
 
-test("a start that comes further is not given up, and says how far it is", async () => {
+test("a startup that makes progress does not time out, and reports its progress", async () => {
   const start = new SlowStart();
   start.open((row) => {
     if (row % 50 === 0) start.time.pass();
@@ -106,18 +106,18 @@ test("a start that comes further is not given up, and says how far it is", async
     seconds: 200,
     awaited: "m1 is loading its keys: 8,192 of 20,000 revisions, 40 %",
   });
-  // Nobody counts any more.
+  // No timer is running any more.
   start.time.pass(waitingLineSec);
   assert.equal(start.lines.length, rows / 50 / waitingLineSec);
 });
 
-test("each step forward counts, however small a part it is of a large store", () => {
+test("any progress resets the startup timeout, however small relative to the store", () => {
   const total = 1_000_000_000;
   const texts = [1, 2].map((done) => progressText({ step: "rows", done, total }));
   assert.notEqual(texts[0], texts[1]);
 });
 
-test("a start that stands still ends, and names what it waited for", async () => {
+test("a stalled startup fails and names what it was waiting for", async () => {
   const start = new SlowStart();
   start.open((row) => {
     if (row === 5_000) start.time.pass();
@@ -131,7 +131,7 @@ test("a start that stands still ends, and names what it waited for", async () =>
   );
 });
 
-test("a member that comes back tells how far it is", async () => {
+test("a restarting member reports its startup progress", async () => {
   const dataDir = join(tempDir(), "data");
   const cluster = await Cluster.start({ members: 1, dataDir });
   await cluster.client().put("a", "b");
@@ -150,8 +150,8 @@ test("a member that comes back tells how far it is", async () => {
     const fail = (_: Supervisor, reason: string): void => reject(new Error(reason));
     const hooks: SupervisorHooks = {
       onBound: (bound) => {
-        const life = { clientUrls: [], members: [], initialVoters: [id] };
-        bound.boot(location, () => life).catch(reject);
+        const incarnation = { clientUrls: [], members: [], initialVoters: [id] };
+        bound.boot(location, () => incarnation).catch(reject);
       },
       onServing: resolve,
       onLeader: () => undefined,
@@ -164,11 +164,11 @@ test("a member that comes back tells how far it is", async () => {
   await supervisor.stop({ handOver: false });
   await location.release();
   rmSync(join(dataDir, ".."), { recursive: true, force: true });
-  // The last that it said before it served; what was put may still be in the log alone.
+  // The last progress report before it served; the written keys may still be only in the log.
   assert.match(supervisor.doing, /^(is checking its store|is loading its keys): 0 of \d+ /);
 });
 
-test("whoever waits for a store that is checked and written anew hears of it", {
+test("store verification and rewriting report progress during startup", {
   skip: oneEngineReason,
 }, async () => {
   const folder = tempDir();

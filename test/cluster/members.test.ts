@@ -1,4 +1,4 @@
-// Members of a cluster in this process that come and go: threads, data, names, restarts.
+// Adding and removing members of an in-process cluster: threads, data, names and restarts.
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -12,7 +12,7 @@ import { stableTiming as timing } from "../support/timing.ts";
 
 const namesOf = (cluster: Cluster): string => cluster.members.map(({ name }) => name).join(" ");
 
-test("from one to three and back to two, on disk, over a restart", async () => {
+test("a cluster on disk grows from one member to three and shrinks to two across a restart", async () => {
   const dataDir = tempDir();
   const notices: MemberNotice[] = [];
   const onMember = (notice: MemberNotice): void => void notices.push(notice);
@@ -53,7 +53,7 @@ test("from one to three and back to two, on disk, over a restart", async () => {
   assert.ok(existsSync(memberDirectory(dataDir, MemberId(fresh.id))));
 });
 
-test("an answer about the members of another process is read whole or not at all", () => {
+test("a member list from another process is rejected unless it is entirely valid", () => {
   const good = { clusterId: "a1", members: [{ id: "f", name: "", peerUrls: ["http://a:1"] }] };
   assert.equal(parseMembers(good)?.members[0]?.id, 15n);
   const rows: readonly unknown[] = [
@@ -70,7 +70,7 @@ test("an answer about the members of another process is read whole or not at all
   for (const row of rows) assert.equal(parseMembers(row), undefined, JSON.stringify(row));
 });
 
-test("the policy of a cluster: lax changes, and learners that do not wait to be promoted", async () => {
+test("the membership policy can disable strict checks and promote learners automatically", async () => {
   const changePolicy = { strict: false, promoteLearners: true };
   await using cluster = await Cluster.start({ changePolicy });
   await cluster.member((await cluster.leader()).name === "m3" ? "m2" : "m3").kill();

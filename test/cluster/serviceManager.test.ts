@@ -1,4 +1,4 @@
-// What systemd hears of a start and an end, and by whom.
+// The notifications that systemd receives at startup and shutdown, and the program that sends them.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { rmSync } from "node:fs";
@@ -22,7 +22,7 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 /** A machine on which only these programs are installed. */
 class Machine {
   readonly messages: string[] = [];
-  readonly complaints: string[] = [];
+  readonly warnings: string[] = [];
   second: () => void = () => undefined;
   readonly manager: ServiceManager;
 
@@ -37,7 +37,7 @@ class Machine {
     this.manager = new ServiceManager({
       run,
       isRoot,
-      complain: (line) => this.complaints.push(line),
+      onWarning: (line) => this.warnings.push(line),
       eachSecond: (tick) => {
         this.second = tick;
         return () => {
@@ -48,7 +48,7 @@ class Machine {
   }
 }
 
-test("a start that goes on has more time, until it is ready; then the end is told", async () => {
+test("a progressing startup extends the systemd timeout until ready, and shutdown is reported", async () => {
   const machine = new Machine(["systemd-notify", "perl"]);
   const { manager, messages } = machine;
   const pass = (seconds: number): void => {
@@ -65,38 +65,38 @@ test("a start that goes on has more time, until it is ready; then the end is tol
   assert.deepEqual(messages, [
     "systemd-notify: EXTEND_TIMEOUT_USEC=60000000 STATUS=m1 is loading its keys: 8,192 of 20,000 revisions, 40 %",
     "systemd-notify: EXTEND_TIMEOUT_USEC=60000000",
-    // What comes while a program runs goes together.
+    // Updates that arrive while a sender runs are sent together.
     "systemd-notify: READY=1 STATUS=stops STOPPING=1",
   ]);
-  assert.deepEqual(machine.complaints, []);
+  assert.deepEqual(machine.warnings, []);
 });
 
-test("another program speaks where systemd-notify is missing; without any there is one warning", async () => {
+test("a fallback program is used if systemd-notify is missing, and one warning is logged if none works", async () => {
   const container = new Machine(["perl"], { isRoot: false });
   container.manager.ready("serves");
   await container.manager.stopping();
   assert.match(container.messages[0] ?? "", /^perl: READY=1/);
-  assert.deepEqual(container.complaints, []);
+  assert.deepEqual(container.warnings, []);
   const bare = new Machine([]);
   bare.manager.ready("serves");
   await bare.manager.stopping();
-  assert.deepEqual(bare.complaints, [
+  assert.deepEqual(bare.warnings, [
     "cannot notify systemd of readiness: neither systemd-notify nor perl is installed; use Type=exec",
   ]);
   const rejected = new Machine(["systemd-notify"], { failure: new Error("Connection refused") });
   rejected.manager.ready("serves");
   await rejected.manager.stopping();
-  assert.deepEqual(rejected.complaints, ["cannot notify systemd of readiness: Connection refused"]);
+  assert.deepEqual(rejected.warnings, ["cannot notify systemd of readiness: Connection refused"]);
 });
 
-test("who is not root learns what the unit needs", async () => {
+test("a non-root process reports which unit setting it needs", async () => {
   const machine = new Machine(["systemd-notify"], { isRoot: false });
   machine.manager.ready("serves");
   await machine.manager.stopping();
-  assert.deepEqual(machine.complaints, [
+  assert.deepEqual(machine.warnings, [
     "if systemd keeps waiting, add NotifyAccess=all to the unit",
   ]);
-  assert.equal(findServiceManager({}, { complain: assert.fail }), undefined, "nobody listens");
+  assert.equal(findServiceManager({}, { onWarning: assert.fail }), undefined, "nobody listens");
 });
 
 const listenScript = `
@@ -119,7 +119,7 @@ function hasPerl(): boolean {
   }
 }
 
-test("a member and a whole cluster say READY=1 once they serve, and STOPPING=1", {
+test("a member and a cluster send READY=1 once they serve, and STOPPING=1 at shutdown", {
   skip: (process.platform !== "linux" || !hasPerl()) && "no Linux with perl",
 }, async () => {
   const folder = tempDir();

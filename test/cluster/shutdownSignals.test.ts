@@ -1,4 +1,4 @@
-// A server leaves by signal from its first moment on, also as PID 1, which has no defaults.
+// A server handles shutdown signals from the start, including as PID 1, which has no default handlers.
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { loaderFlags, runnable } from "../support/paths.ts";
 
 const timeoutMs = 60_000;
 
-test("a signal closes what there is to close, and ends the process well", async () => {
+test("a shutdown signal closes all resources and exits successfully", async () => {
   const module = runnable(new URL("../../src/cluster/shutdownSignals.ts", import.meta.url)).href;
   const program = `
     const { GracefulShutdown } = await import(${JSON.stringify(module)});
@@ -36,7 +36,7 @@ test("a signal closes what there is to close, and ends the process well", async 
   }
 });
 
-test("a start that is aborted leaves nothing behind, and may begin again", async () => {
+test("an aborted startup leaves nothing behind and can be retried", async () => {
   const folder = tempDir();
   const dataDir = join(folder, "data");
   const controller = new AbortController();

@@ -1,4 +1,4 @@
-// Members from DNS, asked of a name server of our own over UDP.
+// Member discovery through DNS, against a local UDP name server.
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
@@ -12,7 +12,7 @@ interface Srv {
   readonly port: number;
 }
 
-/** Answers SRV questions from a table, everything else with "no such name". */
+/** Responds to SRV queries from a table, and to all others with "no such name". */
 async function nameServer(table: Readonly<Record<string, readonly Srv[]>>) {
   const socket = createSocket("udp4");
   socket.on("message", (question, from) => {
@@ -23,8 +23,12 @@ async function nameServer(table: Readonly<Record<string, readonly Srv[]>>) {
     head.writeUInt16BE(records.length > 0 ? 0x8180 : 0x8183, 2);
     head.writeUInt16BE(1, 4);
     head.writeUInt16BE(records.length, 6);
-    const asked = question.subarray(12, end + 4);
-    socket.send(Buffer.concat([head, asked, ...records.map(srvResponse)]), from.port, from.address);
+    const requested = question.subarray(12, end + 4);
+    socket.send(
+      Buffer.concat([head, requested, ...records.map(srvResponse)]),
+      from.port,
+      from.address,
+    );
   });
   socket.bind(0, "127.0.0.1");
   await once(socket, "listening");
@@ -100,7 +104,7 @@ const plain = [
   { host: "b.test", port: 2380 },
 ];
 
-test("records become members; the one with our address has our name", async () => {
+test("SRV records become members, and the one with the local address gets the local name", async () => {
   const table = { "_etcd-server._tcp.example.test": plain };
   for (const own of ["http://b.test:2380", "http://a.test:2380", "http://10.0.0.1:2380"]) {
     const members = await discover(table, { peerUrls: [own] });
@@ -116,7 +120,7 @@ test("records become members; the one with our address has our name", async () =
   }
 });
 
-test("records with TLS come first and have https URLs; a suffix names other services", async () => {
+test("TLS records come first and get https URLs, and a suffix selects other service names", async () => {
   const table = {
     "_etcd-server-ssl-blue._tcp.example.test": [{ host: "me.test", port: 1 }],
     "_etcd-server-blue._tcp.example.test": [{ host: "a.test", port: 2 }],
@@ -130,7 +134,7 @@ test("records with TLS come first and have https URLs; a suffix names other serv
   );
 });
 
-test("no records, or none of ours, is one line", async () => {
+test("missing SRV records, or none for this member, cause a one-line error", async () => {
   await assert.rejects(discover({}, { peerUrls: ["http://a.test:1"] }), (error) => {
     assert.ok(error instanceof StartError);
     assert.match(

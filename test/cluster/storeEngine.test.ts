@@ -1,4 +1,4 @@
-// Which package opens the stores of a data directory: what the user says, else what the directory names.
+// The store engine of a data directory: the configured one, or else the one that the directory records.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ import { stableTiming as timing } from "../support/timing.ts";
 
 const folder = tempDir();
 
-/** Lives once, puts its name, and tells what it found, and what the directory is like while it lives and behind it. */
+/** Runs a cluster once and puts its name. Returns what it read, and the directory's state during and after the run. */
 async function live(
   dataDir: string,
   name: string,
@@ -43,7 +43,7 @@ async function live(
   return { names: pairs.map((pair) => pair.keyText().slice(6)), versions, format };
 }
 
-test("a cluster goes from one package to the other and back, and its directory says so", {
+test("a cluster switches store engines and back, and its directory records the engine", {
   skip: oneEngineReason,
 }, async () => {
   const dataDir = join(folder, "both");
@@ -57,7 +57,7 @@ test("a cluster goes from one package to the other and back, and its directory s
   assert.deepEqual(back, { names: ["a", "b", "c", "d"], ...old }, "earlier releases may have it");
 });
 
-test("an engine that nobody knows is refused before anything is made", async () => {
+test("an unknown store engine is rejected before any file is created", async () => {
   const dataDir = join(folder, "none");
   const options: object = { dataDir, storeEngine: "rocksdb" };
   await assert.rejects(Cluster.start(options), {

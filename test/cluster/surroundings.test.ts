@@ -1,4 +1,4 @@
-// What a server finds around it when it starts: it serves, or says in one line what to do.
+// In an unusual environment, a server either starts or prints a one-line remedy.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
@@ -18,7 +18,7 @@ const inShell = (script: string): Child =>
     args: ["-c", `cd ${folder}; ${script}`, "sh", process.execPath, serverEntry],
   });
 
-test("a log that cannot be written, or is closed, keeps no server from serving", async () => {
+test("a server keeps serving if its log output is unwritable or closed", async () => {
   for (const to of ["2>/dev/full", "2>&-"]) {
     const server = inShell(`exec "$@" ${dev} --memory ${to}`);
     await server.line({ pattern: /^ready /, timeoutMs });
@@ -27,7 +27,7 @@ test("a log that cannot be written, or is closed, keeps no server from serving",
   }
 });
 
-test("whoever reads what the server prints may leave", async () => {
+test("a server keeps running when the reader of its output exits", async () => {
   // The reader is gone before the first line.
   const server = inShell(`mkfifo out; (: <out) & exec "$@" ${dev} --memory >out`);
   await server.line({ pattern: /leader changed/, timeoutMs });
@@ -35,7 +35,7 @@ test("whoever reads what the server prints may leave", async () => {
   assert.equal(server.ending, "ended with 0", server.output);
 });
 
-test("a directory that is gone, and too few files, are one line", async () => {
+test("a deleted directory or a low file descriptor limit causes a one-line error", async () => {
   const rows = [
     {
       script: `mkdir gone; cd gone; rmdir ../gone; exec "$@" ${dev}`,
@@ -55,7 +55,7 @@ test("a directory that is gone, and too few files, are one line", async () => {
 
 const mayMount = spawnSync("unshare", ["-m", "true"]).status === 0;
 
-test("a read-only file system is told as such, also where folders are missing", {
+test("a read-only file system is reported as such, even if directories are missing", {
   skip: !mayMount && "may not mount",
 }, async () => {
   const args = `dev --members 1 --client-ports 0 --data-dir ${folder}/ro/a/b`;

@@ -27,7 +27,7 @@ function fileOf(
 
 const modules = { "src/cluster/memberThread.js": 5, "src/raft/core.js": 5, "workers/member.js": 5 };
 
-test("a thread runs the bundle that is as new as the modules, else the modules", () => {
+test("a thread runs the bundle if it is up to date, and otherwise the modules", () => {
   const rows = [
     { files: { ...modules, "bundle/member.js": 9 }, want: "bundle/member.js" },
     // A copy may give all files one time.
@@ -43,7 +43,7 @@ test("a thread runs the bundle that is as new as the modules, else the modules",
   for (const { files, want = "workers/member.js" } of rows) {
     assert.equal(fileOf(files), want, JSON.stringify(files));
   }
-  // Who is bundled stays with what it was bundled with; who runs from source needs no build.
+  // Bundled code uses its own bundle; code that runs from source needs no build.
   const old = { ...modules, "bundle/member.js": 1, "bundle/chunk.js": 1 };
   assert.equal(fileOf(old, "bundle/chunk.js"), "bundle/member.js");
   const source = { "src/cluster/memberThread.ts": 5, "workers/source.mjs": 5 };

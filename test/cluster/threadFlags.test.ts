@@ -5,7 +5,7 @@ import { Child } from "../../bench/harness/child.ts";
 import { threadFlags } from "../../src/cluster/memberThread.ts";
 import { runnable } from "../support/paths.ts";
 
-test("threads are given flags of profilers and source maps, and no others", () => {
+test("threads inherit only profiler and source map flags", () => {
   const own = ["--cpu-prof", "--cpu-prof-dir=x", "--heap-prof-interval=9"];
   const others = [
     "--max-old-space-size=4096",
@@ -18,7 +18,7 @@ test("threads are given flags of profilers and source maps, and no others", () =
   assert.deepEqual(threadFlags(flags, true), [...own, "--enable-source-maps"]);
 });
 
-test("a program with a limit of memory and other flags embeds a cluster", async () => {
+test("a program started with a memory limit and other Node.js flags can embed a cluster", async () => {
   const library = runnable(new URL("../../src/quorlet.ts", import.meta.url)).href;
   const program = `
     const { Cluster } = await import(${JSON.stringify(library)});

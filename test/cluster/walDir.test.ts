@@ -10,7 +10,7 @@ import { stableTiming as timing } from "../support/timing.ts";
 
 const folder = tempDir();
 
-test("each member has a folder for its log below walDir, and remembers it", async () => {
+test("each member keeps its log in its own directory under walDir and remembers the location", async () => {
   const [dataDir, walDir] = [join(folder, "data"), join(folder, "fast")];
   const first = await Cluster.start({ timing, members: 3, dataDir, walDir });
   const client = first.client();
@@ -24,6 +24,6 @@ test("each member has a folder for its log below walDir, and remembers it", asyn
   await second.close();
 });
 
-test("without a dataDir there is no log to put anywhere", async () => {
+test("walDir is rejected without dataDir", async () => {
   await assert.rejects(Cluster.start({ walDir: folder }), /walDir requires dataDir/);
 });

@@ -1,4 +1,4 @@
-// Where no native package is installed or loads: memory is enough for all but data on disk.
+// Without native packages, everything works except data on disk.
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -42,7 +42,7 @@ test("a cluster in memory serves without native packages", async () => {
   }
 });
 
-test("a data directory is refused in two lines that name the cure", async () => {
+test("without native packages, a data directory is rejected with a two-line error and a remedy", async () => {
   const server = start("--data-dir", join(copy, "data"));
   assert.equal(await server.ended({ timeoutMs: 60_000 }), "ended with 1");
   const [reason = "", cure = "", ...more] = server.output.split("\n");
@@ -51,7 +51,7 @@ test("a data directory is refused in two lines that name the cure", async () => 
   assert.deepEqual(more, []);
 });
 
-test("a cluster in memory and its clients load no native code where there is some", async () => {
+test("an in-memory cluster and its clients load no native code even if it is installed", async () => {
   const library = runnable(new URL("../../src/quorlet.ts", import.meta.url)).href;
   const program = `
     const { Cluster, connect } = await import(${JSON.stringify(library)});

@@ -1,8 +1,8 @@
-// The entries in the Raft log of an etcd that its database lacks. etcd answers a write when it is in
+// The entries in the Raft log of an etcd that its database lacks. etcd acknowledges a write when it is in
 // the log, and writes its database up to 100 ms later.
 //
 // All of them count, also those behind the commit index: etcd does not sync that index, so the last
-// answered writes are behind it. A member that is elected would commit the same entries.
+// acknowledged writes are behind it. A member that is elected would commit the same entries.
 //
 //   <sequence>-<first index>.wal    in hexadecimal; see etcdRecords.ts
 //   entry:     type 1, term 2, index 3, data 4

@@ -27,7 +27,7 @@ export interface EtcdImport
   readonly members: readonly Omit<MemberSeed, "id">[];
   readonly token: string;
   /** Receives lines for the operator. */
-  readonly say?: (line: string) => void;
+  readonly onStatus?: (line: string) => void;
 }
 
 /**
@@ -63,7 +63,7 @@ export async function importEtcd(wanted: EtcdImport): Promise<number> {
 }
 
 async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<number> {
-  const { source, dataDir, storeEngine = "auto", onProgress, say } = wanted;
+  const { source, dataDir, storeEngine = "auto", onProgress, onStatus } = wanted;
   const opened = new SnapshotFile(file);
   const folder = path.join(dataDir, replayingName);
   try {
@@ -74,16 +74,18 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
     const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
     const count = log?.count ?? 0;
     if (log === undefined) {
-      say?.(`${logFolder} is missing: if etcd crashed, its most recent writes are not imported`);
+      onStatus?.(
+        `${logFolder} is missing: if etcd crashed, its most recent writes are not imported`,
+      );
     }
     if (count === 0 && swept === compacted) return await beginWithFile(file, wanted);
     if (count > 0)
-      say?.(`replaying entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
+      onStatus?.(`replaying entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
     // Loaded here, since only this start needs the state machine in the main thread.
     const { replayEtcd } = await import("./replay.ts");
     const requests = log?.requests() ?? [];
     return await withScratch(folder, async () => {
-      const replay = { database, requests, folder, storeEngine, onProgress, say };
+      const replay = { database, requests, folder, storeEngine, onProgress, onStatus };
       return beginWithFile(await replayEtcd(replay), wanted);
     });
   } finally {
@@ -110,7 +112,7 @@ async function beginWithFile(file: string, wanted: EtcdImport): Promise<number> 
   const { name, members, token } = wanted;
   const { begunWith, hasSum } = await stateOf(file, wanted.onProgress);
   if (!hasSum && file === wanted.source) {
-    wanted.say?.(`${file} has no checksum, so its contents cannot be verified`);
+    wanted.onStatus?.(`${file} has no checksum, so its contents cannot be verified`);
   }
   const seed = seedMembers(members, tokenFor(token, begunWith));
   const self = seed.members.find((member) => member.name === name);

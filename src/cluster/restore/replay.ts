@@ -38,7 +38,7 @@ export interface EtcdReplay {
   readonly storeEngine: StoreEngine;
   readonly onProgress: OnProgress | undefined;
   /** Receives lines for the operator. */
-  readonly say: ((line: string) => void) | undefined;
+  readonly onStatus: ((line: string) => void) | undefined;
 }
 
 /**
@@ -46,7 +46,7 @@ export interface EtcdReplay {
  * @throws {BoltFileError | SnapshotFileError | EngineFault}
  */
 export async function replayEtcd(replay: EtcdReplay): Promise<string> {
-  const { database, requests, folder, storeEngine, onProgress, say } = replay;
+  const { database, requests, folder, storeEngine, onProgress, onStatus } = replay;
   const { name } = chooseAddon(storeEngine, undefined);
   const directory = path.join(folder, "store");
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
@@ -55,7 +55,7 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
     await writeRows(engine, rows.rows(), { fileBytes: database.bytes, onProgress });
     const deniedCount = await applyAll(engine, requests);
     if (deniedCount > 0) {
-      say?.(
+      onStatus?.(
         `requests skipped for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, restart etcd and import a snapshot instead`,
       );
     }

@@ -10,7 +10,7 @@ import type { ByteSource } from "../../storage/bolt/fileReader.ts";
 const sumBytes = 32;
 /** Sectors of the smallest disk: the file without its sum consists of whole ones. */
 const sectorBytes = 512;
-const pieceBytes = 1 << 20;
+const chunkBytes = 1 << 20;
 
 /** Why a file cannot be restored, in etcdutl's words where it has some. */
 export class SnapshotFileError extends Error {
@@ -58,12 +58,12 @@ export class SnapshotFile implements ByteSource {
     }
     const end = this.length - sumBytes;
     const hash = createHash("sha256");
-    const piece = Buffer.allocUnsafe(pieceBytes);
+    const chunk = Buffer.allocUnsafe(chunkBytes);
     for (let at = 0; at < end; ) {
-      const wanted = Math.min(pieceBytes, end - at);
-      const { bytesRead } = await promisify(read)(this.#fd, piece, 0, wanted, at);
+      const wanted = Math.min(chunkBytes, end - at);
+      const { bytesRead } = await promisify(read)(this.#fd, chunk, 0, wanted, at);
       if (bytesRead === 0) throw new SnapshotFileError("the file was truncated while being read");
-      hash.update(piece.subarray(0, bytesRead));
+      hash.update(chunk.subarray(0, bytesRead));
       at += bytesRead;
       onProgress(at, end);
     }

@@ -14,7 +14,7 @@ import { type ClusterOptions, clusterOptions } from "../clusterOptions.ts";
 import { ClusterLog, type LogPart, logEndOf, printLog } from "./clusterLog.ts";
 import { type Fault, type FaultName, injectFault, type LegacyFaultName } from "./namedFaults.ts";
 import { atEnd, checkContext, hasFailed, type TestContext } from "./runner.ts";
-import { root, switchUsersOn, type TestUser } from "./users.ts";
+import { enableTestUsers, root, type TestUser } from "./users.ts";
 
 const variable = "QUORLET_TEST_CLUSTER";
 
@@ -75,7 +75,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   const previous = process.env[variable];
   process.env[variable] = text;
   closedHandles.delete(text);
-  return withEnd(started, () => {
+  return withExitWarning(started, () => {
     closedHandles.add(text);
     if (process.env[variable] !== text) return;
     // A cluster that has closed meanwhile must not become the current one again.
@@ -93,7 +93,7 @@ export async function testCluster(
   options: TestClusterOptions = {},
 ): Promise<TestCluster> {
   checkContext("testCluster", context, testClusterOptions);
-  const started = withEnd(await startCluster(options), () => {});
+  const started = withExitWarning(await startCluster(options), () => {});
   atEnd(context, async () => {
     if (hasFailed(context)) await printLog(context, { path: started.handle.log, from: 0 });
     await started.close();
@@ -102,7 +102,7 @@ export async function testCluster(
 }
 
 /** Clusters of this process, by their addresses. */
-const here = new Map<string, TestCluster>();
+const localClusters = new Map<string, TestCluster>();
 const own: { cluster?: Promise<TestCluster> } = {};
 
 export interface TestConnection {
@@ -117,7 +117,7 @@ export async function connectToTestCluster(
   wanted: TestClusterHandle | undefined,
 ): Promise<TestConnection> {
   const { endpoints, ca, credentials, log } = wanted ?? (await handleOfRun());
-  const near = here.get(endpoints.join());
+  const near = localClusters.get(endpoints.join());
   const client =
     near?.client() ??
     connect(endpoints, { ...credentials, ...(ca !== undefined && { tls: { ca } }) });
@@ -168,7 +168,9 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
   if (users !== undefined) {
     const password = users[root]?.password ?? randomUUID();
     credentials = { user: root, password };
-    await cluster.asOwner((channel) => switchUsersOn(channel, { [root]: { password }, ...users }));
+    await cluster.asOwner((channel) =>
+      enableTestUsers(channel, { [root]: { password }, ...users }),
+    );
   }
   const { ca, endpoints } = cluster;
   const client = (who: Credentials | undefined = credentials): Client => cluster.client(who);
@@ -180,25 +182,25 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     harm: (name) => started.injectFault(name),
     injectFault: async (name) => await injectFault(name, { cluster, client: client() }),
     close: async () => {
-      here.delete(endpoints.join());
+      localClusters.delete(endpoints.join());
       process.off("exit", log.close);
       await cluster.close();
       log.close();
     },
     [Symbol.asyncDispose]: () => started.close(),
   };
-  here.set(endpoints.join(), started);
+  localClusters.set(endpoints.join(), started);
   return started;
 }
 
 /** Prints a warning at the end of the process if the cluster was not closed. */
-function withEnd(started: TestCluster, onClose: () => void): TestCluster {
-  const complain = (): void => {
+function withExitWarning(started: TestCluster, onClose: () => void): TestCluster {
+  const onWarning = (): void => {
     process.stderr.write("quorlet: the test cluster was not closed before the process exited\n");
   };
-  process.once("exit", complain);
+  process.once("exit", onWarning);
   const close = async (): Promise<void> => {
-    process.off("exit", complain);
+    process.off("exit", onWarning);
     onClose();
     await started.close();
   };

@@ -23,18 +23,18 @@ export const root = "root";
  * Adds the users, each with a role, and enables authentication.
  * @param channel of the program that owns the cluster.
  */
-export async function switchUsersOn(
+export async function enableTestUsers(
   channel: Channel,
   users: Readonly<Record<string, TestUser>>,
 ): Promise<void> {
   const writer = new Writer();
-  const ask = async (method: string, message: Uint8Array): Promise<void> => {
+  const send = async (method: string, message: Uint8Array): Promise<void> => {
     await channel.unary(`/etcdserverpb.Auth/${method}`, message);
   };
   for (const [name, { password, read = [], write = [] }] of Object.entries(users)) {
     const user = { name, password, passwordHash: "", hasNoPassword: false };
-    await ask("UserAdd", encodeUserAddRequest(writer, user));
-    await ask("RoleAdd", encodeRole(writer, { name, permissions: [] }));
+    await send("UserAdd", encodeUserAddRequest(writer, user));
+    await send("RoleAdd", encodeRole(writer, { name, permissions: [] }));
     const grants = [
       ...read.map((prefix) => ({ kind: PermissionKind.read, prefix })),
       // A second grant for the same prefix replaces the first.
@@ -45,9 +45,9 @@ export async function switchUsersOn(
     ];
     for (const { kind, prefix } of grants) {
       const permissions = [{ kind, ...rangeOf({ prefix }) }];
-      await ask("RoleGrantPermission", encodeRole(writer, { name, permissions }));
+      await send("RoleGrantPermission", encodeRole(writer, { name, permissions }));
     }
-    await ask("UserGrantRole", encodePairRequest(writer, [name, name]));
+    await send("UserGrantRole", encodePairRequest(writer, [name, name]));
   }
-  await ask("AuthEnable", writer.finish());
+  await send("AuthEnable", writer.finish());
 }

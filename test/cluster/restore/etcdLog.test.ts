@@ -57,7 +57,7 @@ function requestsAfter(applied: number, files: Readonly<Record<number, Buffer>>)
 
 const three = [entry(1), entry(2), entry(3)];
 
-test("entries count up to the end of the log, unless a later leader has replaced them", () => {
+test("entries are read to the end of the log, except those that a later leader replaced", () => {
   assert.equal(requestsAfter(1, { 0: fileOf(...three, commit(2)) }), "2@1 3@1");
   assert.equal(requestsAfter(2, { 0: fileOf(...three), 4: fileOf(entry(4)) }), "3@1 4@1");
   assert.equal(requestsAfter(1, { 0: fileOf(...three), 4: fileOf(entry(2, 2)) }), "2@2");
@@ -67,14 +67,14 @@ test("entries count up to the end of the log, unless a later leader has replaced
   assert.equal(requestsAfter(9, { 0: fileOf(...three, snapshot(9, 2), entry(10, 2)) }), "10@2");
 });
 
-test("a log that does not continue the database is refused", () => {
+test("a log that does not continue from the database's index is rejected", () => {
   const gap = /entry 4 is neither in its database nor in its log/;
   assert.throws(() => requestsAfter(3, { 5: fileOf(entry(5)) }), gap);
   assert.throws(() => requestsAfter(1, { 0: fileOf(...three, entry(5)) }), gap);
   assert.throws(() => requestsAfter(1, { 0: fileOf(...three, snapshot(9, 2), commit(9)) }), gap);
 });
 
-test("a torn last record ends the log, and other damage is refused", () => {
+test("a torn last record ends the log, and other corruption is rejected", () => {
   const long = (): Buffer => fileOf(entry(1), entry(2, 1, "x".repeat(2000)));
   assert.equal(requestsAfter(0, { 0: long().fill(0, 1024, 1536) }), "1@1");
   assert.equal(requestsAfter(0, { 0: long().subarray(0, 1024) }), "1@1");
@@ -85,7 +85,7 @@ test("a torn last record ends the log, and other damage is refused", () => {
   assert.throws(() => requestsAfter(0, { 0: long().fill(16, 17, 18) }), damaged);
 });
 
-test("a request that is unknown or malformed is not passed over", () => {
+test("an unknown or malformed request in the log is rejected, not skipped", () => {
   assert.throws(() => etcdCommandOf(Buffer.of(0x62, 0)), /unknown kind 12/);
   assert.throws(() => etcdCommandOf(Buffer.of(0x22, 9)), /malformed request/);
 });

@@ -28,7 +28,9 @@ async function save(endpoint: string, file: string): Promise<void> {
   assert.equal(code, 0, stderr);
 }
 
-test("members of a new cluster go on from an etcd's snapshot", { skip }, async (t) => {
+test("a new cluster restored from an etcd snapshot continues with its data", {
+  skip,
+}, async (t) => {
   assert.ok(etcd);
   await using processes = await MemberProcesses.unstarted(3);
   const file = join(processes.folder, "snapshot.db");

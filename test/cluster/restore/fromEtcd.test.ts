@@ -13,7 +13,7 @@ import { moveFrom, UserSession } from "./movedCluster.ts";
 
 const members = ["m1", "m2"].map((name, i) => ({ name, peerUrls: [`http://127.0.0.1:${i + 1}`] }));
 
-test("members that begin with other states never form one cluster", async () => {
+test("members imported from different states never form one cluster", async () => {
   const folder = tempDir();
   const clusterOf = async (
     revision: number,
@@ -59,7 +59,7 @@ test("members that begin with other states never form one cluster", async () => 
   assert.equal(tokenFor("t", undefined), "t");
 });
 
-test("the alarms of an etcd that was full end where there is room", {
+test("an imported NOSPACE alarm is cleared if there is free space", {
   timeout: 60_000,
 }, async (t) => {
   const folder = tempDir();
@@ -102,6 +102,6 @@ test("every reader rejects a snapshot whose checksum is truncated, wrong or not 
   // Without any checksum, the file cannot be distinguished from a copy of etcd's database.
   writeFileSync(source, database);
   const lines: string[] = [];
-  assert.equal(await importEtcd({ ...options, say: (line) => lines.push(line) }), 5);
+  assert.equal(await importEtcd({ ...options, onStatus: (line) => lines.push(line) }), 5);
   assert.match(lines.join(), /has no checksum/);
 });

@@ -1,4 +1,4 @@
-// A member that begins with the directory of a killed etcd has all that this etcd has answered.
+// A member started on the directory of a killed etcd has every write that etcd acknowledged.
 import assert from "node:assert/strict";
 import { copyFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +22,9 @@ const flags = [
 const members = [{ name: "m", peerUrls: ["http://127.0.0.1:1"] }];
 
 for (const { name, binary, reason } of releases) {
-  test(`snapshot and directory of a killed etcd ${name}`, { skip: !binary && reason }, async () => {
+  test(`the snapshot and data directory of a killed etcd ${name} are imported`, {
+    skip: !binary && reason,
+  }, async () => {
     assert.ok(binary);
     await using etcd = await Etcd.start({ binary, flags });
     const [endpoint = ""] = etcd.endpoints;
@@ -67,7 +69,9 @@ for (const { name, binary, reason } of releases) {
     await ann.logIn("ann", "changed");
   });
 
-  test(`the last answered write of etcd ${name} is kept`, { skip: !binary && reason }, async () => {
+  test(`the last acknowledged write of etcd ${name} is kept`, {
+    skip: !binary && reason,
+  }, async () => {
     assert.ok(binary);
     await using etcd = await Etcd.start({ binary, flags });
     using client = new UserSession(etcd.endpoints[0] ?? "");

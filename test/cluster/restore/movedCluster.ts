@@ -66,7 +66,7 @@ export class UserSession implements Disposable {
 
   /**
    * @param method such as "KV/Put".
-   * @throws on a refusal.
+   * @throws if the request is rejected.
    */
   async call(method: string, fields: object = {}): Promise<Fields> {
     const type = method
@@ -74,9 +74,9 @@ export class UserSession implements Disposable {
       .replace(/^(User|Role)/, "Auth$1")
       .replace(/^Compact$/, "Compaction");
     const request = encodeMessage(`${type}Request`, fields);
-    const answer = await this.#wire.call(`/etcdserverpb.${method}`, request, this.#headers);
-    if (answer.kind !== "ok") throw new Error(`${method}: ${answer.text}`);
-    return decodeMessage(`${type}Response`, answer.message);
+    const response = await this.#wire.call(`/etcdserverpb.${method}`, request, this.#headers);
+    if (response.kind !== "ok") throw new Error(`${method}: ${response.text}`);
+    return decodeMessage(`${type}Response`, response.message);
   }
 
   async put(key: string, more: object = {}): Promise<void> {
@@ -89,7 +89,7 @@ export class UserSession implements Disposable {
     this.#headers = { token: `${token}` };
   }
 
-  /** Adds root, and ann, who may use the keys that begin with "a". Goes on as root. */
+  /** Adds root, and ann, who may use the keys that begin with "a". Continues as root. */
   async enableUsers(): Promise<void> {
     for (const name of ["root", "ann"]) {
       await this.call("Auth/UserAdd", { name, password: name });

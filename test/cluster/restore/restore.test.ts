@@ -1,4 +1,4 @@
-// What a file says is what the store of a new member holds; what cannot be used leaves nothing behind.
+// A restored store matches its snapshot file, and a rejected file leaves nothing behind.
 
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -33,14 +33,14 @@ const put = (key: string, [create, mod, version]: readonly number[], lease = 0):
     value: Buffer.from(`${key}@${mod}`),
     lease,
   });
-const gone = (key: string): Uint8Array => kv({ key: Buffer.from(key) });
+const tombstone = (key: string): Uint8Array => kv({ key: Buffer.from(key) });
 
 const keys: readonly Row[] = [
   [revisionOf(2), put("a", [2, 2, 1])],
   [revisionOf(3), put("b", [3, 3, 1], 77)],
   [revisionOf(4), put("a", [2, 4, 2])],
   [revisionOf(4, 1), put("c", [4, 4, 1], 78)],
-  [revisionOf(5, 0, "t"), gone("a")],
+  [revisionOf(5, 0, "t"), tombstone("a")],
   [revisionOf(6), put("a", [6, 6, 1])],
 ];
 const lease = (ID: number, TTL: number, RemainingTTL = 0): Row => {
@@ -79,13 +79,13 @@ async function restore({
 }
 
 /** The state with which the member of a directory will start. */
-async function opened(dataDir: string, look: (applier: Applier) => void): Promise<void> {
+async function opened(dataDir: string, inspect: (applier: Applier) => void): Promise<void> {
   const root = stateDirectory(dataDir);
   const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
   const directory = join(root, member, "store");
   const engine = new LmdbEngine({ directory, mapBytes: defaultMapBytes });
   try {
-    look(Applier.open(engine));
+    inspect(Applier.open(engine));
   } finally {
     await engine.close();
   }
@@ -96,7 +96,7 @@ function keysAt(applier: Applier, revision = 0): readonly string[] {
   return rows.map((row) => /[abc]@\d/.exec(toLatin1(row))?.[0] ?? "?");
 }
 
-test("keys with their history, leases, alarms and members", async () => {
+test("a restore keeps keys with their history, leases, alarms and members", async () => {
   const { code, stdout, stderr, dataDir } = await restore({});
   assert.deepEqual({ code, stdout }, { code: 0, stdout: "" }, stderr);
   await opened(dataDir, (applier) => {
@@ -121,7 +121,7 @@ test("keys with their history, leases, alarms and members", async () => {
   });
 });
 
-test("users, and whether they are asked for", async () => {
+test("a restore keeps users and whether authentication is enabled", async () => {
   const user = { name: "ann", passwordHash: "$2a$04$x", roles: ["r"], hasNoPassword: false };
   const revision = Buffer.alloc(8, 0);
   revision[7] = 5;
@@ -140,7 +140,7 @@ test("users, and whether they are asked for", async () => {
   });
 });
 
-test("a compaction that was not finished goes on", async () => {
+test("an unfinished compaction resumes after a restore", async () => {
   const meta: readonly Row[] = [
     ["finishedCompactRev", revisionOf(2)],
     ["scheduledCompactRev", revisionOf(5)],
@@ -154,7 +154,7 @@ test("a compaction that was not finished goes on", async () => {
   });
 });
 
-test("a row without content only raises the revision", async () => {
+test("an empty snapshot row only raises the revision", async () => {
   const file = etcdFileOf({ key: [...keys, [revisionOf(1_006), ""]] });
   const { dataDir } = await restore({ file });
   await opened(dataDir, (applier) => {
@@ -163,7 +163,7 @@ test("a row without content only raises the revision", async () => {
   });
 });
 
-test("the revision rises as etcd's tools and ours have it", async () => {
+test("a restore bumps the revision as etcd's tools do", async () => {
   const cases = [
     { tool: "etcdctl", flags: [], revision: 6, compacted: -1 },
     { tool: "etcdctl", flags: ["--bump-revision=10", "--mark-compacted"], revision: 16 },
@@ -181,7 +181,7 @@ test("the revision rises as etcd's tools and ours have it", async () => {
   }
 });
 
-test("mistakes are told in etcd's words, and leave nothing behind", async () => {
+test("a failed restore reports etcd's error message and leaves no files", async () => {
   const full = place();
   mkdirSync(full);
   writeFileSync(join(full, "a"), "");
@@ -210,10 +210,10 @@ test("mistakes are told in etcd's words, and leave nothing behind", async () => 
     const words = line.split(" ").filter((word) => word !== "");
     const args = ["snapshot", "restore", "--data-dir", dataDir, ...words, ...more];
     const got = await ownCtl({ args });
-    const said = got.stderr.replace(/^Deprecated.*\n\n/, "").trimEnd();
-    assert.equal(got.code, code, `${line}: ${said}`);
-    if (typeof message === "string") assert.equal(said, `Error: ${message}`);
-    else assert.match(said.replace("Error: ", ""), message);
+    const output = got.stderr.replace(/^Deprecated.*\n\n/, "").trimEnd();
+    assert.equal(got.code, code, `${line}: ${output}`);
+    if (typeof message === "string") assert.equal(output, `Error: ${message}`);
+    else assert.match(output.replace("Error: ", ""), message);
     assert.equal(existsSync(dataDir), false, line);
   }
   const without = await ownCtl({
@@ -222,7 +222,7 @@ test("mistakes are told in etcd's words, and leave nothing behind", async () => 
   assert.equal(without.code, 0, without.stderr);
 });
 
-test("a damaged file is refused or restored, and never half of it stays", async () => {
+test("a damaged snapshot is rejected or restored completely, never partially", async () => {
   const random = new Prng(seed);
   const many: Row[] = [];
   for (let i = 2; i < 400; i++) many.push([revisionOf(i), put(`k${i}`, [i, i, 1])]);
@@ -245,7 +245,7 @@ test("a damaged file is refused or restored, and never half of it stays", async 
   assert.ok(rejected > 10, `seed ${seed}: ${rejected} refused`);
 });
 
-test("an empty folder is filled, and what a crash left there is replaced", async () => {
+test("a restore accepts an empty directory and replaces files left by a crash", async () => {
   const dataDir = place();
   mkdirSync(join(dataDir, ".restoring", "member-1"), { recursive: true });
   await assert.rejects(

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { keySpace, startTestCluster } from "../../../src/testing.ts";
 import { projectRoot } from "../../support/paths.ts";
 
-test("each test has its own keys, with its seed", async (t) => {
+test("each test gets its own key space with its seed data", async (t) => {
   const [one, two] = await Promise.all([keySpace(t, { seed: { a: "1" } }), keySpace(t)]);
   assert.equal((await one.client.get("a"))?.text(), "1");
   assert.equal(await two.client.get("a"), undefined);
@@ -21,7 +21,7 @@ test("each test has its own keys, with its seed", async (t) => {
   );
 });
 
-test("a run has one cluster, which its other processes find", async (t) => {
+test("the processes of one test run share one cluster", async (t) => {
   await using running = await startTestCluster();
   const space = await keySpace(t);
   await space.client.put("mine", "");
@@ -48,7 +48,7 @@ test("a run has one cluster, which its other processes find", async (t) => {
   watcher.close();
 });
 
-test("a process that forgets to close its cluster ends, and says so", async () => {
+test("a process that does not close its test cluster exits with a warning", async () => {
   const kit = pathToFileURL(`${projectRoot}/.build/src/testing.js`).href;
   const program = `
     const { keySpace, startTestCluster } = await import(${JSON.stringify(kit)});

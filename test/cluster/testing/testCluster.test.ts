@@ -1,4 +1,4 @@
-// Clusters of a test's own: what can be done to them, who may come in, what is said when a test fails.
+// Per-test clusters: fault injection, authentication, and the output for a failed test.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "../../../src/cluster/testing/runner.ts";
@@ -20,7 +20,7 @@ test("each fault can be injected and healed under its 0.2.0 name", async (t) => 
   for (const [name, isOther] of Object.entries(changesLeader)) {
     const lease = await client.lease({ ttl: 600 });
     const before = await run.cluster.leader();
-    const harm = await run.harm(name as HarmName);
+    const fault = await run.harm(name as HarmName);
     if (isOther)
       assert.notEqual((await run.cluster.leader({ except: before.name })).name, before.name);
     if (name === "allDie") {
@@ -29,7 +29,7 @@ test("each fault can be injected and healed under its 0.2.0 name", async (t) => 
         ["down", "down", "down"],
       );
     }
-    await harm.mend();
+    await fault.mend();
     assert.equal((await client.get("a", { retryForMs: 60_000 }))?.text(), "2", name);
     const { ttl } = await lease.timeToLive();
     assert.equal(ttl < 0, name === "leasesEnd", `${name}: ${ttl}`);
@@ -42,7 +42,7 @@ test("each fault can be injected and healed under its 0.2.0 name", async (t) => 
   );
 });
 
-test("clients come with certificates and users where the cluster wants them", async (t) => {
+test("test clients get certificates and users if the cluster requires them", async (t) => {
   const run = await testCluster(t, {
     tls: "self-signed",
     users: { alice: { password: "secret", read: ["shared/"], write: ["shared/", "alice/"] } },
@@ -65,13 +65,13 @@ test("clients come with certificates and users where the cluster wants them", as
   assert.equal((await space.client.get("a"))?.text(), "1");
 });
 
-test("the log is told with a test that failed, and with no other", async () => {
-  const told: string[] = [];
+test("the cluster log is printed only for a failed test", async () => {
+  const reported: string[] = [];
   const ends: (() => Promise<void>)[] = [];
   const contextOf = (passed: boolean): TestContext => ({
     passed,
     after: (finish) => void ends.push(finish),
-    diagnostic: (text) => void told.push(text),
+    diagnostic: (text) => void reported.push(text),
   });
   await using run = await testCluster();
   for (const passed of [true, false]) {
@@ -81,8 +81,8 @@ test("the log is told with a test that failed, and with no other", async () => {
     await run.cluster.leader();
   }
   for (const end of ends) await end();
-  const [head = "", ...lines] = told;
+  const [head = "", ...lines] = reported;
   assert.equal(head, "The cluster's log during this test:");
   assert.ok(lines.some((line) => line.includes("leader changed")));
-  assert.equal(told.filter((line) => line === head).length, 1);
+  assert.equal(reported.filter((line) => line === head).length, 1);
 });
