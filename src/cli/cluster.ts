@@ -38,7 +38,7 @@ export interface ClusterSettings {
   readonly requestBytesMax?: number;
   readonly responseBytesMax?: number;
   /** Whether timeout errors name the endpoints and the last failure, unlike etcdctl's. */
-  readonly explains: boolean;
+  readonly hasDetailedErrors: boolean;
 }
 
 /** The timeouts that the user has set. Long-running commands apply these, but not the defaults. */
@@ -200,7 +200,7 @@ export class Cluster {
   }
 
   #timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
-    if (!this.#settings.explains) return deadlineExceeded();
+    if (!this.#settings.hasDetailedErrors) return deadlineExceeded();
     const reasons = [...this.#parsed].flatMap(([text, endpoint]) => {
       const reason = endpoint
         ? this.#sockets?.errors.get(text)

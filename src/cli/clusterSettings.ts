@@ -33,7 +33,7 @@ export async function settingsOf(
     commandTimeoutMs: globals["command-timeout"],
     requestBytesMax: globals["max-request-bytes"],
     responseBytesMax: globals["max-recv-bytes"],
-    explains: tool === "quorlet",
+    hasDetailedErrors: tool === "quorlet",
   };
 }
 
@@ -65,7 +65,7 @@ async function credentialsOf(
   if (password !== "") return { user, password };
   const at = user.indexOf(":");
   if (at !== -1) return { user: user.slice(0, at), password: user.slice(at + 1) };
-  const typed = await io.askSecret("Password: ");
+  const typed = await io.promptSecret("Password: ");
   if (typed === undefined) throw badArguments("a password is required, but none was entered");
   return { user, password: requireUtf8("the password", typed) };
 }

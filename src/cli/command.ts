@@ -64,5 +64,5 @@ export function command<Table extends FlagTable>(
   flags: Table,
   run: (call: Call<Table>) => Promise<void>,
 ): Command {
-  return { flags, run: (call) => run({ ...call, flags: valuesOf(flags, call.line.said) }) };
+  return { flags, run: (call) => run({ ...call, flags: valuesOf(flags, call.line.given) }) };
 }

@@ -18,7 +18,7 @@ export interface CommandIo {
    * Prints a prompt and reads a line without showing it in the terminal.
    * @returns undefined at the end of the input or if the user cancels.
    */
-  askSecret(prompt: string): Promise<string | undefined>;
+  promptSecret(prompt: string): Promise<string | undefined>;
   /**
    * Calls the listener for each key pressed in a terminal.
    * @returns a function that ends this.
@@ -33,7 +33,7 @@ export interface CommandIo {
   execute(command: readonly string[], variables: Readonly<Record<string, string>>): Promise<void>;
   /**
    * Aborted when the user or the system stops the command. After the first call, the process no
-   * longer ends by itself.
+   * longer ends automatically.
    */
   interrupted(): AbortSignal;
 }

@@ -1,6 +1,6 @@
 // Flags of all commands, and the environment variables for them.
 import { Failure } from "./failure.ts";
-import { type FlagTable, type FlagValues, mistakeIn, valuesOf } from "./flags/clientSyntax.ts";
+import { type FlagTable, type FlagValues, valueErrorOf, valuesOf } from "./flags/clientSyntax.ts";
 import { quoted } from "./goText.ts";
 import { formats } from "./output/report.ts";
 
@@ -50,26 +50,26 @@ export const variableOf = (flag: string): string =>
  * @throws {Failure}
  */
 export function globalsOf(
-  said: ReadonlyMap<string, string>,
+  given: ReadonlyMap<string, string>,
   environment: Readonly<Record<string, string | undefined>>,
   { isStrict }: { readonly isStrict: boolean },
 ): Globals {
-  const all = new Map(said);
+  const all = new Map(given);
   for (const [name, flag] of Object.entries(globalFlags)) {
     const variable = variableOf(name);
     const text = environment[variable];
     if (!text) continue;
-    if (said.has(name)) {
+    if (given.has(name)) {
       if (!isStrict) continue;
       throw new Failure(
         `conflicting environment variable ${quoted(variable)} is shadowed by corresponding command-line flag (either unset environment variable or disable flag)`,
       );
     }
-    const mistake = mistakeIn(flag, text);
-    if (mistake === undefined) all.set(name, text);
+    const problem = valueErrorOf(flag, text);
+    if (problem === undefined) all.set(name, text);
     // etcdctl ignores an invalid variable.
     else if (!isStrict)
-      throw new Failure(`invalid value ${quoted(text)} of ${variable}: ${mistake}`);
+      throw new Failure(`invalid value ${quoted(text)} of ${variable}: ${problem}`);
   }
   return valuesOf(globalFlags, all);
 }

@@ -39,15 +39,15 @@ export class LineReader {
 
   /**
    * Reads a line from a terminal without showing it.
-   * @param ask is called as soon as the terminal no longer shows what is typed.
+   * @param showPrompt is called as soon as the terminal no longer shows what is typed.
    * @returns undefined if the user cancels.
    */
   async secret(
     terminal: Pick<ReadStream, "setRawMode">,
-    ask: () => void,
+    showPrompt: () => void,
   ): Promise<string | undefined> {
     terminal.setRawMode(true);
-    ask();
+    showPrompt();
     try {
       let typed = "";
       for (;;) {

@@ -27,8 +27,8 @@ export function readPage(
 ): Promise<Page | undefined> {
   return new Promise((resolve) => {
     const sentMs = Date.now();
-    const asked = httpRequest(new URL(path, origin), { tls, socketPath, timeoutMs: pageMsMax });
-    asked.on("response", (response) => {
+    const request = httpRequest(new URL(path, origin), { tls, socketPath, timeoutMs: pageMsMax });
+    request.on("response", (response) => {
       const { socket, headers, statusCode } = response;
       const times = { sentMs, receivedMs: Date.now(), dateMs: Date.parse(headers.date ?? "") };
       const chain = socket instanceof TLSSocket ? remoteChain(socket) : [];
@@ -37,7 +37,7 @@ export function readPage(
       response.setEncoding("utf8");
       response.on("data", (part: string) => {
         text += part;
-        if (text.length > pageBytesMax) asked.destroy();
+        if (text.length > pageBytesMax) request.destroy();
       });
       // A readiness check that fails sends its reason with status 503.
       const hasText = statusCode === 200 || (statusCode === 503 && path.startsWith("/readyz"));
@@ -46,8 +46,8 @@ export function readPage(
       );
       response.on("error", () => resolve(undefined));
     });
-    asked.on("error", () => resolve(undefined));
-    asked.on("close", () => resolve(undefined));
-    asked.end();
+    request.on("error", () => resolve(undefined));
+    request.on("close", () => resolve(undefined));
+    request.end();
   });
 }

@@ -45,13 +45,13 @@ export function processIo(stdout: StandardOutput): CommandIo {
     drained: () => new Promise((resolve) => stdout.flush(resolve)),
     writeError: (text) => void process.stderr.write(`${text}\n`),
     readLine: async () => await (await reader()).next(),
-    askSecret: async (prompt) => {
+    promptSecret: async (prompt) => {
       const input = await reader();
-      const ask = (): void => stdout.write(prompt);
+      const showPrompt = (): void => stdout.write(prompt);
       const { stdin } = process;
-      if (!stdin.isTTY) ask();
+      if (!stdin.isTTY) showPrompt();
       const typed = stdin.isTTY
-        ? await input.secret(stdin, ask)
+        ? await input.secret(stdin, showPrompt)
         : (await input.next())?.replace(/\r?\n$/, "");
       stdout.write("\n");
       return typed;

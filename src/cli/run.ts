@@ -29,8 +29,8 @@ export async function run(
     for (const word of await completions(tool, args.slice(1))) io.write(`${word}\n`);
     return ExitCode.success;
   }
-  const asksVersion = args.length === 1 && args[0] === "--version";
-  const found = await resolveCommand(commandsOf(tool), asksVersion ? ["version"] : args);
+  const requestsVersion = args.length === 1 && args[0] === "--version";
+  const found = await resolveCommand(commandsOf(tool), requestsVersion ? ["version"] : args);
   if (found.kind === "none") {
     const { helpFor } = await import("./help.ts");
     return helpFor(found, { tool, args, io });
@@ -39,7 +39,7 @@ export async function run(
   const open: Open[] = [];
   try {
     const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags });
-    if (line.said.get("help") === "true") {
+    if (line.given.get("help") === "true") {
       const { commandHelp } = await import("./help.ts");
       io.write(commandHelp(found, { tool, flags }));
     } else {
@@ -60,17 +60,17 @@ export async function run(
   }
 }
 
-function validateEncoding({ said, words }: ParsedLine, binaryFrom: number | undefined): void {
+function validateEncoding({ given, words }: ParsedLine, binaryFrom: number | undefined): void {
   for (const [i, word] of words.slice(0, binaryFrom).entries())
     requireUtf8(`argument ${i + 1}`, word);
-  for (const [name, value] of said) if (!name.endsWith("prefix")) requireUtf8(`--${name}`, value);
+  for (const [name, value] of given) if (!name.endsWith("prefix")) requireUtf8(`--${name}`, value);
 }
 
-function readGlobals({ said }: ParsedLine, tool: ClientLine["tool"], io: CommandIo): Globals {
-  const globals = globalsOf(said, io.environment, { isStrict: tool !== "quorlet" });
+function readGlobals({ given }: ParsedLine, tool: ClientLine["tool"], io: CommandIo): Globals {
+  const globals = globalsOf(given, io.environment, { isStrict: tool !== "quorlet" });
   for (const [name, value] of Object.entries(globals)) requireUtf8(`--${name}`, `${value}`);
   // ETCDCTL_DISCOVERY_SRV must not redirect a command that names its endpoints.
-  const isNamed = tool === "quorlet" && said.has("endpoints") && !said.has("discovery-srv");
+  const isNamed = tool === "quorlet" && given.has("endpoints") && !given.has("discovery-srv");
   return isNamed ? { ...globals, "discovery-srv": "" } : globals;
 }
 
@@ -101,7 +101,7 @@ function callOf(line: ParsedLine, { tool, io, open, isLinked }: Context): Omit<C
     return found;
   };
   const explicit = (name: "command-timeout" | "dial-timeout"): number | undefined =>
-    (line.said.has(name) || io.environment[variableOf(name)]) && settings()[name] > 0
+    (line.given.has(name) || io.environment[variableOf(name)]) && settings()[name] > 0
       ? settings()[name]
       : undefined;
   const openCluster = async (globals: Globals): Promise<Cluster> => {

@@ -1,4 +1,4 @@
-// Which lines are for a running cluster: what ran a server before still does.
+// Which command lines select the client. Lines that started a server in earlier releases still do.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clientLine, isKeyValueLine } from "../../src/cli/clientLine.ts";
@@ -8,7 +8,7 @@ const typed = (line: string, started = "/usr/bin/quorlet"): string | undefined =
   return found && [found.tool, ...found.args].join(" ");
 };
 
-test("servers, benchmarks and their help stay what they are", () => {
+test("server, benchmark and help command lines are not treated as client commands", () => {
   const lines = [
     "",
     "dev --members 1",
@@ -28,7 +28,7 @@ test("servers, benchmarks and their help stay what they are", () => {
   for (const line of lines) assert.equal(typed(line), undefined, line);
 });
 
-test("a verb, or a flag that only clients have, is for a cluster", () => {
+test("a client subcommand or a client-only flag selects the client", () => {
   for (const line of [
     "put a b",
     "member list",
@@ -45,7 +45,7 @@ test("a verb, or a flag that only clients have, is for a cluster", () => {
   }
 });
 
-test("only a line whose verb is surely put, get or del runs the short script", () => {
+test("only an unambiguous put, get or del command uses the small bundle", () => {
   const isShort = (line: string): boolean =>
     isKeyValueLine({ tool: "quorlet", args: line.split(" ") });
   for (const line of ["put a b", "--endpoints h:1 --user=a:b get a"])
@@ -55,7 +55,7 @@ test("only a line whose verb is surely put, get or del runs the short script", (
   }
 });
 
-test("ctl, utl and the names of links are etcd's tools", () => {
+test("ctl, utl and symlink names select etcd's tools", () => {
   assert.equal(typed("help put"), "quorlet help put");
   assert.equal(typed("ctl dev"), "etcdctl dev");
   assert.equal(typed("utl snapshot status f"), "etcdutl snapshot status f");

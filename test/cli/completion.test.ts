@@ -39,7 +39,7 @@ const lines = [
 for (const [shell, { script, rc, start }] of Object.entries(shells)) {
   const isThere = spawnSync(shell, ["--version"]).status === 0;
   const skip = hasTmux() ? !isThere && `no ${shell}` : noTmuxReason;
-  test(`${shell} completes verbs, flags, forms of output and files`, { skip }, async () => {
+  test(`${shell} completes subcommands, flags, output formats and files`, { skip }, async () => {
     const home = tempDir();
     const files = {
       "bin/quorlet": command,
@@ -71,7 +71,7 @@ for (const [shell, { script, rc, start }] of Object.entries(shells)) {
 }
 
 const noPowerShell = spawnSync("pwsh", ["--version"]).status !== 0 && "no pwsh";
-test("PowerShell completes verbs, flags and files", { skip: noPowerShell }, async () => {
+test("PowerShell completes subcommands, flags and files", { skip: noPowerShell }, async () => {
   const home = tempDir();
   const completed = {
     leas: "lease ",

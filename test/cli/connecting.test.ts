@@ -118,12 +118,12 @@ test("concurrent calls wait for the login, and streams log in again", async (t) 
     token: "",
     dialTimeoutMs: 60_000,
     commandTimeoutMs: 60_000,
-    explains: true,
+    hasDetailedErrors: true,
   });
   t.after(() => cluster.close());
   const users = () => cluster.call("/etcdserverpb.Auth/UserList", new Uint8Array());
-  for (const answer of await Promise.all([users(), users()])) {
-    assert.ok(Buffer.from(answer).includes("root"));
+  for (const response of await Promise.all([users(), users()])) {
+    assert.ok(Buffer.from(response).includes("root"));
   }
   // Setting the password invalidates the token.
   await callMethod(cluster, "/etcdserverpb.Auth/UserChangePassword", {
@@ -164,7 +164,7 @@ test("lease keep-alive outlives its token and ends when the lease is revoked", a
   );
 });
 
-test("variables stand for flags, and only the short name takes both", async () => {
+test("environment variables set flags, and only etcdctl rejects a flag that is also set by a variable", async () => {
   const environment = { ETCDCTL_ENDPOINTS: await endpoints(), ETCDCTL_WRITE_OUT: "json" };
   const args = ["put", "b", "2"];
   assert.match((await ownCtl({ args, environment })).stdout, /^\{"header"/);
@@ -197,8 +197,8 @@ test("lock warns if it loses the lock while its command runs", async () => {
 test("misspelled flags and commands get suggestions", async () => {
   const flag = await ownCtl({ tool: "quorlet", args: ["get", "a", "--prefx"] });
   assert.match(flag.stderr, /unknown flag: --prefx; did you mean --prefix\?/);
-  const verb = await ownCtl({ tool: "quorlet", args: ["wach", "a"] });
-  assert.match(verb.stderr, /Did you mean this\?\n\twatch\n/);
+  const subcommand = await ownCtl({ tool: "quorlet", args: ["wach", "a"] });
+  assert.match(subcommand.stderr, /Did you mean this\?\n\twatch\n/);
   const inner = await ownCtl({ tool: "quorlet", args: ["lease", "grnt"] });
   assert.match(inner.stderr, /unknown command "grnt" for "quorlet lease"\n\nDid you .*\n\tgrant\n/);
   const program = await ownCtl({ tool: "quorlet", args: ["lock", "l", "sh", "-c", "true"] });
@@ -207,7 +207,9 @@ test("misspelled flags and commands get suggestions", async () => {
   assert.match(help.stdout, /Example:\n {2}quorlet lock /);
 });
 
-test("certificates prove both sides", { skip: !hasOpenssl() && noOpensslReason }, async () => {
+test("client and server verify each other's certificates", {
+  skip: !hasOpenssl() && noOpensslReason,
+}, async () => {
   using certificates = new CertificateFolder();
   const server = certificates.issue("server");
   const client = certificates.issue("client");
@@ -248,20 +250,20 @@ test("certificates prove both sides", { skip: !hasOpenssl() && noOpensslReason }
   }
 });
 
-test("DNS names the endpoints", async () => {
-  const asked: string[] = [];
+test("endpoints are discovered through DNS SRV records", async () => {
+  const requested: string[] = [];
   const flags = {
     "discovery-srv": "example.org",
     "discovery-srv-name": "west",
     "insecure-discovery": true,
   };
   const found = await discoverEndpoints(flags, async (name) => {
-    asked.push(name);
+    requested.push(name);
     if (name.includes("ssl")) throw new Error("ENOTFOUND");
     return [{ name: "m1.example.org.", port: 2379, priority: 0, weight: 0 }];
   });
   assert.deepEqual(found, ["http://m1.example.org:2379"]);
-  assert.deepEqual(asked, [
+  assert.deepEqual(requested, [
     "_etcd-client-ssl-west._tcp.example.org",
     "_etcd-client-west._tcp.example.org",
   ]);
@@ -272,7 +274,7 @@ test("DNS names the endpoints", async () => {
   );
 });
 
-test("what newer tools have: ranges in parts, downgrades, a token of one's own", async () => {
+test("streamed ranges, downgrades and a supplied auth token work as in newer etcdctl versions", async () => {
   const where = ["--endpoints", await endpoints()];
   for (let i = 0; i < 35; i++) await ownCtl({ args: ["put", `part/${i}`, "v", ...where] });
   const range = ["get", "--prefix", "part/", "-w", "json", ...where];

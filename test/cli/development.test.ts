@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { switchUsersOn } from "../../src/cluster/testing/users.ts";
+import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { projectRoot } from "../support/paths.ts";
 import { ownCtl } from "./testEnvironment.ts";
@@ -21,7 +21,7 @@ function commandLineOf(cluster: Cluster) {
   };
 }
 
-test("commands against a cluster", async (t) => {
+test("development commands work against a running cluster", async (t) => {
   await using cluster = await Cluster.start({ members: 1, ui: "write" });
   const client = cluster.client();
   const quorlet = commandLineOf(cluster);
@@ -96,18 +96,24 @@ test("commands against a cluster", async (t) => {
     }
   });
 
-  await t.test("ls, history and put --ttl", async () => {
-    await Promise.all(Array.from({ length: 1_100 }, (_, i) => client.put(`w/many/${i}`, "")));
-    assert.equal(await quorlet("put w/z 1 --ttl 5m"), "OK\n");
-    assert.equal((await client.timeToLive((await client.get("w/z"))?.lease ?? 0n)).grantedTtl, 300);
-    assert.match(await quorlet("put w/z 2 --ttl="), /--ttl must be/);
-    assert.equal(await quorlet("ls w/"), "w/many/\nw/z\n");
-    assert.match(await quorlet("history w/z"), /^\d+ put "1"\n$/);
-  });
+  await t.test(
+    "ls lists keys, history lists revisions, and put --ttl attaches a lease",
+    async () => {
+      await Promise.all(Array.from({ length: 1_100 }, (_, i) => client.put(`w/many/${i}`, "")));
+      assert.equal(await quorlet("put w/z 1 --ttl 5m"), "OK\n");
+      assert.equal(
+        (await client.timeToLive((await client.get("w/z"))?.lease ?? 0n)).grantedTtl,
+        300,
+      );
+      assert.match(await quorlet("put w/z 2 --ttl="), /--ttl must be/);
+      assert.equal(await quorlet("ls w/"), "w/many/\nw/z\n");
+      assert.match(await quorlet("history w/z"), /^\d+ put "1"\n$/);
+    },
+  );
 
   await t.test("with authentication, only root can inject faults", async () => {
     const users = { root: { password: "r" }, ann: { password: "a" } };
-    await cluster.asOwner((channel) => switchUsersOn(channel, users));
+    await cluster.asOwner((channel) => enableTestUsers(channel, users));
     assert.match(await quorlet("fault slow-disk m1"), /user name is empty/);
     assert.match(await quorlet("fault slow-disk m1 --user=ann:a"), /permission denied/);
     assert.match(await quorlet("fault slow-disk m1 --user=root:r"), /^m1: /);

@@ -1,4 +1,4 @@
-// What works between clusters and on files: mirrors and snapshots; and what a put loads.
+// Mirrors, snapshots, and the modules that a put loads.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { truncateSync } from "node:fs";
@@ -12,7 +12,7 @@ import { serverEntry } from "../support/paths.ts";
 import { Server } from "../support/server.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
-test("a mirror has what was there, and then every change", async () => {
+test("make-mirror copies the existing keys and then every change", async () => {
   await using source = await Server.start({ members: 1 });
   await using destination = await Server.start({ members: 1 });
   const from = connect(source.endpoints);
@@ -44,7 +44,7 @@ test("a mirror has what was there, and then every change", async () => {
 
 const etcd = findEtcd();
 
-test("a saved snapshot holds what etcdutl finds in it", {
+test("snapshot status reports the same values as etcdutl for a saved snapshot", {
   skip: !etcd && noEtcdReason,
 }, async () => {
   if (!etcd) return;
@@ -68,7 +68,7 @@ test("a saved snapshot holds what etcdutl finds in it", {
   assert.match(damaged.stderr, /^Error: .*s\.db: the file is truncated: 5000 of \d+ bytes/);
 });
 
-test("etcdctl's checks pass or fail, and leave no keys", async () => {
+test("the check commands report pass or fail, and leave no keys", async () => {
   await using server = await Server.start({ members: 1 });
   const where = ["--endpoints", server.endpoints.join(), "--command-timeout=60s"];
   const perf = await ownCtl({ args: ["check", "perf", "--seconds=1", "--auto-compact", ...where] });
@@ -84,7 +84,7 @@ test("etcdctl's checks pass or fail, and leave no keys", async () => {
   assert.equal(rejected.code, 3);
 });
 
-test("a put loads none of the large modules of Node, and has every form of output", async () => {
+test("put loads no large Node.js modules and supports every output format", async () => {
   await using server = await Server.start({ members: 1 });
   const tell =
     "data:text/javascript,process.on('exit', () => console.log(process.moduleLoadList.join()))";

@@ -1,4 +1,4 @@
-// etcd's hash of the keys in a file. The numbers are what etcd 3.5.30 answered for the same writes.
+// etcd's hash of the keys in a file. The numbers are what etcd 3.5.30 returned for the same writes.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -28,7 +28,7 @@ const [first, second, other] = [
   put("b", "1", [4, 4, 1]),
 ];
 
-test("hashes are those of etcd, before and after compactions", async () => {
+test("hashkv matches etcd's hashes before and after compactions", async () => {
   const folder = tempDir();
   const file = join(folder, "a.db");
   const cases: readonly (readonly [Record<string, readonly Row[]>, string])[] = [

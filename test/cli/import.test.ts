@@ -1,4 +1,4 @@
-// Large, incomplete and mistaken files for import, and keys with a lease.
+// Large, incomplete and invalid import files, and keys with a lease.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -85,7 +85,7 @@ test("a JSON map of 6 MB is read with a heap of 64 MB", () => {
   assert.match(`${execFileSync(process.execPath, ["--max-old-space-size=64", ...args])}`, /^6000 /);
 });
 
-test("a saved error is rejected, and a map with similar keys is not", async () => {
+test("a file that contains an error response is rejected, and a map with similar keys is accepted", async () => {
   for (const text of [
     '{"error":"etcdserver: user name is empty","code":3,"message":"etcdserver: user name is empty"}',
     '{"code":16, "message":"etcdserver: invalid auth token", "details":[]}',

@@ -1,11 +1,11 @@
-// put, get and del: the same lines by etcdctl and by ours.
+// Compares put, get and del with etcdctl.
 import { compareOnBoth, forms, type Line } from "./sameLines.ts";
 
 const keyValue: readonly Line[] = [
   ...forms.map((form) => ({ args: `put form ${form} -w ${form}` })),
   ...forms.map((form) => ({ args: `put form ${form} --prev-kv -w ${form}` })),
   ...forms.map((form) => ({ args: `get form -w ${form}` })),
-  { args: "get form -w protobuf", together: true },
+  { args: "get form -w protobuf", sameCluster: true },
   { args: ["put", "odd", 'tab\t"quote" \\ ünï\u0001\u007f\u00a0\u200b😀\n'] },
   { args: "get odd -w fields" },
   { args: "get odd -w json" },

@@ -6,7 +6,7 @@ import { globalFlags, globalsOf } from "../../src/cli/globals.ts";
 
 const fromFlags = (...values: string[]): readonly string[] => {
   const args = values.map((value) => `--endpoints=${value}`);
-  return globalsOf(parseLine(args, globalFlags).said, {}, { isStrict: true }).endpoints;
+  return globalsOf(parseLine(args, globalFlags).given, {}, { isStrict: true }).endpoints;
 };
 
 test("a list in a flag or variable is the first record of a CSV text", () => {

@@ -1,13 +1,13 @@
-// What operators ask: the same lines by etcdctl and by ours.
+// Compares the member, endpoint and maintenance commands with etcdctl.
 import { compareOnBoth, forms, type Line } from "./sameLines.ts";
 
-const together = true;
+const sameCluster = true;
 
 const members: readonly Line[] = [
-  ...forms.map((form) => ({ args: `member list -w ${form}`, together })),
-  { args: "member list -w protobuf", together },
-  { args: "member list --hex", together },
-  { args: "member list -w json --hex", together },
+  ...forms.map((form) => ({ args: `member list -w ${form}`, sameCluster })),
+  { args: "member list -w protobuf", sameCluster },
+  { args: "member list --hex", sameCluster },
+  { args: "member list -w json --hex", sameCluster },
   { args: "member add" },
   { args: "member add m2" },
   { args: "member add m2 http://127.0.0.1:9 x" },
@@ -29,20 +29,22 @@ const members: readonly Line[] = [
 const endpoints: readonly Line[] = [
   { args: "put a b" },
   ...forms.map((form) => ({ args: `endpoint health -w ${form}` })),
-  ...forms.map((form) => ({ args: `endpoint hashkv -w ${form}`, together })),
-  ...["health", "status", "hashkv"].map((verb) => ({ args: `endpoint ${verb} -w protobuf` })),
+  ...forms.map((form) => ({ args: `endpoint hashkv -w ${form}`, sameCluster })),
+  ...["health", "status", "hashkv"].map((subcommand) => ({
+    args: `endpoint ${subcommand} -w protobuf`,
+  })),
   { args: "endpoint hashkv --rev=100000" },
-  { args: "endpoint hashkv --cluster", together },
+  { args: "endpoint hashkv --cluster", sameCluster },
   { args: "endpoint health --cluster" },
-  { args: "endpoint status", together },
-  { args: "endpoint status --cluster -w table", together },
-  { args: "endpoint status -w fields", together },
-  { args: "endpoint status -w json", together },
+  { args: "endpoint status", sameCluster },
+  { args: "endpoint status --cluster -w table", sameCluster },
+  { args: "endpoint status -w fields", sameCluster },
+  { args: "endpoint status -w json", sameCluster },
 ];
 
 const maintenance: readonly Line[] = [
   ...forms.map((form) => ({ args: `alarm list -w ${form}` })),
-  { args: "alarm list -w protobuf", together },
+  { args: "alarm list -w protobuf", sameCluster },
   { args: "alarm list more" },
   { args: "alarm disarm" },
   { args: "alarm disarm more" },

@@ -1,4 +1,4 @@
-// The same command lines by the real etcdctl and by ours, each on a cluster of its own that saw the same before.
+// Runs the same command lines with etcdctl and with Quorlet, each on its own cluster with the same history.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { ExitCode } from "../../src/cli/failure.ts";
@@ -15,18 +15,18 @@ import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 export interface Line {
-  /** Between blanks, or one by one. */
+  /** A space-separated string, or an array. */
   readonly args: string | readonly string[];
   readonly input?: string;
   /** Texts that etcd's tool takes from its library: only the exit code and the first line of stderr are compared. */
   readonly usage?: boolean;
-  /** Both ask the same cluster, where ids would differ: for what changes nothing. */
-  readonly together?: boolean;
-  /** The lines come in an order of chance. */
+  /** Both tools use the same cluster, so that ids match. Only for read-only commands. */
+  readonly sameCluster?: boolean;
+  /** The order of the output lines is not deterministic. */
   readonly sorted?: boolean;
 }
 
-/** Those that both print alike; protobuf has ids, so only answers of the same cluster can be compared. */
+/** Those that both print alike; protobuf has ids, so only responses of the same cluster can be compared. */
 export const forms = ["simple", "json", "fields", "table"];
 
 const cheapHashes = "--bcrypt-cost=4";
@@ -52,12 +52,12 @@ export function compareOnBoth(family: string, lines: readonly Line[]): void {
   };
   for (const [name, startOne] of Object.entries(start)) {
     const skip = etcd && binary ? false : noEtcdReason;
-    test(`${family}: on ${name}`, { skip }, async () => {
+    test(`commands for ${family} print the same as etcdctl on ${name}`, { skip }, async () => {
       if (!binary) return;
       const pair = clusters.get(name) ?? Promise.all([startOne(), startOne()]);
       clusters.set(name, pair);
-      const asked = lines.filter((line) => !rejectedLines.has(line));
-      await compareLines({ binary, clusters: await pair }, asked);
+      const requested = lines.filter((line) => !rejectedLines.has(line));
+      await compareLines({ binary, clusters: await pair }, requested);
     });
   }
 }
@@ -68,7 +68,7 @@ interface Sides {
   readonly clusters: readonly [RunningCluster, RunningCluster];
 }
 
-/** Lines may name leases and members that the answers before named: `$1` is the first one. */
+/** Lines may refer to leases and members from earlier responses: `$1` is the first one. */
 async function compareLines(
   { binary, clusters: [theirs, ours] }: Sides,
   lines: readonly Line[],
@@ -78,12 +78,12 @@ async function compareLines(
     const words = typeof line.args === "string" ? line.args.split(" ") : line.args;
     const args = ["--dial-timeout=20s", ...words];
     const input = line.input ?? "";
-    const asked = line.together ? ours : theirs;
+    const requested = line.sameCluster ? ours : theirs;
     const [wanted, got] = await Promise.all([
       etcdctl({
         binary,
-        endpoints: asked.endpoints,
-        args: filled(args, line.together ? known.ours : known.theirs),
+        endpoints: requested.endpoints,
+        args: filled(args, line.sameCluster ? known.ours : known.theirs),
         input,
       }),
       ownCtl({
@@ -96,7 +96,7 @@ async function compareLines(
     known.ours.push(...idsIn(got.stdout));
     assert.deepEqual(
       comparable(got, ours, line),
-      comparable(wanted, asked, line),
+      comparable(wanted, requested, line),
       `etcdctl ${args.join(" ")}`,
     );
   }
@@ -108,14 +108,14 @@ async function compareLines(
   }
 }
 
-/** Of answers, which etcdctl 3.5 does not know and later ones show as we do. */
+/** Response fields that etcdctl 3.5 does not know and later versions print as Quorlet does. */
 const newerFields =
   /,"(hash_revision|storageVersion|dbSizeQuota|downgradeInfo)":("[^"]*"|\d+|\{[^}]*\})/g;
 
 const filled = (args: readonly string[], ids: readonly string[]): readonly string[] =>
   args.map((arg) => arg.replaceAll(/\$(\d+)/g, (_, place) => ids[Number(place) - 1] ?? "none"));
 
-/** Ids of leases and members, in the order in which they are told. */
+/** Ids of leases and members, in the order in which they are printed. */
 const idsIn = (text: string): readonly string[] =>
   [...text.matchAll(/\b(?:lease|Member) +([\da-f]{12,16})\b/g)].map(([, id = ""]) => id);
 
@@ -124,8 +124,8 @@ function comparable(
   { endpoints }: RunningCluster,
   { usage = false, sorted = false }: Line,
 ): object {
-  const said = stderr.split("\n").filter((line) => !line.startsWith('{"level"'));
-  if (usage) return { code, stderr: said[0] };
+  const output = stderr.split("\n").filter((line) => !line.startsWith('{"level"'));
+  if (usage) return { code, stderr: output[0] };
   const plain = (text: string): string =>
     endpoints
       .reduce((left, endpoint, i) => left.replaceAll(endpoint, `ENDPOINT-${i}`), text)
@@ -139,7 +139,7 @@ function comparable(
       .replaceAll(/(?<=ETCD_INITIAL_CLUSTER=")[^"]*/g, (list) => list.split(",").sort().join())
       // Elections of a new cluster may take another turn.
       .replaceAll(/(?<="(raft_term|RaftTerm)" ?: ?)\d+/g, "TERM");
-  // A column is as wide as the time that it tells.
+  // The width of a column depends on the duration in it.
   const shown = / TOOK /.test(stdout)
     ? plain(stdout)
         .replaceAll(/ +[\d.]+[µm]?s /g, " TIME ")
@@ -149,6 +149,6 @@ function comparable(
   return {
     code,
     stdout: sorted ? shown.split("\n").sort() : shown,
-    stderr: plain(said.join("\n")),
+    stderr: plain(output.join("\n")),
   };
 }

@@ -1,4 +1,4 @@
-// txn, lease, lock, elect and watch: the same lines by etcdctl and by ours.
+// Compares txn, lease, lock, elect and watch with etcdctl.
 import { compareOnBoth, forms, type Line } from "./sameLines.ts";
 
 const wholeTxn = `mod("k1") = "0"
@@ -42,7 +42,7 @@ const leases: readonly Line[] = [
   { args: "lease grant 1000" },
   { args: "put leased/a 1 --lease=$1" },
   { args: "put leased/b 1 --lease=$1" },
-  { args: "get leased/a -w json", together: true },
+  { args: "get leased/a -w json", sameCluster: true },
   { args: "lease grant 1000 -w json" },
   { args: "lease grant 1000 -w fields" },
   { args: "lease grant 1000 -w table" },
@@ -61,9 +61,9 @@ const leases: readonly Line[] = [
   { args: "lease timetolive" },
   { args: "lease timetolive xyz" },
   { args: "lease list", sorted: true },
-  { args: "lease list -w fields", together: true },
-  { args: "lease list -w json", together: true },
-  { args: "lease list -w protobuf", together: true },
+  { args: "lease list -w fields", sameCluster: true },
+  { args: "lease list -w json", sameCluster: true },
+  { args: "lease list -w protobuf", sameCluster: true },
   { args: "lease revoke $1" },
   { args: "lease revoke $1" },
   { args: "get leased --prefix" },
@@ -100,7 +100,7 @@ const watches: readonly Line[] = [
   { args: "watch -i", input: "\nput a b\nwatch\n" },
   { args: "compaction 4" },
   ...forms.slice(0, 3).map((form) => ({ args: `watch w/1 --rev=2 -w ${form}` })),
-  { args: "watch w/1 --rev=2 -w protobuf", together: true },
+  { args: "watch w/1 --rev=2 -w protobuf", sameCluster: true },
 ];
 
 compareOnBoth("transactions", transactions);

@@ -18,7 +18,7 @@ async function terminal(...args: readonly string[]): Promise<Terminal> {
   return new Terminal([process.execPath, serverEntry, "--endpoints", endpoints.join(), ...args]);
 }
 
-test("a password is asked for twice, and not shown", { skip }, async () => {
+test("the password prompt asks twice and does not echo", { skip }, async () => {
   using adding = await terminal("user", "add", "alice");
   await adding.shows("Password of alice: ");
   adding.type("seecret\x7f\x7f\x7f\x7f\x7f\x7fecret\r");
@@ -36,7 +36,7 @@ test("a password is asked for twice, and not shown", { skip }, async () => {
   await differing.shows("ended: 128");
 });
 
-test("a user without a password in the line is asked for it, and may give up", {
+test("--user without a password prompts for it, and the prompt can be cancelled", {
   skip,
 }, async () => {
   using reading = await terminal("--user", "alice", "get", "a");
@@ -50,7 +50,7 @@ test("a user without a password in the line is asked for it, and may give up", {
   await leaving.shows("ended: 128");
 });
 
-test("a transaction is asked for part by part", { skip }, async () => {
+test("an interactive transaction prompts for each section", { skip }, async () => {
   using txn = await terminal("txn", "-i");
   await txn.shows("compares:");
   txn.type('mod("k") = "0"\r\r');
@@ -62,7 +62,7 @@ test("a transaction is asked for part by part", { skip }, async () => {
   await txn.shows("ended: 0");
 });
 
-test("watches begin while others go on", { skip }, async () => {
+test("interactive mode starts new watches while others are running", { skip }, async () => {
   using watching = await terminal("watch", "-i");
   // As in etcd, a progress request gets no response while a watcher is reading history.
   watching.type("watch other\rprogress\r");
@@ -76,7 +76,7 @@ test("watches begin while others go on", { skip }, async () => {
   await watching.shows("ended: 3");
 });
 
-test("top shows the members until somebody quits", { skip }, async () => {
+test("top shows the members until the user quits", { skip }, async () => {
   using top = await terminal("top", "--interval=100ms");
   await top.shows("ENDPOINT");
   await top.shows("leader");

@@ -1,4 +1,4 @@
-// A command of ours within the test's own process, with everything that it says.
+// Runs a command in the test's own process and captures its output.
 import { bytesOf } from "../../src/cli/byteStrings.ts";
 import type { CommandIo } from "../../src/cli/environment.ts";
 import { execute } from "../../src/cli/execute.ts";
@@ -52,7 +52,7 @@ export async function ownCtl({
         onError?.();
       },
       readLine: () => lines.next(),
-      askSecret: async (prompt) => {
+      promptSecret: async (prompt) => {
         stdout.push(Buffer.from(`${prompt}\n`));
         return (await lines.next())?.replace(/\n$/, "");
       },

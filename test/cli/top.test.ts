@@ -21,7 +21,7 @@ test("top shows a learner, and a member without a quorum", async () => {
   await shows(new RegExp(`${cluster.endpoints[0]} +\\w+ +(leader|follower) .*cannot read: `, "s"));
 });
 
-test("rates and means are those between two looks", () => {
+test("top computes rates and means between two samples", () => {
   const before = samplesOf('a{b="1"} 5\na{b="} 2"} 5\nh_sum 1\nh_count 1\nback 9\n', 1_000);
   const now = samplesOf(
     '# a 7\na{b="1"} 1e+01\na{b="} 2"} 20\nh_sum 13\nh_count 4\nback 1\n',
@@ -32,7 +32,7 @@ test("rates and means are those between two looks", () => {
   assert.deepEqual([trend.perSec("back"), trend.value("none")], [Number.NaN, Number.NaN]);
 });
 
-test("a key cannot steer the terminal", () => {
+test("top escapes terminal control characters in keys", () => {
   const prefixes = [{ prefix: "a\x1b[2J\n/", perSec: 1 }];
   assert.equal(
     screenLines({ rows: [], alarms: [], prefixes }, "").at(-1),

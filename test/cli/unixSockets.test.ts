@@ -16,7 +16,7 @@ import { ownCtl } from "./testEnvironment.ts";
 
 const skip = !hasOpenssl() && noOpensslReason;
 
-test("calls, locks and pages go through unix sockets", { skip }, async (t) => {
+test("requests, locks and HTTP pages work over Unix sockets", { skip }, async (t) => {
   using folder = new CertificateFolder();
   await using member = await Server.start({ members: 1 });
   const port = Number(member.endpoints.join().split(":")[1]);

@@ -1,11 +1,11 @@
-// Users, roles and who may do what: the same lines by etcdctl and by ours.
+// Users, roles and permissions: the same command lines run by etcdctl and by Quorlet.
 import { compareOnBoth, forms, type Line } from "./sameLines.ts";
 
-const together = true;
+const sameCluster = true;
 
 const users: readonly Line[] = [
   ...forms.map((form) => ({ args: `auth status -w ${form}` })),
-  { args: "auth status -w protobuf", together },
+  { args: "auth status -w protobuf", sameCluster },
   { args: "auth status more" },
   { args: "role add r1" },
   { args: "role add r1" },
@@ -23,7 +23,7 @@ const users: readonly Line[] = [
   { args: "role grant-permission r1 read a b --from-key" },
   { args: "role grant-permission nobody read a" },
   ...forms.map((form) => ({ args: `role get r1 -w ${form}` })),
-  { args: "role get r1 -w protobuf", together },
+  { args: "role get r1 -w protobuf", sameCluster },
   { args: "role get nobody" },
   { args: "role get" },
   { args: "role revoke-permission r1 foo" },

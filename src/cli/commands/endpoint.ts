@@ -63,7 +63,7 @@ export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
 });
 
 /**
- * Makes a linearizable read, which needs a quorum. A refusal for missing permission also proves the
+ * Makes a linearizable read, which needs a quorum. A rejection for missing permission also proves the
  * quorum.
  *
  * @param allowsAnonymous whether /health decides if the read requires a user and none was given.

@@ -86,7 +86,7 @@ const slowLinkFlags = {
 } as const satisfies FlagTable;
 
 export const slowLink = command(slowLinkFlags, ({ flags, ...call }) => {
-  if (!Object.keys(slowLinkFlags).some((name) => call.line.said.has(name)))
+  if (!Object.keys(slowLinkFlags).some((name) => call.line.given.has(name)))
     throw badArguments("fault slow-link requires --latency, --jitter or --bandwidth");
   return send(call, {
     kind: "slowLink",
@@ -138,7 +138,7 @@ async function send(call: Omit<Call, "flags">, order: DashboardAction | undefine
       channel.close();
     }
   }
-  const isDefault = !call.line.said.has("endpoints") && !call.io.environment.ETCDCTL_ENDPOINTS;
+  const isDefault = !call.line.given.has("endpoints") && !call.io.environment.ETCDCTL_ENDPOINTS;
   const known = isDefault ? [...endpoints, ...otherDevEndpoints] : endpoints;
   let active = await request(known);
   if (order !== undefined) {

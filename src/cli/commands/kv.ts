@@ -116,7 +116,7 @@ const putCommandFlags = {
 export const put = command(putCommandFlags, async ({ flags, words, io, ...call }) => {
   const request = await putRequest(flags, words, io.input);
   const cluster = await call.cluster();
-  const leased = call.line.said.has("ttl")
+  const leased = call.line.given.has("ttl")
     ? await withTtlLease(cluster, request, flags.ttl)
     : request;
   const message = encodePutRequest(new Writer(), leased);

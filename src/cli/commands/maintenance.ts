@@ -61,7 +61,7 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
   }
   const cluster = await call.cluster();
   let failures = 0;
-  // One member after the other, since a member may not answer during a defragmentation.
+  // One member at a time, since a member may not respond during a defragmentation.
   for (const endpoint of await endpointsOf(cluster, flags)) {
     const member = cluster.at(endpoint);
     try {

@@ -20,7 +20,7 @@ const revertFlags = {
 const shownBytesMax = 60;
 
 export const revert = command(revertFlags, async ({ flags, line, words, io, ...call }) => {
-  const missing = ["prefix", "to-revision"].filter((name) => !line.said.has(name));
+  const missing = ["prefix", "to-revision"].filter((name) => !line.given.has(name));
   if (missing.length > 0) {
     throw new UsageError(`required flag(s) ${missing.map(quoted).join(", ")} not set`);
   }

@@ -97,10 +97,10 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
 });
 
 /** etcd keeps the revision by default. */
-function bumpOf({ tool, flags: said, line }: Pick<Call<typeof flags>, "tool" | "flags" | "line">) {
+function bumpOf({ tool, flags: given, line }: Pick<Call<typeof flags>, "tool" | "flags" | "line">) {
   const isOurs = tool === "quorlet";
-  const bump = isOurs && !line.said.has("bump-revision") ? bumpDefault : said["bump-revision"];
-  const isMarked = isOurs && !line.said.has("mark-compacted") ? bump > 0 : said["mark-compacted"];
+  const bump = isOurs && !line.given.has("bump-revision") ? bumpDefault : given["bump-revision"];
+  const isMarked = isOurs && !line.given.has("mark-compacted") ? bump > 0 : given["mark-compacted"];
   if (bump < 0) throw new UsageError(`--bump-revision must not be negative, got ${bump}`);
   if (bump > 0 !== isMarked) {
     throw badArguments("--mark-compacted required if --revision-bump > 0");
@@ -109,18 +109,18 @@ function bumpOf({ tool, flags: said, line }: Pick<Call<typeof flags>, "tool" | "
 }
 
 /** @throws {ConfigError} */
-function clusterOf(said: Flags): { readonly seed: ClusterSeed; readonly self: MemberSeed } {
-  const { name } = said;
-  const advertised = said["initial-advertise-peer-urls"].map((url) =>
+function clusterOf(given: Flags): { readonly seed: ClusterSeed; readonly self: MemberSeed } {
+  const { name } = given;
+  const advertised = given["initial-advertise-peer-urls"].map((url) =>
     parseServerUrl("initial-advertise-peer-urls", url),
   );
-  const members = initialMembers(said["initial-cluster"], { name, advertised });
+  const members = initialMembers(given["initial-cluster"], { name, advertised });
   const seed = seedMembers(
     members.map((member) => ({
       name: member.name,
       peerUrls: member.peerUrls.map(({ text }) => text),
     })),
-    said["initial-cluster-token"],
+    given["initial-cluster-token"],
   );
   const self = seed.members.find((member) => member.name === name);
   if (self === undefined)

@@ -28,9 +28,9 @@ const alarmNames = ["NONE", "NOSPACE", "CORRUPT"];
 /**
  * Switches to the terminal's alternate screen, so that the earlier output is restored at the end.
  */
-const enter = "\x1b[?1049h\x1b[?25l";
-const leave = "\x1b[?25h\x1b[?1049l";
-const home = "\x1b[H\x1b[J";
+const enterScreen = "\x1b[?1049h\x1b[?25l";
+const leaveScreen = "\x1b[?25h\x1b[?1049l";
+const clearScreen = "\x1b[H\x1b[J";
 
 export const top = command(topFlags, async ({ flags, io, ...call }) => {
   let sortBy = flags.sort.toLowerCase();
@@ -53,7 +53,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
     if (!io.isTerminal) io.write(`${lines.join("\n")}\n\n`);
     else {
       const keys = `s sort${sortBy && ` (${sortBy})`}   p prefixes   q quit`;
-      io.write(`${home}${lines.join("\r\n")}\r\n\r\n${keys}`);
+      io.write(`${clearScreen}${lines.join("\r\n")}\r\n\r\n${keys}`);
     }
   };
   const stopKeys = io.isTerminal
@@ -67,7 +67,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
         draw();
       })
     : undefined;
-  if (io.isTerminal) io.write(enter);
+  if (io.isTerminal) io.write(enterScreen);
   try {
     for (let i = 0; !end.signal.aborted && (flags.count <= 0 || i < flags.count); i++) {
       if (i > 0) await pause(everyMs, end.signal);
@@ -77,7 +77,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
       draw();
     }
   } finally {
-    if (io.isTerminal) io.write(leave);
+    if (io.isTerminal) io.write(leaveScreen);
     stopKeys?.();
     hot?.close();
   }

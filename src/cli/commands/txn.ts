@@ -128,8 +128,8 @@ async function operationOf(line: string): Promise<RequestOp> {
   const [name = "", ...args] = wordsOf(line);
   if (args.length === 0) throw invalid(`invalid txn compare request: ${line}`);
   const read = <Table extends FlagTable>(table: Table) => {
-    const { said, words } = parseLine(args, table);
-    return { values: valuesOf(table, said), words };
+    const { given, words } = parseLine(args, table);
+    return { values: valuesOf(table, given), words };
   };
   try {
     if (name === "get") {

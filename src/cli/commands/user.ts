@@ -48,14 +48,14 @@ async function readPassword(name: string, isInteractive: boolean, io: CommandIo)
     const [word = ""] = /\P{White_Space}+/u.exec((await io.readLine()) ?? "") ?? [];
     return requireUtf8("the password", word);
   }
-  const askFor = async (prompt: string): Promise<string> => {
-    const typed = await io.askSecret(prompt);
+  const promptFor = async (prompt: string): Promise<string> => {
+    const typed = await io.promptSecret(prompt);
     if (typed === undefined) throw badArguments("failed to ask password: EOF");
     return requireUtf8("the password", typed);
   };
-  const password = await askFor(`Password of ${name}: `);
+  const password = await promptFor(`Password of ${name}: `);
   if (password === "") throw badArguments("empty password");
-  const again = await askFor(`Type password of ${name} again for confirmation: `);
+  const again = await promptFor(`Type password of ${name} again for confirmation: `);
   if (again !== password) throw badArguments("given passwords are different");
   return password;
 }

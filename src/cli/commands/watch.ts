@@ -70,7 +70,7 @@ interface WatchSpec {
 
 interface WatchLine {
   readonly words: readonly string[];
-  readonly behindDashes: readonly string[] | undefined;
+  readonly afterDashes: readonly string[] | undefined;
 }
 
 /**
@@ -78,13 +78,13 @@ interface WatchLine {
  * @throws {Failure}
  */
 function parseWatch(
-  { words, behindDashes }: WatchLine,
+  { words, afterDashes }: WatchLine,
   { flags, named }: { readonly flags: WatchFlags; readonly named: readonly string[] },
 ): WatchSpec {
-  if (behindDashes?.length === 0) {
+  if (afterDashes?.length === 0) {
     throw badArguments("bad number of arguments (found separator --, but no commands)");
   }
-  const program = behindDashes ?? [];
+  const program = afterDashes ?? [];
   const typed = words.slice(0, words.length - program.length);
   if (typed.length > 0 && named.length > 0) {
     throw badArguments("bad number of arguments (found conflicting environment key)");
@@ -289,7 +289,7 @@ async function runInteractive(
 function typedWatch(args: readonly string[], named: readonly string[]): WatchSpec {
   try {
     const line = parseLine(args, watchFlags);
-    return parseWatch(line, { flags: valuesOf(watchFlags, line.said), named });
+    return parseWatch(line, { flags: valuesOf(watchFlags, line.given), named });
   } catch (error) {
     if (error instanceof UsageError) throw badArguments(error.message);
     throw error;

@@ -26,46 +26,46 @@ export class UsageError extends Failure {}
 
 export interface ParsedLine {
   /** Values by flag name, as written. */
-  readonly said: ReadonlyMap<string, string>;
+  readonly given: ReadonlyMap<string, string>;
   readonly words: readonly string[];
   /** The arguments after `--`, which `words` also contains. */
-  readonly behindDashes: readonly string[] | undefined;
+  readonly afterDashes: readonly string[] | undefined;
 }
 
 /** @throws {UsageError} with etcdctl's messages. */
 export function parseLine(args: readonly string[], table: FlagTable): ParsedLine {
-  const said = new Map<string, string>();
+  const given = new Map<string, string>();
   const words: string[] = [];
   const left = [...args];
   for (let arg = left.shift(); arg !== undefined; arg = left.shift()) {
-    if (arg === "--") return { said, words: [...words, ...left], behindDashes: left };
-    if (arg.startsWith("--")) readLong(arg, left, { said, table });
-    else if (arg.startsWith("-") && arg !== "-") readShorts(arg, left, { said, table });
+    if (arg === "--") return { given, words: [...words, ...left], afterDashes: left };
+    if (arg.startsWith("--")) readLong(arg, left, { given, table });
+    else if (arg.startsWith("-") && arg !== "-") readShorts(arg, left, { given, table });
     else words.push(arg);
   }
-  return { said, words, behindDashes: undefined };
+  return { given, words, afterDashes: undefined };
 }
 
 interface Reading {
-  readonly said: Map<string, string>;
+  readonly given: Map<string, string>;
   readonly table: FlagTable;
 }
 
-function readLong(arg: string, left: string[], { said, table }: Reading): void {
+function readLong(arg: string, left: string[], { given, table }: Reading): void {
   const [, name = "", value] = /^--([^=]*)(?:=(.*))?$/s.exec(arg) ?? [];
   if (name === "" || name.startsWith("-")) throw usage(`bad flag syntax: ${arg}`);
   const flag = flagOf(table, name);
   if (flag === undefined) throw usage(`unknown flag: --${name}`);
   const text = value ?? (flag.kind === "bool" ? "true" : left.shift());
   if (text === undefined) throw usage(`flag needs an argument: --${name}`);
-  setFlag(said, { name, flag, text });
+  setFlag(given, { name, flag, text });
 }
 
 /**
  * Accepts `-i`, `-w json`, `-wjson`, `-w=json`, or several letters of which the last may have a
  * value.
  */
-function readShorts(arg: string, left: string[], { said, table }: Reading): void {
+function readShorts(arg: string, left: string[], { given, table }: Reading): void {
   for (let letters = arg.slice(1); letters !== ""; ) {
     const letter = letters.charAt(0);
     const [name, flag] = Object.entries(table).find(([, { short }]) => short === letter) ?? [];
@@ -74,14 +74,14 @@ function readShorts(arg: string, left: string[], { said, table }: Reading): void
     }
     const rest = letters.slice(1);
     if (rest.startsWith("=")) {
-      setFlag(said, { name, flag, text: rest.slice(1) });
+      setFlag(given, { name, flag, text: rest.slice(1) });
       return;
     }
-    if (flag.kind === "bool") setFlag(said, { name, flag, text: "true" });
+    if (flag.kind === "bool") setFlag(given, { name, flag, text: "true" });
     else {
       const text = rest === "" ? left.shift() : rest;
       if (text === undefined) throw usage(`flag needs an argument: '${letter}' in -${letters}`);
-      setFlag(said, { name, flag, text });
+      setFlag(given, { name, flag, text });
       return;
     }
     letters = rest;
@@ -94,14 +94,14 @@ interface FlagArgument {
   readonly text: string;
 }
 
-function setFlag(said: Map<string, string>, { name, flag, text }: FlagArgument): void {
-  const reason = mistakeIn(flag, text);
+function setFlag(given: Map<string, string>, { name, flag, text }: FlagArgument): void {
+  const reason = valueErrorOf(flag, text);
   if (reason !== undefined) {
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
     throw usage(`invalid argument ${quoted(text)} for "${shown}" flag: ${reason}`);
   }
-  const before = flag.kind === "list" ? said.get(name) : undefined;
-  said.set(name, before === undefined ? text : joinLists(before, text));
+  const before = flag.kind === "list" ? given.get(name) : undefined;
+  given.set(name, before === undefined ? text : joinLists(before, text));
 }
 
 function listOf(text: string): readonly string[] {
@@ -123,7 +123,7 @@ const switches: ReadonlyMap<string, boolean> = new Map([
 ]);
 
 /** @returns Go's error message if the value is invalid. */
-export function mistakeIn({ kind }: Flag, text: string): string | undefined {
+export function valueErrorOf({ kind }: Flag, text: string): string | undefined {
   if (kind === "bool" && !switches.has(text)) {
     return `strconv.ParseBool: parsing ${quoted(text)}: invalid syntax`;
   }
@@ -146,21 +146,24 @@ export function mistakeIn({ kind }: Flag, text: string): string | undefined {
   }
 }
 
-/** @param said valid values. */
+/** @param given valid values. */
 export function valuesOf<Table extends FlagTable>(
   table: Table,
-  said: ReadonlyMap<string, string>,
+  given: ReadonlyMap<string, string>,
 ): FlagValues<Table> {
   const rows = Object.entries(table).map(([name, flag]) => [
     name,
-    typedValue(flag, said.get(name)),
+    typedValue(flag, given.get(name)),
   ]);
   // The table determines the types of the values.
   return Object.fromEntries(rows) as FlagValues<Table>;
 }
 
-function typedValue({ kind, fallback = "" }: Flag, said: string | undefined): Values[Flag["kind"]] {
-  const text = said ?? fallback;
+function typedValue(
+  { kind, fallback = "" }: Flag,
+  given: string | undefined,
+): Values[Flag["kind"]] {
+  const text = given ?? fallback;
   switch (kind) {
     case "bool":
       return switches.get(text) ?? false;

@@ -18,7 +18,7 @@ const notAMap =
   "the file must contain a JSON or YAML map, an export, or the output of etcdctl get -w json";
 const notAScalar = "expected a single value; put maps and lists in quotes";
 const multipleDocuments = "the file must contain one YAML document";
-const jsonMistakes =
+const jsonSyntaxErrors =
   "JSON must not contain comments, curly or unmatched quotes, or non-breaking spaces outside strings";
 
 /** The limit on escapes bounds the stack of the regular expression. */
@@ -63,13 +63,13 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
       throw new RangeError(`aliases must expand to at most ${bufferedMiBMax} MiB in total`);
     }
     if (!isScalar(node)) throw new SyntaxError(notAScalar);
-    // YAML would read these mistakes in a JSON file as part of a key or value.
+    // YAML would read these syntax errors in a JSON file as part of a key or value.
     if (
       isInBraces &&
       node.type === "PLAIN" &&
       /(?<!:)\/[/*]|["“”„‘\u00a0]/.test(String(node.value))
     )
-      throw new SyntaxError(jsonMistakes);
+      throw new SyntaxError(jsonSyntaxErrors);
     if (isInBraces && node.type === "QUOTE_DOUBLE")
       checkEscapes(text.slice(node.range?.[0], node.range?.[1]));
     if (node.anchor) anchors.set(node.anchor, node.value);
@@ -165,7 +165,7 @@ function checkEscapes(source: string): void {
 
 function errorAt(text: string, offset: number, reason: string): SyntaxError {
   const isComment = /^\/[/*]/.test(text.slice(offset, offset + 2));
-  return new SyntaxError(`${lineAt(text, offset)}: ${isComment ? jsonMistakes : reason}`);
+  return new SyntaxError(`${lineAt(text, offset)}: ${isComment ? jsonSyntaxErrors : reason}`);
 }
 
 function lineAt(text: string, offset: number): string {

@@ -57,8 +57,8 @@ function* textOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
 
 export function* linesOf(file: TextFile): Generator<string, void> {
   let line = "";
-  for (const piece of file()) {
-    const [first = "", ...others] = piece.split("\n");
+  for (const chunk of file()) {
+    const [first = "", ...others] = chunk.split("\n");
     line += first;
     checkBuffered(line.length);
     for (const next of others) {
@@ -71,8 +71,8 @@ export function* linesOf(file: TextFile): Generator<string, void> {
 
 export function wholeText(file: TextFile): string {
   let text = "";
-  for (const piece of file()) {
-    text += piece;
+  for (const chunk of file()) {
+    text += chunk;
     checkBuffered(text.length);
   }
   return text;

@@ -33,12 +33,12 @@ export function serverCommand(
 }
 
 /** Whether the line asks for the version. As in etcd, other flags are ignored then. */
-export function asksVersion(args: readonly string[]): boolean {
+export function requestsVersion(args: readonly string[]): boolean {
   return args[0]?.startsWith("-") === true && args.some((arg) => /^--?version$/.test(arg));
 }
 
 /** Whether the line asks for the help of the server or of `dev`. */
-export function asksHelp(args: readonly string[]): boolean {
+export function requestsHelp(args: readonly string[]): boolean {
   const [first = ""] = args;
   const own = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
   const isAsked = own.some((arg) => /^--?(h|help)$/.test(arg));

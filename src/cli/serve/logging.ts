@@ -16,7 +16,7 @@ const streams: Readonly<Record<string, "stdout" | "stderr">> = {
 export const isStream = (name: string): boolean => Object.hasOwn(streams, name);
 
 /** lumberjack's default for 0. */
-const maxsizeUsual = 100;
+const maxsizeDefault = 100;
 
 export function logOutputs(settings: Settings): LogOutputs {
   const names = settings.list("log-outputs");
@@ -49,7 +49,7 @@ function rotationOf(settings: Settings): LogRotation {
     throw settings.invalid(flag, `JSON whose ${name} is true or false`);
   };
   return {
-    maxsize: number("maxsize") || maxsizeUsual,
+    maxsize: number("maxsize") || maxsizeDefault,
     maxage: number("maxage"),
     maxbackups: number("maxbackups"),
     localtime: isOn("localtime"),

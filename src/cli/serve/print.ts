@@ -36,7 +36,7 @@ function print(stream: NodeJS.WriteStream, level: string, text: string): void {
   }
 }
 
-export const say = (text: string): void => print(process.stdout, "info", text);
+export const printInfo = (text: string): void => print(process.stdout, "info", text);
 export const printWarning = (text: string): void => print(process.stderr, "warn", text);
 export const printError = (text: string): void => print(process.stderr, "error", text);
 

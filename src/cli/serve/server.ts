@@ -32,12 +32,12 @@ import { programName } from "../clientLine.ts";
 import { isSetupName } from "../setup/commandTable.ts";
 import type { SecuredMember } from "../setup/securedMember.ts";
 import { withStoredCertificates } from "./autoTls.ts";
-import { asksHelp, asksVersion, type ServerCommand, serverCommand } from "./command.ts";
+import { requestsHelp, requestsVersion, type ServerCommand, serverCommand } from "./command.ts";
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
 import { startDevCluster } from "./devCluster.ts";
 import { firstSteps, helpOf, ownName } from "./help.ts";
-import { printAsJson, printError, printReady, printWarning, say, table } from "./print.ts";
+import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
 import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
 import { gatherSettings, type Settings } from "./settings.ts";
 import type { ServerUrl } from "./urls.ts";
@@ -58,7 +58,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
       signal: shutdown.signal,
     },
     scenario,
-    say,
+    printInfo,
   );
   shutdown.closes(async () => {
     const cluster = await starting.catch(() => undefined);
@@ -135,23 +135,32 @@ async function takeOver(
     warnOfIgnoredEtcdData(dataDir);
     return;
   }
-  let toldMs = performance.now();
+  let reportedMs = performance.now();
   const onProgress = (done: number, total: number): void => {
-    if (performance.now() - toldMs < progressMs) return;
-    toldMs = performance.now();
+    if (performance.now() - reportedMs < progressMs) return;
+    reportedMs = performance.now();
     const awaited = `importing ${source ?? dataDir}: ${Math.floor((100 * done) / total)} %`;
-    say(awaited);
+    printInfo(awaited);
     manager?.starting(awaited);
   };
   if (source === undefined) {
     if (await importEtcdutlOutput({ dataDir, storeEngine, onProgress })) {
-      say(`imported the restored etcd data in ${dataDir}; the original is kept in member.etcd*`);
+      printInfo(
+        `imported the restored etcd data in ${dataDir}; the original is kept in member.etcd*`,
+      );
     }
     return;
   }
   const place = { name, dataDir, walDir, storeEngine };
-  const revision = await importEtcd({ ...place, source, members, token, onProgress, say });
-  say(`imported ${source} at revision ${revision}`);
+  const revision = await importEtcd({
+    ...place,
+    source,
+    members,
+    token,
+    onProgress,
+    onStatus: printInfo,
+  });
+  printInfo(`imported ${source} at revision ${revision}`);
 }
 
 /** A restore that replaces DATA/member has no effect on a directory in the flat layout. */
@@ -179,7 +188,7 @@ async function firstMembers(
     }));
   }
   const onWaiting = (awaited: string): void => {
-    say(awaited);
+    printInfo(awaited);
     manager?.starting(awaited);
   };
   try {
@@ -242,7 +251,7 @@ function asServer(): Server {
     throw new StartError(reason, { cause: error });
   }
   process.on("SIGUSR1", requestLogReopen);
-  const manager = findServiceManager(process.env, { complain: printError });
+  const manager = findServiceManager(process.env, { onWarning: printError });
   return { manager, shutdown: new GracefulShutdown(manager) };
 }
 
@@ -307,17 +316,17 @@ async function runBench(args: readonly string[]): Promise<void> {
 function printMember({ clientUrls }: SoloMember, options: SoloOptions, waiting: string): void {
   const { self, dataDir } = options;
   const { name, id, peerUrls } = self;
-  say(
+  printInfo(
     table([
       ["NAME", "ID", "PEER URL", "CLIENT URL"],
       [name, id.toString(16), peerUrls.join(), clientUrls.join()],
     ]),
   );
-  say("");
-  say(`Data: ${dataDir}`);
-  if (options.listeners?.ui !== undefined) say(`Dashboard: ${clientUrls[0]}/ui/`);
-  say(waiting);
-  say("");
+  printInfo("");
+  printInfo(`Data: ${dataDir}`);
+  if (options.listeners?.ui !== undefined) printInfo(`Dashboard: ${clientUrls[0]}/ui/`);
+  printInfo(waiting);
+  printInfo("");
 }
 
 /** Must be called before the member creates its data directory. */
@@ -338,21 +347,21 @@ function printCluster(cluster: Cluster, { dataDir, ui }: ClusterOptions): void {
     `http://${endpoint}`,
     role,
   ]);
-  say(table([["NAME", "ID", "CLIENT URL", "ROLE"], ...rows]));
-  say("");
-  say(
+  printInfo(table([["NAME", "ID", "CLIENT URL", "ROLE"], ...rows]));
+  printInfo("");
+  printInfo(
     dataDir === undefined ? "Data: in memory (lost when this process exits)." : `Data: ${dataDir}`,
   );
-  say("All members run in this process. In production, run one member per host.");
+  printInfo("All members run in this process. In production, run one member per host.");
   const endpoints = cluster.endpoints.join();
-  if (ui !== "off") say(`Dashboard: http://${cluster.endpoints[0]}/ui/`);
-  say(`Try: ${ownName(process.env)} put greeting hello --endpoints ${endpoints}`);
-  say("");
+  if (ui !== "off") printInfo(`Dashboard: http://${cluster.endpoints[0]}/ui/`);
+  printInfo(`Try: ${ownName(process.env)} put greeting hello --endpoints ${endpoints}`);
+  printInfo("");
   printReady(endpoints);
 }
 
 function report({ name, kind, reason }: MemberNotice): void {
-  if (kind === "serving") say(`member ${name} is serving again`);
+  if (kind === "serving") printInfo(`member ${name} is serving again`);
   else if (kind === "removed") printError(`member ${name} is no longer in the cluster: ${reason}`);
   else
     printError(
@@ -380,8 +389,8 @@ export async function runServer(args: readonly string[]): Promise<void> {
   tuneThreads();
   const isDev = args[0] === "dev";
   try {
-    if (asksVersion(args)) printVersions();
-    else if (asksHelp(args)) process.stdout.write(helpOf(args));
+    if (requestsVersion(args)) printVersions();
+    else if (requestsHelp(args)) process.stdout.write(helpOf(args));
     else await dispatch(args);
   } catch (error) {
     if (

@@ -10,7 +10,7 @@ import { inspectDataDir, isInUse } from "../../storage/directory/dataDir.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { ownName } from "../serve/help.ts";
-import { printError, printWarning, say } from "../serve/print.ts";
+import { printError, printInfo, printWarning } from "../serve/print.ts";
 import { serveConfig } from "../serve/serve.ts";
 import { gatherSettings } from "../serve/settings.ts";
 import { enroll } from "./enroll.ts";
@@ -176,11 +176,11 @@ async function printNextSteps(local: LocalMember, tokenMs: number): Promise<void
   try {
     if (tokenMs > 0) {
       const token = await local.createToken(tokenMs);
-      say("To add a member, run this on another host. Keep the token secret.");
-      say(`  ${quorlet} join ${token} ${directory} --advertise HOST`);
-    } else say(`To add a member, create a token:\n  ${quorlet} token create ${directory}`);
+      printInfo("To add a member, run this on another host. Keep the token secret.");
+      printInfo(`  ${quorlet} join ${token} ${directory} --advertise HOST`);
+    } else printInfo(`To add a member, create a token:\n  ${quorlet} token create ${directory}`);
   } catch (error) {
     printError(`cannot create a join token: ${reasonOf(error)}`);
   }
-  say(`To connect a client:\n  ${quorlet} credentials NAME ${directory} --out DIR\n`);
+  printInfo(`To connect a client:\n  ${quorlet} credentials NAME ${directory} --out DIR\n`);
 }

@@ -7,7 +7,7 @@ import { hashOf, parseRecords, tokenId, tokenState } from "../../server/enrollme
 import { flagSection } from "../flags/helpLayout.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
-import { say, table } from "../serve/print.ts";
+import { printInfo, table } from "../serve/print.ts";
 import { runsMember, type SetupName, setupCommands } from "./commandTable.ts";
 import { writeCredentials } from "./credentials.ts";
 import { parseToken, redactTokens } from "./joinToken.ts";
@@ -61,7 +61,7 @@ async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand
   if (is("join", 0) || is("join", 1)) return joinMember(local, line);
   if (is("leave", 0)) await leave(local);
   else if (is("credentials", 1)) await writeCredentials(local, first, settings);
-  else if (is("token create", 1)) say(await local.createToken(lifetimeMs(settings, "ttl")));
+  else if (is("token create", 1)) printInfo(await local.createToken(lifetimeMs(settings, "ttl")));
   else if (is("token list", 1)) await listTokens(local);
   else if (is("token revoke", 2)) await revokeToken(local, second);
   else throw usageError(`invalid arguments; usage: ${usage(name)}`);
@@ -72,7 +72,7 @@ async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand
 async function probe(dataDir: string): Promise<void> {
   if (dataDir !== "" && (await isSecured(dataDir))) {
     await new LocalMember(dataDir).request("health");
-    say(`The member in ${dataDir} is healthy.`);
+    printInfo(`The member in ${dataDir} is healthy.`);
   } else {
     const { runInProcess } = await import("../process.ts");
     await runInProcess({ tool: "quorlet", args: ["endpoint", "health"] });
@@ -84,14 +84,14 @@ async function listTokens(local: LocalMember): Promise<void> {
   const rows = (parseRecords(tokens) ?? [])
     .toSorted((a, b) => a.expiresMs - b.expiresMs)
     .map((one) => [tokenId(one.hash), tokenState(one), new Date(one.expiresMs).toISOString()]);
-  say(table([["ID", "STATE", "EXPIRES"], ...rows]));
+  printInfo(table([["ID", "STATE", "EXPIRES"], ...rows]));
 }
 
 /** @param text the token or its ID. */
 async function revokeToken(local: LocalMember, text: string): Promise<void> {
   const id = text.includes(".") ? tokenId(hashOf(parseToken(text).secret)) : text;
   await local.request("token-revoke", { id });
-  say(`Token ${id} is revoked.`);
+  printInfo(`Token ${id} is revoked.`);
 }
 
 async function leave(local: LocalMember): Promise<void> {
@@ -113,5 +113,5 @@ async function leave(local: LocalMember): Promise<void> {
     }
   }
   await local.pki.deleteSecrets();
-  say(`The member has left the cluster. You can delete ${local.dataDir}.`);
+  printInfo(`The member has left the cluster. You can delete ${local.dataDir}.`);
 }

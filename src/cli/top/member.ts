@@ -23,7 +23,7 @@ export interface MemberStatus {
   readonly errors: readonly string[];
 }
 
-/** @throws {EtcdError} if the member does not answer. */
+/** @throws {EtcdError} if the member does not respond. */
 export async function readStatus(member: Cluster, endpoint: string): Promise<MemberStatus> {
   const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
   const read = message.flag("isLearner") ? Number.NaN : await timeRead(member);

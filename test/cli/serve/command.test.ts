@@ -19,7 +19,7 @@ function server(args: readonly string[], environment = {}): ServeConfig | undefi
   return found && serveConfig({ ...found, readFile: () => assert.fail("no file is named") });
 }
 
-test("quorlet member is the server with defaults of its own, and without variables", () => {
+test("quorlet member runs the server with its own defaults and ignores environment variables", () => {
   const url = "ws://[::1]:2";
   const same = [
     ...needed,
@@ -33,8 +33,8 @@ test("quorlet member is the server with defaults of its own, and without variabl
   assert.deepEqual(server(["member", ...needed], { ETCD_NAME: "other" }), server(same));
 });
 
-test("quorlet member takes all its options, and those of the server", () => {
-  const told = server([
+test("quorlet member accepts its own options and the server's flags", () => {
+  const parsed = server([
     "member",
     ...needed,
     "--listen-peer",
@@ -52,26 +52,26 @@ test("quorlet member takes all its options, and those of the server", () => {
     "silent",
     "--heartbeat-interval=50",
   ]);
-  assert.ok(told);
+  assert.ok(parsed);
   assert.deepEqual(
-    told.listenPeers.map(({ address }) => address),
+    parsed.listenPeers.map(({ address }) => address),
     [{ host: "0.0.0.0", port: 7 }],
   );
-  assert.deepEqual(told.clients.listen, { host: "0.0.0.0", port: 8 });
-  assert.deepEqual(told.advertiseClientUrls, ["http://b:9"]);
+  assert.deepEqual(parsed.clients.listen, { host: "0.0.0.0", port: 8 });
+  assert.deepEqual(parsed.advertiseClientUrls, ["http://b:9"]);
   assert.deepEqual(
     [
-      told.token,
-      told.initialState,
-      told.settings.watchProgressMs,
-      told.settings.logLevel,
-      told.settings.timing.tickMs,
+      parsed.token,
+      parsed.initialState,
+      parsed.settings.watchProgressMs,
+      parsed.settings.logLevel,
+      parsed.settings.timing.tickMs,
     ],
     ["t", "existing", 2000, "silent", 50],
   );
 });
 
-test("quorlet member refuses what would begin a cluster by mistake", () => {
+test("quorlet member rejects arguments that would create a cluster by accident", () => {
   const rows: readonly [args: readonly string[], message: RegExp][] = [
     [needed.slice(2), /^quorlet member needs --name$/],
     [needed.slice(0, 4), /^quorlet member needs --initial-cluster$/],
@@ -81,7 +81,7 @@ test("quorlet member refuses what would begin a cluster by mistake", () => {
   for (const [args, message] of rows) assert.throws(() => server(["member", ...args]), { message });
 });
 
-test("flags alone are for the server, and so is nothing where variables speak", () => {
+test("the server starts if only flags or only environment variables are given", () => {
   assert.equal(server(["-name=a"])?.name, "a");
   assert.equal(server(["serve", "--name=a"])?.name, "a");
   assert.equal(server([], { ETCD_NAME: "a" })?.name, "a");
@@ -89,7 +89,7 @@ test("flags alone are for the server, and so is nothing where variables speak", 
   assert.equal(server(["dev"], { ETCD_NAME: "a" }), undefined);
 });
 
-test("help is given wherever it is asked for, and bench has its own", () => {
+test("a help flag works in any position, and bench has its own help", () => {
   for (const line of [
     "--help",
     "-h",
@@ -107,7 +107,7 @@ test("help is given wherever it is asked for, and bench has its own", () => {
   }
 });
 
-test("the version is told for any line of flags that asks for it", () => {
+test("a version flag prints the version regardless of other flags", () => {
   for (const line of ["--version", "-version", "--name a --version"]) {
     assert.ok(asksVersion(line.split(" ")), line);
   }
@@ -125,7 +125,7 @@ test("the help describes every flag once and fits 80 columns", () => {
   }
 });
 
-test("addresses are read and written as in URLs", () => {
+test("addresses are parsed and formatted in URL syntax", () => {
   const rows = [
     { text: "127.0.0.1:0", want: { host: "127.0.0.1", port: 0 } },
     { text: "node-1.example:65535", want: { host: "node-1.example", port: 65_535 } },
@@ -158,8 +158,8 @@ test("the flags of dev override its defaults", () => {
   assert.deepEqual(brief.autoCompaction, { mode: "periodic", periodMs: 1_800_000 });
   const large = dev("--max-txn-ops", "1000", "--max-request-bytes", "10485760");
   assert.deepEqual(large.requests, { txnOpsMax: 1_000, requestBytesMax: 10_485_760 });
-  const told = dev("--lease-reads", "--memory", "--members", "1", "--client-ports", "7001");
-  const { members, leaseReads, dataDir, clientPorts } = told;
+  const parsed = dev("--lease-reads", "--memory", "--members", "1", "--client-ports", "7001");
+  const { members, leaseReads, dataDir, clientPorts } = parsed;
   assert.deepEqual(
     { members, leaseReads, dataDir, clientPorts },
     {

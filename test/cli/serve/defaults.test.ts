@@ -1,4 +1,4 @@
-// A setting that says nothing, or its default in any spelling, changes nothing, by whatever way it comes.
+// An empty setting, or its default in any spelling, has no effect, whatever its source.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
@@ -34,7 +34,7 @@ function spellings({ kind, fallback }: ServerFlag): readonly string[] {
   }
 }
 
-test("every flag may say its own default, by flag, variable and file", () => {
+test("every setting accepts its default value from a flag, variable or file", () => {
   const usual = config({});
   for (const flag of etcdFlags) {
     for (const text of spellings(flag)) {
@@ -53,7 +53,7 @@ const describedDefaults: Readonly<Record<string, string>> = {
 
 const etcd = findEtcd();
 
-test("the defaults that a real etcd's help tells change nothing either", {
+test("the defaults listed in etcd's help do not change the configuration", {
   skip: etcd === undefined && noEtcdReason,
 }, () => {
   assert.ok(etcd);
@@ -71,7 +71,7 @@ test("the defaults that a real etcd's help tells change nothing either", {
   }
 });
 
-test("one file may say every setting with its default, as etcd's sample does", () => {
+test("a configuration file may list every setting with its default, like etcd's sample file", () => {
   const tls = ["cert-file:", "key-file:", "client-cert-auth: false", "trusted-ca-file: ''"];
   const file = [
     ...etcdFlags.map(({ name, fallback }) => `${name}: ${JSON.stringify(fallback)}`),
@@ -83,7 +83,7 @@ test("one file may say every setting with its default, as etcd's sample does", (
   assert.deepEqual(config({ file: file.join("\n") }), config({}));
 });
 
-test("every flag may be empty: a variable and a file say nothing then", () => {
+test("every flag accepts an empty value, and empty variables and file values count as unset", () => {
   const usual = config({});
   for (const { name, kind } of etcdFlags) {
     const [line, variable, file] = waysToSay({ [name]: "" });
@@ -91,14 +91,14 @@ test("every flag may be empty: a variable and a file say nothing then", () => {
       assert.ok(given);
       assert.deepEqual(config(given), usual, JSON.stringify(given));
     }
-    // etcd refuses most of these. One that is left out by mistake is told.
+    // etcd rejects most of these. One that is left out by accident is reported.
     if (name === "initial-cluster") continue;
     const warnings = kind === "text" || kind === "list" ? [] : [`--${name} is empty and ignored`];
     assert.deepEqual(config(line ?? {}), { ...usual, warnings }, name);
   }
 });
 
-test("defaults that are lists, times or switches, as other programs write them", () => {
+test("list, duration and boolean defaults are accepted in other programs' notations", () => {
   const rows: readonly SaidSettings[] = [
     { args: ["--host-whitelist= * ,*"] },
     { args: ["--auto-compaction-retention=0s", "--grpc-keepalive-interval=120m"] },
@@ -110,7 +110,7 @@ test("defaults that are lists, times or switches, as other programs write them",
   for (const given of rows) assert.deepEqual(config(given), config({}), JSON.stringify(given));
 });
 
-test("an empty flag leaves the word to its variable, one with a value does not", () => {
+test("an empty flag falls back to its variable, and a flag with a value overrides it", () => {
   const environment = { ETCD_NAME: "variable", ETCD_AUTO_TLS: "true" };
   const found = config({ args: ["--name=", "--auto-tls=false"], environment });
   assert.equal(found.name, "variable");

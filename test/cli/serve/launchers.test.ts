@@ -12,7 +12,7 @@ import { ownCtl } from "../testEnvironment.ts";
 
 const timeoutMs = 60_000;
 
-test("two members on Unix sockets", async (t) => {
+test("two members form a cluster over Unix sockets", async (t) => {
   const folder = tempDir();
   const peers = { a: `unix://${folder}/a.peer`, b: `unixs://${folder}/b.peer` };
   const start = async (name: keyof typeof peers): Promise<Child> => {
@@ -43,7 +43,7 @@ test("two members on Unix sockets", async (t) => {
   };
   const [a, b] = await Promise.all([start("a"), start("b")]);
 
-  await t.test("every line is JSON except the ready line", async () => {
+  await t.test("every output line is JSON except the ready line", async () => {
     await a.line({ pattern: /established TCP streaming connection with remote peer/, timeoutMs });
     await a.line({ pattern: /ready to serve client requests/, timeoutMs });
     for (const line of a.output.split("\n"))

@@ -1,4 +1,4 @@
-// Settings of the server: etcd's flags, variables and file, and one line for every mistake.
+// Server settings: etcd's flags, variables and file, and a one-line message for every error.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDuration } from "../../../src/base/duration.ts";
@@ -55,7 +55,7 @@ const compose = [
 const texts = (urls: readonly { readonly text: string }[]): readonly string[] =>
   urls.map(({ text }) => text);
 
-test("without any flag it is etcd's single member", () => {
+test("without flags, the server uses etcd's single-member defaults", () => {
   const found = config({});
   assert.equal(found.name, "default");
   assert.equal(found.dataDir, "default.etcd");
@@ -74,7 +74,7 @@ test("without any flag it is etcd's single member", () => {
   assert.deepEqual(found.warnings, []);
 });
 
-test("the command line of a compose file, with two dashes, one, or an equals sign", () => {
+test("flags are accepted with two dashes, one dash or an equals sign", () => {
   const single = compose.map((arg) => arg.replace(/^--/, "-"));
   const joined = compose.flatMap((arg, i) => (i % 2 === 0 ? [`${arg}=${compose[i + 1]}`] : []));
   for (const args of [compose, single, joined]) {
@@ -90,7 +90,7 @@ test("the command line of a compose file, with two dashes, one, or an equals sig
   }
 });
 
-test("the command line wins over variables, variables over defaults", () => {
+test("flags override variables, and variables override defaults", () => {
   const environment = { ETCD_NAME: "env", ETCD_HEARTBEAT_INTERVAL: "50", PATH: "/bin" };
   const found = config({ args: ["--name=line"], environment });
   assert.equal(found.name, "line");
@@ -98,7 +98,7 @@ test("the command line wins over variables, variables over defaults", () => {
   assert.deepEqual(found.warnings, ["--name shadows the variable ETCD_NAME"]);
 });
 
-test("a file stands alone; its durations are nanoseconds, its keys the flags", () => {
+test("a configuration file replaces all other sources, with flag names as keys and durations in nanoseconds", () => {
   const file = [
     "name: m1",
     "heartbeat-interval: 20",
@@ -116,7 +116,7 @@ test("a file stands alone; its durations are nanoseconds, its keys the flags", (
   ]);
 });
 
-test("reads by lease are asked for, never a default", () => {
+test("lease reads are disabled unless requested", () => {
   assert.equal(config({ args: [] }).settings.leaseReads, false);
   assert.equal(config({ args: ["--lease-reads"] }).settings.leaseReads, true);
   assert.equal(
@@ -125,7 +125,7 @@ test("reads by lease are asked for, never a default", () => {
   );
 });
 
-test("a folder for the log", () => {
+test("--wal-dir sets the log directory", () => {
   assert.equal(config({}).walDir, undefined);
   assert.equal(config({ args: ["--wal-dir=/fast/wal"] }).walDir, "/fast/wal");
   assert.equal(config({ environment: { ETCD_WAL_DIR: "/fast/wal" } }).walDir, "/fast/wal");
@@ -135,7 +135,7 @@ test("a folder for the log", () => {
   );
 });
 
-test("history that goes by itself", () => {
+test("the auto-compaction flags set the mode and retention", () => {
   const rule = (...args: string[]) => config({ args }).settings.autoCompaction;
   const retention = "--auto-compaction-retention";
   const minuteMs = 60_000;
@@ -173,16 +173,16 @@ test("history that goes by itself", () => {
   assert.throws(() => rule("--auto-compaction-mode=foo"), /unknown auto-compaction-mode "foo"/);
 });
 
-test("how large requests may be", () => {
+test("the request size flags set the request limits", () => {
   assert.deepEqual(config({}).settings.requests, { txnOpsMax: 128, requestBytesMax: 1_572_864 });
-  const told = { txnOpsMax: 1024, requestBytesMax: 10_485_760 };
+  const parsed = { txnOpsMax: 1024, requestBytesMax: 10_485_760 };
   const args = ["--max-txn-ops=1024", "--max-request-bytes=10485760"];
-  assert.deepEqual(config({ args }).settings.requests, told);
+  assert.deepEqual(config({ args }).settings.requests, parsed);
   const environment = { ETCD_MAX_TXN_OPS: "1024", ETCD_MAX_REQUEST_BYTES: "10485760" };
-  assert.deepEqual(config({ environment }).settings.requests, told);
+  assert.deepEqual(config({ environment }).settings.requests, parsed);
   const file = "max-txn-ops: 1024\nmax-request-bytes: 10485760";
-  assert.deepEqual(config({ args: ["--config-file=f"], file }).settings.requests, told);
-  // Some say a number that stands for no limit.
+  assert.deepEqual(config({ args: ["--config-file=f"], file }).settings.requests, parsed);
+  // Some use a number that means no limit.
   const all = config({ args: ["--max-request-bytes=18446744073709551615"] });
   assert.equal(all.settings.requests.requestBytesMax, requestBytesCeiling);
   assert.match(
@@ -192,7 +192,7 @@ test("how large requests may be", () => {
   assert.throws(() => config({ args: ["--max-request-bytes=-1"] }), /invalid value "-1"/);
 });
 
-test("a store's engine is named by flag, variable or file; an unknown one is refused", () => {
+test("the store engine is set by flag, variable or file, and an unknown engine is rejected", () => {
   assert.equal(config({ args: [] }).storeEngine, "auto");
   assert.equal(config({ args: ["--store-engine", "lmdb"] }).storeEngine, "lmdb");
   const environment = { ETCD_STORE_ENGINE: "node-lmdb" };
@@ -206,7 +206,7 @@ test("a store's engine is named by flag, variable or file; an unknown one is ref
   });
 });
 
-test("a name with several URLs is one member", () => {
+test("a name listed with several peer URLs is one member", () => {
   const found = config({
     args: [
       "--name",
@@ -226,7 +226,7 @@ test("a name with several URLs is one member", () => {
   );
 });
 
-test("flags without a meaning here are taken with one warning, experimental or not", () => {
+test("flags without effect are accepted with one warning, with or without the experimental prefix", () => {
   for (const name of ["experimental-compaction-batch-limit", "compaction-batch-limit"]) {
     const { warnings } = config({ args: [`--${name}`, "5"] });
     assert.deepEqual(warnings, [
@@ -238,7 +238,7 @@ test("flags without a meaning here are taken with one warning, experimental or n
   assert.equal(config({ args: ["--enable-pprof"] }).warnings.length, 1);
 });
 
-test("clients are met at several addresses, with TLS or without, HTTP apart, by a unix socket", () => {
+test("client listeners support several addresses, TLS, separate HTTP URLs and Unix sockets", () => {
   const certificate = ["--cert-file", "c", "--key-file", "k"];
   const advertise = ["--advertise-client-urls", "https://a:1"];
   const found = config({
@@ -290,7 +290,7 @@ test("clients are met at several addresses, with TLS or without, HTTP apart, by 
   assert.equal(found.warnings.length, 3, "three addresses are plain beside a certificate");
 });
 
-test("certificates beside plain URLs are a warning, whichever part of them is said", () => {
+test("any certificate flag combined with plain HTTP URLs causes a warning", () => {
   const client = /^the scheme of client URL http:\/\/localhost:2379 is HTTP: /;
   const peer = /^the scheme of peer URL http:\/\/localhost:2380 is HTTP: /;
   const rows: readonly [args: readonly string[], url: RegExp, passedOver: RegExp][] = [
@@ -314,7 +314,7 @@ test("certificates beside plain URLs are a warning, whichever part of them is sa
   }
 });
 
-test("a mistake is told in the place where the user finds it", () => {
+test("a configuration error names the flag, variable or file that caused it", () => {
   const rows: readonly [given: Given, message: RegExp, exitCode: number][] = [
     [{ args: ["--max-wals=five"] }, /^invalid value "five" for flag --max-wals: /, 2],
     [{ environment: { ETCD_MAX_WALS: "five" } }, /^invalid value "five" for ETCD_MAX_WALS: /, 1],
@@ -337,7 +337,7 @@ test("a mistake is told in the place where the user finds it", () => {
   }
 });
 
-test("values that etcd mends are mended here", () => {
+test("out-of-range values are corrected as etcd corrects them", () => {
   const rows: readonly [args: readonly string[], same: readonly string[]][] = [
     [["--snapshot-count=0", "--snapshot-catchup-entries=0"], []],
     [["--log-level=WARN"], ["--log-level=warn"]],
@@ -353,7 +353,7 @@ test("values that etcd mends are mended here", () => {
   ]);
 });
 
-test("a wildcard that is advertised is a warning", () => {
+test("advertising a wildcard address causes a warning", () => {
   const url = (host: string): string => `http://${host}:2380`;
   for (const host of ["0.0.0.0", "[::]"]) {
     const peers = `--initial-advertise-peer-urls=${url(host)}`;
@@ -372,7 +372,7 @@ test("a wildcard that is advertised is a warning", () => {
   );
 });
 
-test("variables of Kubernetes for a service called etcd harm nothing", () => {
+test("Kubernetes service variables for a service named etcd are ignored", () => {
   const environment = {
     ETCD_PORT: "tcp://10.0.0.1:2379",
     ETCD_PORT_2379_TCP_ADDR: "10.0.0.1",
@@ -383,7 +383,7 @@ test("variables of Kubernetes for a service called etcd harm nothing", () => {
   assert.deepEqual(config({ environment }), { ...config({}), warnings: [warning] });
 });
 
-test("a file is read as editors, shells and web pages leave it", () => {
+test("a configuration file is read despite encodings and characters added by editors, shells and web pages", () => {
   const lines = [
     "# käse",
     "name: käse",
@@ -408,7 +408,7 @@ test("a file is read as editors, shells and web pages leave it", () => {
   assert.match(message, /^f: line 2 is not UTF-8 but in an older code page/);
 });
 
-test("a file without a setting is told, since its text may be lost", () => {
+test("a configuration file without settings is reported", () => {
   const warnings = ["f is empty, so every setting has its default"];
   for (const file of ["", "# name: a\n", "---\n"]) {
     assert.deepEqual(
@@ -419,7 +419,7 @@ test("a file without a setting is told, since its text may be lost", () => {
   }
 });
 
-test("slips in a file that etcd's reader passes over are warnings", () => {
+test("configuration file errors that etcd ignores cause warnings", () => {
   const file = "name: a\nmy-note: x\ndata_dir: x\nname: b\n---\nname: c\n";
   const found = config({ args: ["--config-file=f"], file });
   assert.equal(found.name, "b");
@@ -431,7 +431,7 @@ test("slips in a file that etcd's reader passes over are warnings", () => {
   ]);
 });
 
-test("whoever has data needs nothing of what begins a cluster", () => {
+test("a member with existing data needs no bootstrap flags", () => {
   const isInUse = (dataDir: string): boolean => dataDir === "d";
   const two = ["--initial-cluster", "m1=http://a:1,m2=http://b:1"];
   const rows: readonly [flags: readonly string[], count: number, warning: RegExp | undefined][] = [
@@ -451,7 +451,7 @@ test("whoever has data needs nothing of what begins a cluster", () => {
   }
 });
 
-test("what clients are told and asked, and what counts as slow", () => {
+test("flags set the client listener options and the slow request threshold", () => {
   const listeners = (...args: readonly string[]): unknown => {
     const { main, more, ...rest } = config({ args }).clients.listeners;
     return rest;
@@ -475,7 +475,7 @@ test("what clients are told and asked, and what counts as slow", () => {
   assert.equal(config({ args: ["--debug"] }).settings.logLevel, "debug");
 });
 
-test("data are compared where a flag or a feature gate asks for it", () => {
+test("corruption checks are enabled by a flag or a feature gate", () => {
   const never = { atStart: false, everyMs: 0, compactedEveryMs: 0 };
   const rows: readonly (readonly [args: readonly string[], want: object])[] = [
     [[], never],
@@ -496,7 +496,7 @@ test("data are compared where a flag or a feature gate asks for it", () => {
   assert.equal(rejected("AllAlpha"), "missing bool value for AllAlpha");
 });
 
-test("a quota is one that is said, and above 0", () => {
+test("a quota applies only if it is set and positive", () => {
   const rows = [
     { args: [], want: { bytes: Number.POSITIVE_INFINITY, isManual: false } },
     {
@@ -512,7 +512,7 @@ test("a quota is one that is said, and above 0", () => {
   assert.match(rejection({ args: ["--quota-alarm=off"] }).message, /must be auto or manual$/);
 });
 
-test("where the log goes, and when its file is put aside", () => {
+test("the logging flags set the log outputs and rotation", () => {
   const log = (...args: readonly string[]): unknown => config({ args }).log;
   const rotated = ["--log-outputs=stdout,/var/log/etcd.log", "--enable-log-rotation"];
   assert.deepEqual(log(), { targets: [{ stream: "stderr" }], format: "json" });
@@ -548,7 +548,7 @@ test("unsupported flags are rejected, not ignored", () => {
   }
 });
 
-test("every mistake is one line, with etcd's exit code", () => {
+test("every configuration error is one line and has etcd's exit code", () => {
   const two = ["--initial-cluster", "m1=http://a:1,m2=http://b:1"];
   const secure = ["--listen-client-urls", "https://a:1", "--advertise-client-urls", "https://a:1"];
   const registry = ["--discovery-token", "t", "--discovery-endpoints", "a:1"];
@@ -608,7 +608,7 @@ test("every mistake is one line, with etcd's exit code", () => {
   }
 });
 
-test("a file with other shapes or no YAML at all is refused with its path", () => {
+test("a configuration file with invalid structure or YAML is rejected with its path", () => {
   const rows: readonly [file: string, message: RegExp][] = [
     ["- a", /f: it must be a map/],
     ["name: {a: 1}", /f: name must be one value/],
@@ -625,7 +625,7 @@ test("a file with other shapes or no YAML at all is refused with its path", () =
   }
 });
 
-test("TLS between members, as flags and as a file", () => {
+test("peer TLS is configured by flags or by a file", () => {
   const https = ["--listen-peer-urls=https://127.0.0.1:1,http://127.0.0.1:2"];
   const pair = ["--peer-cert-file=c", "--peer-key-file=k"];
   const found = config({ args: [...https, ...pair, "--peer-client-cert-auth"] });
@@ -655,7 +655,7 @@ test("TLS between members, as flags and as a file", () => {
   );
 });
 
-test("versions and cipher suites hold for clients and peers alike", () => {
+test("TLS versions and cipher suites apply to both clients and peers", () => {
   const name = "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384";
   const files = { certFile: "c", keyFile: "k" };
   const limits = { cipherSuites: [name], maxVersion: "TLSv1.2" };
@@ -675,7 +675,7 @@ test("versions and cipher suites hold for clients and peers alike", () => {
   assert.deepEqual(found.peerTls, { ...files, ...limits });
 });
 
-test("Go's durations", () => {
+test("durations are parsed in Go's syntax", () => {
   const rows: readonly [string, number | undefined][] = [
     ["1h30m", 5_400_000],
     ["1.5s", 1500],
@@ -690,7 +690,7 @@ test("Go's durations", () => {
   for (const [text, ms] of rows) assert.equal(parseDuration(text), ms, text);
 });
 
-test("a hint is near, or there is none", () => {
+test("a flag is suggested only if its name is similar", () => {
   assert.equal(nearestFlag("data_dir", serverFlags), "data-dir");
   assert.equal(nearestFlag("qqqqqqqqqqqqqqqqqqqq", serverFlags), undefined);
 });

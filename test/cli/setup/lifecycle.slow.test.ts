@@ -109,7 +109,7 @@ test("a read replica joins and serves reads", async () => {
   assert.equal(await ctl(d, "get greeting"), "greeting\nhello");
 });
 
-test("the server alone restarts a read replica", async () => {
+test("the serve command restarts a read replica without join", async () => {
   await d.kill();
   await ready(d.quorlet([]));
   await succeeds(d.quorlet(["probe"]));
@@ -191,7 +191,7 @@ test("a snapshot contains no keys, and init adopts its restored data", async () 
   assert.equal(await ctl(c, "get greeting"), "greeting\nhello");
 });
 
-test("a host does not bring the tokens of its previous cluster", async () => {
+test("a host does not reuse the join tokens of its previous cluster", async () => {
   await a.kill();
   deleteDataExceptKeys(a);
   const fresh = await succeeds(b.quorlet(["token", "create"]));

@@ -68,7 +68,7 @@ test("the flags and variables of init are stored, and a later start can override
   assert.deepEqual(repeated.clients, stored.clients);
 });
 
-test("a weakening flag, variable or configuration file is rejected with its source", async () => {
+test("a flag, variable or file that weakens security is rejected with its source", async () => {
   const secure = `https://127.0.0.1:${clientPort}`;
   for (const [flag, value] of [
     ["client-cert-auth", "false"],
@@ -101,7 +101,7 @@ test("a weakening flag, variable or configuration file is rejected with its sour
   }
 });
 
-test("an embedded cluster opens neither the directory nor the data inside it", async () => {
+test("an embedded cluster cannot open a directory created by init, or its data", async () => {
   const link = join(tempDir(), "link");
   symlinkSync(join(host.dataDir, "member"), link);
   for (const dataDir of [host.dataDir, join(host.dataDir, "member"), link, copy("quorlet-pki")]) {
