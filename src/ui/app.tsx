@@ -1,4 +1,4 @@
-// The frame of the page: who is logged in, which view is open, and how the cluster is doing.
+// The page layout: the logged-in user, the current view and the cluster's health.
 import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Credentials } from "../client/connection/channel.ts";
@@ -20,7 +20,7 @@ interface View {
   readonly title: string;
   readonly Body: ComponentType<ViewProps>;
   /** Whether it works without a cluster, and so without a user. */
-  readonly standsAlone?: boolean;
+  readonly isStandalone?: boolean;
 }
 
 const views: readonly [View, ...View[]] = [
@@ -30,7 +30,7 @@ const views: readonly [View, ...View[]] = [
   { name: "leases", title: "Leases", Body: LeasesView },
   { name: "locks", title: "Locks", Body: LocksView },
   { name: "users", title: "Users", Body: UsersView },
-  { name: "simulator", title: "Simulator", Body: SimulatorView, standsAlone: true },
+  { name: "simulator", title: "Simulator", Body: SimulatorView, isStandalone: true },
 ];
 
 export function App() {
@@ -43,8 +43,8 @@ export function App() {
   useEffect(() => {
     document.title = `${view.title} · Quorlet`;
   }, [view]);
-  const phase = view.standsAlone ? "open" : session.phase.value;
-  const isLive = phase === "open" && !view.standsAlone;
+  const phase = view.isStandalone ? "open" : session.phase.value;
+  const isLive = phase === "open" && !view.isStandalone;
 
   return (
     <>
@@ -75,7 +75,7 @@ export function App() {
         <h1 class="unseen">{view.title}</h1>
         {isLive && <Banners session={session} />}
         {phase === "open" && <view.Body session={session} subject={route.subject} />}
-        {phase === "connecting" && <Empty>Connecting… {session.trouble}</Empty>}
+        {phase === "connecting" && <Empty>Connecting… {session.connectionError}</Empty>}
         {phase === "needsLogin" && (
           <Login rejectedUser={credentials?.user} onLogIn={setCredentials} />
         )}

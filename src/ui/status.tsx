@@ -6,8 +6,8 @@ import type { Session } from "./live/session.ts";
 export function Status({ session }: { readonly session: Session }) {
   const scene = session.history.scenes.value.at(-1);
   const leader = scene && leaderOf(scene);
-  const isHeard = scene?.members.some(({ health }) => health === "up");
-  const without = isHeard ? "No leader" : "Cluster unreachable";
+  const isResponsive = scene?.members.some(({ health }) => health === "up");
+  const without = isResponsive ? "No leader" : "Cluster unreachable";
   return (
     <>
       {!session.hello.value?.mayWrite && <span class="tag">read only</span>}

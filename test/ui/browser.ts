@@ -26,15 +26,15 @@ export function launch(): Promise<Browser> {
 /** One open page. Its end fails if a script threw, or broke the content policy. */
 export class Tab implements AsyncDisposable {
   readonly page: Page;
-  readonly #mishaps: string[] = [];
+  readonly #pageErrors: string[] = [];
 
   private constructor(page: Page) {
     this.page = page;
     page.setDefaultTimeout(waitMsMax);
-    page.on("pageerror", (error) => this.#mishaps.push(error.stack ?? error.message));
+    page.on("pageerror", (error) => this.#pageErrors.push(error.stack ?? error.message));
     page.on("console", (message) => {
       if (/Content.Security.Policy|Trusted/i.test(message.text()))
-        this.#mishaps.push(message.text());
+        this.#pageErrors.push(message.text());
     });
   }
 
@@ -73,12 +73,12 @@ export class Tab implements AsyncDisposable {
   }
 
   /** Waits until a text is on screen. */
-  async sees(text: string | RegExp, card?: string): Promise<void> {
+  async waitForText(text: string | RegExp, card?: string): Promise<void> {
     await (card === undefined ? this.page : this.card(card)).getByText(text).first().waitFor();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.page.close();
-    assert.deepEqual(this.#mishaps, []);
+    assert.deepEqual(this.#pageErrors, []);
   }
 }

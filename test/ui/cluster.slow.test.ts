@@ -7,21 +7,21 @@ import { switchUsersOn } from "../../src/cluster/testing/users.ts";
 import { Server } from "../support/server.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
-describe("the live cluster", { skip }, () => {
+describe("the dashboard shows a live cluster", { skip }, () => {
   let browser: Browser;
   before(async () => {
     browser = await launch();
   });
   after(() => browser.close());
 
-  test("dev prints the address of a small page that only reads, and fits a phone", async () => {
+  test("dev prints the URL of a small, read-only dashboard that fits a phone screen", async () => {
     await using server = await Server.start();
     const url = /Dashboard: (\S+)/.exec(server.output)?.[1] ?? assert.fail(server.output);
     const byName = url.replace("127.0.0.1", "localhost");
     await using tab = await Tab.open(browser, byName, { viewport: { width: 360, height: 740 } });
-    await tab.sees("3 of 3 up");
-    await tab.sees(/m\d is leader in term \d/);
-    await tab.sees("read only");
+    await tab.waitForText("3 of 3 up");
+    await tab.waitForText(/m\d is leader in term \d/);
+    await tab.waitForText("read only");
     await tab.page.locator(".traffic .heartbeat").first().waitFor({ state: "attached" });
     assert.equal(await tab.button("Kill").count(), 0);
     assert.equal(await tab.page.evaluate("document.documentElement.scrollWidth"), 360);
@@ -34,50 +34,50 @@ describe("the live cluster", { skip }, () => {
     assert.ok(files.reduce((bytes, { transferSize }) => bytes + transferSize, 0) < 200_000);
   });
 
-  test("the buttons harm a cluster, and the page shows it", async (t) => {
+  test("the fault buttons inject faults, and the dashboard shows them", async (t) => {
     await using cluster = await Cluster.start({ ui: "write", changePolicy: { strict: false } });
     const { name, endpoint } = await cluster.leader();
     await using tab = await Tab.open(browser, `http://${endpoint}/ui`);
     const seat = (words: string) => tab.button(new RegExp(`^${words}`));
-    await tab.sees("3 of 3 up");
+    await tab.waitForText("3 of 3 up");
 
     await t.test(
-      "the leader that served the page is killed, and another one is elected",
+      "the dashboard shows a new leader after the leader that served it is killed",
       async () => {
         await seat(name).click();
         await tab.button("Kill").click();
         await seat(`${name} down`).waitFor();
         await seat(`(?!${name})m\\d leader`).waitFor();
-        await tab.sees(new RegExp(`(?!${name})m\\d is leader in term`), "Events");
+        await tab.waitForText(new RegExp(`(?!${name})m\\d is leader in term`), "Events");
         await cluster.client().put("after/election", "1", { retryForMs: 30_000, repeatable: true });
-        await tab.sees("after/election", "Changed keys");
+        await tab.waitForText("after/election", "Changed keys");
       },
     );
 
-    await t.test("the time line goes back to before it", async () => {
+    await t.test("the timeline rewinds to before the failover", async () => {
       await tab.field("Time").press("Home");
       await seat(`${name} (leader|follower)`).waitFor();
       assert.ok(await tab.button("Kill").isDisabled());
       await tab.button("Go live").click();
     });
 
-    await t.test("the member comes back", async () => {
+    await t.test("the killed member is restarted", async () => {
       await tab.button("Restart").click();
-      await tab.sees(`${name} recovered`, "Events");
+      await tab.waitForText(`${name} recovered`, "Events");
     });
 
-    await t.test("links are cut and a member is paused, until all is mended", async () => {
+    await t.test("a partition and a pause are shown until all faults are healed", async () => {
       await tab.button("Partition one way").click();
-      await tab.sees(`Partition: ${name} → m`, "Events");
+      await tab.waitForText(`Partition: ${name} → m`, "Events");
       await tab.button("Partition").click();
       await tab.page.getByRole("img", { name: /^Partition: m\d ↔ m\d$/ }).waitFor();
       await tab.button("Isolate").click();
       await tab.page.getByRole("img", { name: /↔.*↔/ }).waitFor();
       await tab.button("Pause").click();
-      await tab.sees(`${name} is paused`, "Events");
+      await tab.waitForText(`${name} is paused`, "Events");
       await tab.button("Heal all").click();
-      await tab.sees("Partition healed", "Events");
-      await tab.sees("3 of 3 up");
+      await tab.waitForText("Partition healed", "Events");
+      await tab.waitForText("3 of 3 up");
     });
 
     await t.test("a member is added and removed", async () => {
@@ -87,38 +87,38 @@ describe("the live cluster", { skip }, () => {
       await seat("m4 follower").click();
       await tab.button("Remove").click();
       await tab.button("Really remove?").click();
-      await tab.sees("m4 was removed", "Events");
+      await tab.waitForText("m4 was removed", "Events");
     });
   });
 
-  test("a user sees a learner, and a watch goes on when its member dies", async () => {
+  test("a logged-in user sees a learner, and a watch resumes after its member crashes", async () => {
     await using cluster = await Cluster.start({ ui: "read", changePolicy: { strict: false } });
     await cluster.addMember({ learner: true });
     await cluster.asOwner((channel) => switchUsersOn(channel, { root: { password: "r" } }));
     const leader = await cluster.leader();
     await using tab = await Tab.open(browser, `http://${leader.endpoint}/ui/`);
     await tab.logIn("root", "r");
-    await tab.sees("learner", "Members");
+    await tab.waitForText("learner", "Members");
     await tab.visit("Watch");
     await tab.button("Watch").click();
-    await tab.sees("Waiting for a change…");
+    await tab.waitForText("Waiting for a change…");
     await leader.kill();
     await cluster.leader({ except: leader.name });
     const client = cluster.client({ user: "root", password: "r", retryForMs: 30_000 });
     await client.put("later", "1", { repeatable: true });
-    await tab.sees("later", "Changes");
+    await tab.waitForText("later", "Changes");
   });
 
-  test("a page over TLS outlasts the death of its only member", async () => {
+  test("a dashboard over TLS reconnects after its only member crashes", async () => {
     await using cluster = await Cluster.start({ members: 1, ui: "write", tls: "self-signed" });
     await using tab = await Tab.open(browser, `https://${cluster.endpoints[0]}/ui/`, {
       ignoreHTTPSErrors: true,
     });
     await tab.button("Kill").click();
-    await tab.sees("cannot kill m1");
+    await tab.waitForText("cannot kill m1");
     await cluster.member(0).kill();
-    await tab.sees("Cluster unreachable");
+    await tab.waitForText("Cluster unreachable");
     await cluster.member(0).restart();
-    await tab.sees("m1 recovered", "Events");
+    await tab.waitForText("m1 recovered", "Events");
   });
 });

@@ -7,7 +7,7 @@ import { switchUsersOn } from "../../src/cluster/testing/users.ts";
 import { retryTransient } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
-test("the data of a cluster", { skip }, async (t) => {
+test("the dashboard browses and edits a cluster's data", { skip }, async (t) => {
   await using cluster = await Cluster.start({ members: 1, ui: "write" });
   const browser = await launch();
   t.after(() => browser.close());
@@ -17,7 +17,7 @@ test("the data of a cluster", { skip }, async (t) => {
   const { page } = tab;
   const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
 
-  await t.test("100,000 keys load while one moves through them, and are searched", async () => {
+  await t.test("100,000 keys load during scrolling and can be searched", async () => {
     const fill = (part: number) => {
       const from = 100_000 + 125 * part;
       const puts = Array.from({ length: 125 }, (_, i) =>
@@ -37,14 +37,14 @@ test("the data of a cluster", { skip }, async (t) => {
     await tree.press("ArrowRight");
     await row("100000").waitFor();
     for (const key of ["ArrowDown", "ArrowDown", "Enter"]) await tree.press(key);
-    await tab.sees("v100001", "Value");
+    await tab.waitForText("v100001", "Value");
     while ((await tree.getByText(/^101\d{3}$/).count()) === 0) await tree.press("End");
     assert.ok((await page.getByRole("treeitem").count()) < 100);
 
     await tab.field("Search").fill("199998");
     await row("many/199998").waitFor();
     await tab.field("Search").fill("v177777");
-    await tab.sees("No key matches.");
+    await tab.waitForText("No key matches.");
     await tab.field("Search values too").check();
     await row("many/177777").waitFor();
     await tab.field("Search").fill("");
@@ -65,60 +65,63 @@ test("the data of a cluster", { skip }, async (t) => {
       await tab.button("Delete 10 keys").click();
       await client.put("many/10000x", "");
       await tab.button("Really delete 10 keys?").click();
-      await tab.sees("Nothing was deleted");
+      await tab.waitForText("Nothing was deleted");
       for (const label of ["Count keys", "Delete 11 keys", "Really delete 11 keys?"])
         await tab.button(label).click();
-      await tab.sees("Deleted 11 keys.");
+      await tab.waitForText("Deleted 11 keys.");
     },
   );
 
-  await t.test("an edit overwrites nothing unseen, and keeps the lease", async () => {
+  await t.test("an edit does not overwrite a concurrent change, and keeps the lease", async () => {
     await using lease = await client.lease({ ttl: 600 });
     await client.put("config", "first");
     await page.goto(`${url}/keys/config`);
-    await tab.sees("first", "Value");
+    await tab.waitForText("first", "Value");
     await tab.button("Edit").click();
     await tab.field("New value").fill("mine");
     await client.put("config", "theirs", { lease: lease.id });
-    // The page has read their change by itself, and must still compare with what the edit began on.
-    await tab.sees(lease.id.toString(16));
+    // The page has reloaded the other change, and must still compare with the version that the edit started from.
+    await tab.waitForText(lease.id.toString(16));
     await tab.button("Save").click();
-    await tab.sees("theirs", "Conflicting change");
+    await tab.waitForText("theirs", "Conflicting change");
     assert.equal((await client.get("config"))?.text(), "theirs");
     await tab.button("Overwrite").click();
-    await tab.sees("mine", "Value");
+    await tab.waitForText("mine", "Value");
     assert.equal((await client.get("config"))?.lease, lease.id);
     await tab.button("Delete").click();
     await tab.button("Really delete?").click();
-    await tab.sees("This key does not exist.");
+    await tab.waitForText("This key does not exist.");
   });
 
-  await t.test("revisions are compared, and a deleted key is put back", async () => {
+  await t.test("revisions can be compared, and a deleted key can be restored", async () => {
     await tab.button(/version 2$/).click();
     await page.locator("del", { hasText: "first" }).waitFor();
     await page.locator("ins", { hasText: "theirs" }).waitFor();
     await tab.button("Restore").click();
-    await tab.sees("theirs", "Value");
+    await tab.waitForText("theirs", "Value");
   });
 
-  await t.test("keys and values full of script tags stay text, in a watch too", async () => {
-    const markup = `</pre><script>document.title="ran"</script><img src=x onerror="document.title='ran'">`;
-    await page.goto(`${url}/watch/%3c`);
-    await tab.sees("Waiting for a change…");
-    await client.put(markup, markup.repeat(50));
-    await tab.sees("<…", "Watchers");
-    await tab.sees("127.0.0.1:", "Watchers");
-    await tab.card("Changes").getByRole("link", { name: markup }).click();
-    assert.equal(await tab.card("Value").textContent(), markup.repeat(50));
-    await tab.sees(markup, "Difference");
-    assert.equal(await page.locator("main script, main img").count(), 0);
-    await retryTransient(
-      async () => assert.equal(await page.title(), "Keys · Quorlet"),
-      "the title is updated",
-    );
-    await tab.button("Bytes").click();
-    await tab.sees("3c 2f 70 72 65 3e", "Value");
-  });
+  await t.test(
+    "script tags in keys and values are shown as text, including in a watch",
+    async () => {
+      const markup = `</pre><script>document.title="ran"</script><img src=x onerror="document.title='ran'">`;
+      await page.goto(`${url}/watch/%3c`);
+      await tab.waitForText("Waiting for a change…");
+      await client.put(markup, markup.repeat(50));
+      await tab.waitForText("<…", "Watchers");
+      await tab.waitForText("127.0.0.1:", "Watchers");
+      await tab.card("Changes").getByRole("link", { name: markup }).click();
+      assert.equal(await tab.card("Value").textContent(), markup.repeat(50));
+      await tab.waitForText(markup, "Difference");
+      assert.equal(await page.locator("main script, main img").count(), 0);
+      await retryTransient(
+        async () => assert.equal(await page.title(), "Keys · Quorlet"),
+        "the title is updated",
+      );
+      await tab.button("Bytes").click();
+      await tab.waitForText("3c 2f 70 72 65 3e", "Value");
+    },
+  );
 
   await t.test("an export is imported again, byte for byte", async () => {
     const bytes = Buffer.from("out/\xff\0\r\n", "latin1");
@@ -134,11 +137,11 @@ test("the data of a cluster", { skip }, async (t) => {
     await client.put("out/text", "new");
     await tab.field("File to import").setInputFiles(await download.path());
     await tab.button("Import 2 keys").click();
-    await tab.sees("1 written, 1 skipped.");
+    await tab.waitForText("1 written, 1 skipped.");
     assert.deepEqual(Buffer.from((await client.get(bytes))?.value ?? []), bytes);
     await tab.field("Overwrite existing keys").check();
     await tab.button("Import 2 keys").click();
-    await tab.sees("2 written");
+    await tab.waitForText("2 written");
     assert.equal((await client.get("out/text"))?.text(), "old");
     const buffer = Buffer.from(
       '{"key":"out/text","value":"old"}\n{"key":"l","value":"","lease":"7"}',
@@ -146,10 +149,10 @@ test("the data of a cluster", { skip }, async (t) => {
     await tab
       .field("File to import")
       .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
-    await tab.sees(/1 key has a lease/);
+    await tab.waitForText(/1 key has a lease/);
     await tab.field("Skip keys with a lease").check();
     await tab.button("Import 1 key").click();
-    await tab.sees("1 written, 0 skipped.");
+    await tab.waitForText("1 written, 0 skipped.");
     assert.equal(await client.get("l"), undefined);
   });
 
@@ -160,10 +163,10 @@ test("the data of a cluster", { skip }, async (t) => {
       const waiter = client.lock("job", { ttl: 100 });
       await client.election("chief").campaign("node-a");
       await tab.visit("Locks");
-      await tab.sees("lock · 1 waiting", "job");
-      await tab.sees(/^1 registered$/, "chief");
+      await tab.waitForText("lock · 1 waiting", "job");
+      await tab.waitForText(/^1 registered$/, "chief");
       await tab.button("Show as election").click();
-      await tab.sees(/leader\s*node-a/, "chief");
+      await tab.waitForText(/leader\s*node-a/, "chief");
       await tab.visit("Leases");
       await page
         .getByRole("row", { name: /\d:\d\d of 5:00 job\// })
@@ -175,7 +178,7 @@ test("the data of a cluster", { skip }, async (t) => {
   );
 
   await t.test(
-    "once there are users the open page asks for one, and a reader without rights sees no key",
+    "enabling authentication shows a login form, and a user without permissions sees no keys",
     async () => {
       const users = {
         root: { password: "r" },
@@ -184,19 +187,19 @@ test("the data of a cluster", { skip }, async (t) => {
       };
       await cluster.asOwner((channel) => switchUsersOn(channel, users));
       await tab.logIn("bob", "wrong");
-      await tab.sees("Incorrect user name or password.");
+      await tab.waitForText("Incorrect user name or password.");
       await tab.logIn("bob", "b");
       await page.goto(`${url}/keys/config`);
-      await tab.sees("No keys are visible to this user.");
-      await tab.sees("permission denied", "config");
+      await tab.waitForText("No keys are visible to this user.");
+      await tab.waitForText("permission denied", "config");
       await tab.visit("Cluster");
-      await tab.sees("Keys appear here as they are written.");
+      await tab.waitForText("Keys appear here as they are written.");
       assert.equal(await tab.button("Kill").count(), 0);
       await tab.button("Log out bob").click();
     },
   );
 
-  await t.test("a reader sees its own keys and rights, and cannot write", async () => {
+  await t.test("a read-only user sees its own keys and permissions, and cannot write", async () => {
     await tab.logIn("ann", "a");
     await page.goto(`${url}/keys/out/text`);
     await row("text").waitFor();
@@ -207,17 +210,17 @@ test("the data of a cluster", { skip }, async (t) => {
     ]);
     await tab.button("Edit").click();
     await tab.button("Save").click();
-    await tab.sees("permission denied");
+    await tab.waitForText("permission denied");
     await tab.visit("Keys");
     const buffer = Buffer.from('{"key":"out/new","value":""}');
     await tab
       .field("File to import")
       .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
     await tab.button("Import 1 key").click();
-    await tab.sees(/stopped at out\/new: .*permission denied/);
+    await tab.waitForText(/stopped at out\/new: .*permission denied/);
     await tab.visit("Users");
     await tab.field("Check a key").fill("out/x");
-    await tab.sees("ann can read this key through the role ann.");
-    await tab.sees("ann cannot write this key.");
+    await tab.waitForText("ann can read this key through the role ann.");
+    await tab.waitForText("ann cannot write this key.");
   });
 });

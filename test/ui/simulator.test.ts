@@ -12,7 +12,7 @@ import { launch, skip, Tab } from "./browser.ts";
 /** QUORLET_PAGE_SEEDS=50 compares more of them. */
 const seeds = Array.from({ length: Number(process.env.QUORLET_PAGE_SEEDS ?? 2) }, (_, i) => i + 1);
 
-/** Runs before the page's own script, and keeps what its workers answer. */
+/** Runs before the page's own script, and records the responses of its workers. */
 const keepRecordings = `Worker = class extends Worker {
   constructor(...args) {
     super(...args);
@@ -39,20 +39,20 @@ function failingLinks(): Doubles {
 const failedRun = (recorder?: Recorder) =>
   recordSeed(1, { doubles: failingLinks(), odds: (odds) => ({ ...odds, members: 3 }) }, recorder);
 
-test("a recording that is too long keeps its end", () => {
+test("a recording over the size limit keeps its most recent steps", () => {
   const [whole, cut] = [failedRun(), failedRun(new Recorder(20))];
   assert.ok(cut.steps.length <= 20 && cut.droppedSteps > 0);
   assert.deepEqual(cut.steps, whole.steps.slice(cut.droppedSteps));
 });
 
-test("the tour shows what it tells", () => {
+test("each chapter of the tour shows the events that it describes", () => {
   const { steps, chapters } = recordTour();
   const [, , split = [], healed = []] = chapters.map(({ last }) => steps[last]?.members);
   assert.equal(split.filter(({ raft }) => raft && raft.last > raft.commit).length, 1);
   assert.equal(new Set(healed.map(({ raft }) => `${raft?.tail} ${raft?.commit}`)).size, 1);
 });
 
-test("the simulator in the page", { skip }, async (t) => {
+test("the simulator runs in the browser", { skip }, async (t) => {
   await using cluster = await Cluster.start({ members: 1, ui: "read" });
   const browser = await launch();
   t.after(() => browser.close());
@@ -66,19 +66,19 @@ test("the simulator in the page", { skip }, async (t) => {
     await tab.field("Seed").press("Enter");
   }
 
-  await t.test("the tour steps both ways, and plays a chapter", async () => {
+  await t.test("the tour steps forward and backward, and plays a chapter", async () => {
     await tab.button("Step").click();
-    await tab.sees("Step 2 of");
+    await tab.waitForText("Step 2 of");
     await tab.field("Time").press("ArrowLeft");
-    await tab.sees("Step 1 of");
+    await tab.waitForText("Step 1 of");
     await tab.field("Speed").selectOption({ label: "3×" });
     await tab.button("2. Leader failover").click();
-    await tab.sees("its heartbeats stop");
-    await tab.sees(/m\d is down/, "Events");
+    await tab.waitForText("its heartbeats stop");
+    await tab.waitForText(/m\d is down/, "Events");
     await tab.card("Events").getByText("is leader in term").nth(1).waitFor();
   });
 
-  await t.test("a seed runs as it does in Node, line for line", async () => {
+  await t.test("a seed produces the same trace in the browser as in Node.js", async () => {
     for (const seed of seeds) {
       await run(seed);
       const lines: string[] = [];
@@ -91,17 +91,17 @@ test("the simulator in the page", { skip }, async (t) => {
       assert.equal(digestOf(trace), digestOf(lines.join()), `seed ${seed}`);
     }
     await run("x");
-    await tab.sees("The seed must be a non-negative integer.");
+    await tab.waitForText("The seed must be a non-negative integer.");
   });
 
-  await t.test("a run that fails opens at its failure", async () => {
-    // No seed of the true code fails, so the worker answers with a run that had a planted fault.
+  await t.test("a failed run opens at the failing step", async () => {
+    // No seed fails with correct code, so the worker returns a run with an injected bug.
     const body = `postMessage(${JSON.stringify(failedRun())})`;
     await page.route("**/simulator.js", (route) =>
       route.fulfill({ contentType: "text/javascript", body }),
     );
     await run(1);
-    await tab.sees(/Failed at .* throws Error: planted/);
-    await tab.sees(/Step (\d+) of \1 /);
+    await tab.waitForText(/Failed at .* throws Error: planted/);
+    await tab.waitForText(/Step (\d+) of \1 /);
   });
 });

@@ -7,7 +7,7 @@ import { parseLines } from "../../src/ui/keys/transfer.ts";
 import { bytesOf, escaped, latin1Of, shownKey, typed } from "../../src/ui/text/byteText.ts";
 import { bytesOfDraft, draftOf, textIn } from "../../src/ui/text/valueText.ts";
 
-test("keys and drafts turn back into their bytes", () => {
+test("escaped keys and edited values convert back to their original bytes", () => {
   const parts = [
     "\\",
     "x",
@@ -41,7 +41,7 @@ test("JSON is indented and keeps its numbers", () => {
   assert.ok(indented("[".repeat(10_000) + "]".repeat(10_000)).length < 1_000_000);
 });
 
-test("an import names the first line that is no pair", () => {
+test("an import reports the first line that is not a valid key-value", () => {
   for (const line of [
     "{",
     "null",
@@ -58,7 +58,7 @@ test("an import names the first line that is no pair", () => {
   assert.throws(() => parseLines(Buffer.from('{"key":"a","value":"é"}', "latin1")), /UTF-8/);
 });
 
-test("a tree that is read again leaves no gap", async () => {
+test("reloading the key tree leaves no gaps", async () => {
   let keys = [..."aceg"];
   const tree = new KeyTree(async ({ from }) => {
     const rest = keys.filter((key) => key >= from);

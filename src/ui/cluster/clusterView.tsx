@@ -18,13 +18,13 @@ import { Plots } from "./plots.tsx";
 const spanMsMin = 20_000;
 
 /** While one looks back, the history on screen stands still. */
-interface Past {
+interface FrozenHistory {
   readonly scenes: readonly LiveScene[];
   readonly position: number;
 }
 
 export function ClusterView({ session }: ViewProps) {
-  const [past, setPast] = useState<Past>();
+  const [past, setPast] = useState<FrozenHistory>();
   const [chosenId, choose] = useState<Id>();
   const scenes = past?.scenes ?? session.history.scenes.value;
   const position = past?.position ?? scenes.length - 1;
@@ -35,7 +35,7 @@ export function ClusterView({ session }: ViewProps) {
     setPast({ scenes, position: Math.max(0, Math.min(to, scenes.length - 1)) });
   const span = { fromMs: Math.min(first.atMs, last.atMs - spanMsMin), toMs: last.atMs };
   const hasFaults = session.hello.value?.hasFaults === true;
-  const mayHarm = hasFaults && session.mayWrite && session.isRoot.value;
+  const mayInjectFaults = hasFaults && session.mayWrite && session.isRoot.value;
   const chosen = scene.members.find(({ id }) => id === chosenId) ?? scene.members[0];
   const upCount = scene.members.filter(({ health }) => health === "up").length;
   const clock = (
@@ -57,9 +57,9 @@ export function ClusterView({ session }: ViewProps) {
         <Ring
           scene={scene}
           isMoving={!past}
-          choice={mayHarm ? { id: chosen?.id, choose } : undefined}
+          choice={mayInjectFaults ? { id: chosen?.id, choose } : undefined}
         />
-        {mayHarm && chosen && (
+        {mayInjectFaults && chosen && (
           <FaultButtons
             session={session}
             scene={scene}
@@ -79,7 +79,7 @@ export function ClusterView({ session }: ViewProps) {
       <Card title="Recent activity" class="whole" aside={clock}>
         <Timeline
           span={span}
-          reigns={leaderTermsOf(scenes)}
+          leaderTerms={leaderTermsOf(scenes)}
           atMs={scene.atMs}
           atText={past ? clockText(scene.atMs) : "now"}
           onSeek={(atMs) => goTo(positionAt(scenes, atMs))}

@@ -88,11 +88,11 @@ function Plot({ measure, seconds, span, atMs }: PlotProps) {
 function secondsOf(scenes: readonly LiveScene[]): readonly Second[] {
   const seconds = new Map<number, Second>();
   for (const { atMs, spanMs, works } of scenes) {
-    const begun = seconds.get(secondOf(atMs)) ?? { spanMs: 0, works: [] };
+    const initial = seconds.get(secondOf(atMs)) ?? { spanMs: 0, works: [] };
     seconds.set(secondOf(atMs), {
       atMs,
-      spanMs: begun.spanMs + spanMs,
-      works: [...begun.works, ...works],
+      spanMs: initial.spanMs + spanMs,
+      works: [...initial.works, ...works],
     });
   }
   return [...seconds.values()].slice(0, -1);

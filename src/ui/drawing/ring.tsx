@@ -53,22 +53,22 @@ function Wire({ track, scene }: { readonly track: Track; readonly scene: Scene }
 }
 
 function Member({ scene, seat: { member, x, y }, choice }: RingProps & { readonly seat: Seat }) {
-  const standing = statusOf(member);
-  const look = {
-    class: `seat ${standing}`,
+  const status = statusOf(member);
+  const classes = {
+    class: `seat ${status}`,
     style: { left: `${x}%`, top: `${y}%`, width: `${2 * seatRadius(scene)}%` },
   };
   const words = (
     <>
-      <b title={member.name}>{member.name}</b> <span>{standing}</span>{" "}
+      <b title={member.name}>{member.name}</b> <span>{status}</span>{" "}
       {member.raft && <small>term {member.raft.term}</small>}
     </>
   );
-  if (choice === undefined) return <div {...look}>{words}</div>;
+  if (choice === undefined) return <div {...classes}>{words}</div>;
   return (
     <button
       type="button"
-      {...look}
+      {...classes}
       aria-pressed={choice.id === member.id}
       onClick={() => choice.choose(member.id)}
     >

@@ -1,4 +1,4 @@
-// What scenes mean: who leads, and what has happened from one to the next.
+// Derives the leader and the cluster events from consecutive scenes.
 import type { Link, Scene, SceneMember } from "../../server/inspect/scene.ts";
 
 export interface ClusterEvent {
@@ -19,7 +19,7 @@ export interface LeaderTerm {
 
 type EventSummary = Pick<ClusterEvent, "text" | "tone">;
 
-const healthNews = {
+const healthTexts = {
   up: { text: "recovered", tone: "good" },
   paused: { text: "is paused", tone: "warn" },
   down: { text: "is down", tone: "bad" },
@@ -51,7 +51,7 @@ export const positionAt = (scenes: readonly Scene[], atMs: number): number =>
   );
 
 export function leaderTermsOf(scenes: readonly Scene[]): readonly LeaderTerm[] {
-  const reigns: LeaderTerm[] = [];
+  const leaderTerms: LeaderTerm[] = [];
   let open: (Omit<LeaderTerm, "toMs"> & { toMs: number }) | undefined;
   for (const scene of scenes) {
     const leader = leaderOf(scene);
@@ -59,63 +59,66 @@ export function leaderTermsOf(scenes: readonly Scene[]): readonly LeaderTerm[] {
     if (leader?.raft === undefined) open = undefined;
     else if (leader.raft.term !== open?.term) {
       open = { name: leader.name, term: leader.raft.term, fromMs: scene.atMs, toMs: scene.atMs };
-      reigns.push(open);
+      leaderTerms.push(open);
     }
   }
-  return reigns;
+  return leaderTerms;
 }
 
 /** Scenes never change, so each is compared with the one before it only once. */
-const knownNews = new WeakMap<Scene, readonly EventSummary[]>();
+const cachedEvents = new WeakMap<Scene, readonly EventSummary[]>();
 
 export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
   return scenes.flatMap((scene, position) => {
-    const news = knownNews.get(scene) ?? newsOf(scenes[position - 1] ?? unheard(scene), scene);
-    knownNews.set(scene, news);
-    return news.map((one) => ({ ...one, position, atMs: scene.atMs }));
+    const added =
+      cachedEvents.get(scene) ??
+      eventsBetween(scenes[position - 1] ?? withoutRaftState(scene), scene);
+    cachedEvents.set(scene, added);
+    return added.map((one) => ({ ...one, position, atMs: scene.atMs }));
   });
 }
 
-const unheard = (scene: Scene): Scene => ({
+const withoutRaftState = (scene: Scene): Scene => ({
   ...scene,
   members: scene.members.map((member) => ({ ...member, raft: undefined })),
 });
 
-function newsOf(before: Scene, now: Scene): EventSummary[] {
-  const news = now.members.flatMap((member) =>
-    memberNews(
+function eventsBetween(before: Scene, now: Scene): EventSummary[] {
+  const added = now.members.flatMap((member) =>
+    memberEvents(
       before.members.find(({ id }) => id === member.id),
       member,
     ),
   );
   for (const { id, name } of before.members) {
     if (!now.members.some((member) => member.id === id))
-      news.push({ text: `${name} was removed`, tone: "warn" });
+      added.push({ text: `${name} was removed`, tone: "warn" });
   }
   const cuts = now.cuts.filter((cut) => !isCut(before, cut));
   if (before.cuts.some((cut) => !isCut(now, cut)))
-    news.push({ text: "Partition healed", tone: "good" });
-  if (cuts.length > 0) news.push({ text: `Partition: ${cutsText({ ...now, cuts })}`, tone: "bad" });
-  return news;
+    added.push({ text: "Partition healed", tone: "good" });
+  if (cuts.length > 0)
+    added.push({ text: `Partition: ${cutsText({ ...now, cuts })}`, tone: "bad" });
+  return added;
 }
 
-function memberNews(
+function memberEvents(
   before: SceneMember | undefined,
   { name, health, raft }: SceneMember,
 ): EventSummary[] {
   if (before === undefined) return [{ text: "A member was added", tone: "good" }];
-  const news: EventSummary[] = [];
+  const added: EventSummary[] = [];
   const was = before.raft;
-  if (health !== before.health && was !== undefined) news.push(healthNews[health]);
+  if (health !== before.health && was !== undefined) added.push(healthTexts[health]);
   if (raft !== undefined && (raft.role !== was?.role || raft.term !== was.term)) {
     const { role, term } = raft;
-    if (role === "leader") news.push({ text: `is leader in term ${term}`, tone: "good" });
+    if (role === "leader") added.push({ text: `is leader in term ${term}`, tone: "good" });
     else if (role === "candidate")
-      news.push({ text: `started an election for term ${term}`, tone: "warn" });
-    else if (role === "preCandidate") news.push({ text: "started a pre-vote", tone: "warn" });
-    else if (was?.role === "leader") news.push({ text: "stepped down", tone: "warn" });
+      added.push({ text: `started an election for term ${term}`, tone: "warn" });
+    else if (role === "preCandidate") added.push({ text: "started a pre-vote", tone: "warn" });
+    else if (was?.role === "leader") added.push({ text: "stepped down", tone: "warn" });
   }
-  return news.map(({ text, tone }) => ({ text: `${name} ${text}`, tone }));
+  return added.map(({ text, tone }) => ({ text: `${name} ${text}`, tone }));
 }
 
 /** "m1 ↔ m2, m1 → m3" */

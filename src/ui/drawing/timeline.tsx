@@ -1,4 +1,4 @@
-// Who led when, as a band that one can drag over.
+// The leader of each term, as a band that can be dragged to seek.
 import { termClass } from "./logs.tsx";
 import type { LeaderTerm } from "./story.ts";
 
@@ -13,7 +13,7 @@ export const percentOf = ({ fromMs, toMs }: TimeSpan, atMs: number): number =>
 
 interface TimelineProps {
   readonly span: TimeSpan;
-  readonly reigns: readonly LeaderTerm[];
+  readonly leaderTerms: readonly LeaderTerm[];
   readonly atMs: number;
   /** The same time for a screen reader. */
   readonly atText: string;
@@ -29,7 +29,7 @@ const stepsByKey: Readonly<Record<string, 1 | -1>> = {
   ArrowUp: 1,
 };
 
-export function Timeline({ span, reigns, atMs, atText, onSeek, onStep }: TimelineProps) {
+export function Timeline({ span, leaderTerms, atMs, atText, onSeek, onStep }: TimelineProps) {
   function onKeyDown(event: KeyboardEvent): void {
     const by = stepsByKey[event.key];
     if (by === undefined) return;
@@ -41,7 +41,7 @@ export function Timeline({ span, reigns, atMs, atText, onSeek, onStep }: Timelin
   return (
     <div class="timeline">
       <div class="band" aria-hidden="true">
-        {reigns.map(({ name, term, fromMs, toMs }) => (
+        {leaderTerms.map(({ name, term, fromMs, toMs }) => (
           <span
             key={fromMs}
             class={termClass(term)}

@@ -25,7 +25,7 @@ const familyOf: Readonly<Record<Flight["kind"], (typeof families)[number]>> = {
 const marksMax = 96;
 /** How far a message gets on a track that is cut. */
 export const cutShare = 0.35;
-const wantsRest = matchMedia("(prefers-reduced-motion: reduce)");
+const prefersReducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 
 export interface TrafficProps {
   readonly scene: Scene;
@@ -36,7 +36,7 @@ export interface TrafficProps {
 
 export function Traffic({ scene, isMoving, travelMs = 700 }: TrafficProps) {
   const layer = useRef<HTMLDivElement>(null);
-  const moves = isMoving && !wantsRest.matches;
+  const moves = isMoving && !prefersReducedMotion.matches;
   useLayoutEffect(() => {
     const marks = layer.current;
     if (marks === null || (moves && document.hidden)) return undefined;

@@ -17,8 +17,8 @@ interface EditorProps {
 }
 
 export function Editor({ client, seen, onDone }: EditorProps) {
-  const [begun] = useState(seen);
-  const before = begun.pair?.value ?? emptyBytes;
+  const [initial] = useState(seen);
+  const before = initial.pair?.value ?? emptyBytes;
   const [draft, setDraft] = useState(() => draftOf(before));
   const wasJson = useMemo(() => isJson(draft.text), []);
   const [conflict, setConflict] = useState<Seen>();
@@ -33,7 +33,7 @@ export function Editor({ client, seen, onDone }: EditorProps) {
   }, []);
 
   async function save(): Promise<void> {
-    const other = await writeIfUnchanged(client, conflict ?? begun, bytesOfDraft(draft));
+    const other = await writeIfUnchanged(client, conflict ?? initial, bytesOfDraft(draft));
     if (other === undefined) onDone();
     else setConflict(other);
   }

@@ -3,7 +3,7 @@ import type { Client } from "../../client/client.ts";
 import type { Pair } from "../../client/results.ts";
 import { compare, op } from "../../client/txn.ts";
 
-/** A key as somebody has seen it. */
+/** The version of a key that the user last saw. */
 export interface Seen {
   readonly key: Uint8Array;
   /** undefined: it did not exist. */

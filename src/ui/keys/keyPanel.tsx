@@ -19,7 +19,7 @@ export function KeyPanel({ session, name }: { readonly session: Session; readonl
   const [isEditing, setEditing] = useState(false);
   const action = useAction();
 
-  // A member answers these without a quorum. The value is read only if it has changed.
+  // A member serves these without a quorum. The value is read only if it has changed.
   async function read(_signal: AbortSignal, known: Seen | undefined): Promise<Seen> {
     const key = bytesOf(name);
     const head = known && (await client.get(key, { serializable: true, keysOnly: true }));

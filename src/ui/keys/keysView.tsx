@@ -124,8 +124,10 @@ function OpenCard({ title }: { readonly title: string }) {
 function readerOf(session: Session, { inValues, withDeleted, ...query }: Query): ReadFolder {
   const [text, separator] = [typed(query.text), typed(query.separator)];
   return ({ prefix, from }, signal) => {
-    const list = (from: string) => session.ask("List", { prefix, separator, from, withDeleted });
-    const search = (from: string) => session.ask("Search", { text, inValues, from, withDeleted });
+    const list = (from: string) =>
+      session.request("List", { prefix, separator, from, withDeleted });
+    const search = (from: string) =>
+      session.request("Search", { text, inValues, from, withDeleted });
     return text === ""
       ? gather(list, { from, signal, count: listedAtOnce })
       : gather(search, { from, signal, count: 1 });

@@ -23,7 +23,7 @@ export function Revisions(props: RevisionsProps) {
   const [from, setFrom] = useState(0);
   const [picked, pick] = useState<number>();
   const { value, problem } = useLoaded(
-    () => session.ask("History", { key: name, from }),
+    () => session.request("History", { key: name, from }),
     [from, current],
   );
   // Keep the list on screen while a newer one loads.

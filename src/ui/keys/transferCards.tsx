@@ -17,22 +17,22 @@ const downloadMsMax = 60_000;
 
 export function ExportCard({ session }: { readonly session: Session }) {
   const [prefix, setPrefix] = useState("");
-  const [news, setNews] = useState("");
+  const [notice, setNotice] = useState("");
   const action = useAction();
   async function run(): Promise<void> {
-    setNews("");
+    setNotice("");
     const lines: string[] = [];
     let chars = 0;
     for await (const { line } of exportLines(session.client, bytesOf(typed(prefix)))) {
       chars += line.length;
       if (chars > fileMiBMax << 20) throw new RangeError(tooLarge);
-      if (lines.push(line) % 10_000 === 0) setNews(`Read ${counted(lines.length, "key")}…`);
+      if (lines.push(line) % 10_000 === 0) setNotice(`Read ${counted(lines.length, "key")}…`);
     }
     download(new File(lines, "keys.jsonl"));
-    setNews(`Exported ${counted(lines.length, "key")}.`);
+    setNotice(`Exported ${counted(lines.length, "key")}.`);
   }
   return (
-    <Card title="Export" aside={<span role="status">{news}</span>}>
+    <Card title="Export" aside={<span role="status">{notice}</span>}>
       <Form class="row" onSubmit={() => action.run(run)}>
         <Field label="Prefix" placeholder="All keys" value={prefix} onInput={setPrefix} />
         <button type="submit" disabled={action.isBusy}>
@@ -48,7 +48,7 @@ export function ImportCard({ session }: { readonly session: Session }) {
   const [file, setFile] = useState<File>();
   const [overwrites, setOverwrites] = useState(false);
   const [skipsLeased, setSkipsLeased] = useState(false);
-  const [news, setNews] = useState("");
+  const [notice, setNotice] = useState("");
   const action = useAction();
   const { value: parsed, problem } = useLoaded(async () => file && pairsIn(file), [file]);
   const { pairs: all = [], count: total = 0, leased = 0 } = parsed ?? {};
@@ -56,11 +56,11 @@ export function ImportCard({ session }: { readonly session: Session }) {
   async function run(): Promise<void> {
     const pairs = skipsLeased ? withoutLeased(all) : all;
     for await (const { written, kept } of importPairs(session.client, pairs, { overwrites })) {
-      setNews(`${numberText(written)} written, ${numberText(kept)} skipped.`);
+      setNotice(`${numberText(written)} written, ${numberText(kept)} skipped.`);
     }
   }
   return (
-    <Card title="Import" aside={<span role="status">{news}</span>}>
+    <Card title="Import" aside={<span role="status">{notice}</span>}>
       <Form class="row" onSubmit={() => action.run(run)}>
         <input
           type="file"

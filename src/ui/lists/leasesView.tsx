@@ -99,7 +99,7 @@ function Keys({ lease: { keys, keyCount } }: LeaseProps) {
 }
 
 async function readLeases(session: Session, from: number, signal: AbortSignal) {
-  const list = (from: number) => session.ask("Leases", { from });
+  const list = (from: number) => session.request("Leases", { from });
   const { items, next } = await gather(list, { from, signal, count: listedAtOnce });
   const timed = items.map(async (lease) => {
     const { ttl } = await session.client.timeToLive(BigInt(lease.id), { signal });

@@ -1,4 +1,4 @@
-// Locks and elections: who holds each, and who waits. Both are queues of keys, the oldest first.
+// Locks and elections, with their holders and waiters. Both are queues of keys, the oldest first.
 import { useState } from "preact/hooks";
 import { pause } from "../../client/connection/retry.ts";
 import type { RangeResult } from "../../client/results.ts";
@@ -94,7 +94,7 @@ async function readQueues(session: Session, count: number, signal: AbortSignal):
   let restMs = 0;
   function list(from: number) {
     restMs += restMsPerCall;
-    return session.ask("Queues", { from });
+    return session.request("Queues", { from });
   }
   const { items, next } = await gather(list, { from: 0, count, signal });
   const names = [...new Set(items)].sort();

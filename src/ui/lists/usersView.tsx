@@ -17,7 +17,7 @@ const rootGrant: Grant = { keys: { from: "", to: undefined }, mayRead: true, may
 
 export function UsersView({ session }: ViewProps) {
   const { value: list, problem } = useLoaded(
-    () => session.ask("Users", {}),
+    () => session.request("Users", {}),
     [session],
     3 * refreshMs,
   );
@@ -60,7 +60,10 @@ export function UsersView({ session }: ViewProps) {
           )}
         </Card>
         {user && (
-          <WhatMay name={user.name} rights={user.roles.flatMap((role) => rightsOf(list, role))} />
+          <UserPermissions
+            name={user.name}
+            rights={user.roles.flatMap((role) => rightsOf(list, role))}
+          />
         )}
         <Card title="Roles">
           {list.roles.length === 0 ? (
@@ -85,7 +88,13 @@ export function UsersView({ session }: ViewProps) {
   );
 }
 
-function WhatMay({ name, rights }: { readonly name: string; readonly rights: readonly Right[] }) {
+function UserPermissions({
+  name,
+  rights,
+}: {
+  readonly name: string;
+  readonly rights: readonly Right[];
+}) {
   const [key, setKey] = useState("");
   const onKey = rights.filter(({ keys }) => contains(keys, typed(key)));
   const verdict = (deed: string, right: Right | undefined) => (

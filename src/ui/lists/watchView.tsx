@@ -1,4 +1,4 @@
-// The changes of a prefix as they happen, and who else watches.
+// The live changes of a prefix, and the other watchers.
 import { useEffect, useState } from "preact/hooks";
 import type { Client } from "../../client/client.ts";
 import type { WatchEvent } from "../../client/watchEvent.ts";

@@ -40,11 +40,11 @@ export function Watchers({ session }: { readonly session: Session }) {
 }
 
 function listsOf({ directory, links }: Session) {
-  const asked = directory.flatMap(({ id, name }) => {
+  const requests = directory.flatMap(({ id, name }) => {
     const link = links.of(id);
-    return link?.isHeard
+    return link?.isResponsive
       ? [inspect(link.channel, "Watchers", {}).then((list) => ({ ...list, name }))]
       : [];
   });
-  return Promise.all(asked);
+  return Promise.all(requests);
 }

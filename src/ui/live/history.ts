@@ -14,7 +14,7 @@ const changesMax = 12;
 export interface LiveScene extends Scene {
   /** Time since the scene before. */
   readonly spanMs: number;
-  /** Of each pulse within that time. */
+  /** One entry for each sample within that time. */
   readonly works: readonly Work[];
   /** The last that were sampled, newest first. */
   readonly changes: readonly KeyChange[];
@@ -23,7 +23,7 @@ export interface LiveScene extends Scene {
 export class History {
   /** Oldest first. */
   readonly scenes = signal<readonly LiveScene[]>([]);
-  #pulses: ActivitySample[] = [];
+  #samples: ActivitySample[] = [];
   #changes: readonly KeyChange[] = [];
   #lastMs = nowMs();
 
@@ -32,15 +32,15 @@ export class History {
     return nowMs() - this.#lastMs > 2 * sampleMs;
   }
 
-  onSample(pulse: ActivitySample): void {
-    this.#pulses.push(pulse);
-    // Every member tells the same changes.
+  onSample(sample: ActivitySample): void {
+    this.#samples.push(sample);
+    // Every member reports the same changes.
     const known = this.#changes[0]?.revision ?? 0;
-    const news = pulse.changes.filter(({ revision }) => revision > known).reverse();
-    if (news.length > 0) this.#changes = [...news, ...this.#changes].slice(0, changesMax);
+    const added = sample.changes.filter(({ revision }) => revision > known).reverse();
+    if (added.length > 0) this.#changes = [...added, ...this.#changes].slice(0, changesMax);
   }
 
-  /** Adds a scene with what the pulses have told since the last one. */
+  /** Adds a scene with the activity sampled since the last one. */
   add({ members, cuts }: Pick<Scene, "members" | "cuts">): void {
     const atMs = nowMs();
     const scene: LiveScene = {
@@ -48,12 +48,12 @@ export class History {
       members,
       cuts,
       spanMs: atMs - this.#lastMs,
-      flights: this.#pulses.flatMap(({ flights }) => flights),
-      works: this.#pulses.map(({ work }) => work),
+      flights: this.#samples.flatMap(({ flights }) => flights),
+      works: this.#samples.map(({ work }) => work),
       changes: this.#changes,
     };
     this.#lastMs = atMs;
-    this.#pulses = [];
+    this.#samples = [];
     this.scenes.value = [...this.scenes.value.slice(1 - scenesMax), scene];
   }
 }

@@ -14,8 +14,8 @@ export async function inspect<Name extends CallName>(
   name: Name,
   request: RequestOf<Name>,
 ): Promise<ResponseOf<Name>> {
-  const answer = await channel.unary(inspectPath(name), utf8Bytes(JSON.stringify(request)));
-  return JSON.parse(utf8Text(answer));
+  const response = await channel.unary(inspectPath(name), utf8Bytes(JSON.stringify(request)));
+  return JSON.parse(utf8Text(response));
 }
 
 /** Reads slices until there are at least `count` items, or no more. */

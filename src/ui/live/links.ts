@@ -20,7 +20,8 @@ export class Links implements Channel {
   readonly #open: (pageUrl: string) => MemberLink;
 
   constructor(credentials: Credentials | undefined, events: LinkEvents) {
-    const issuer = (): MemberLink | undefined => (this.best().isHeard ? this.best() : undefined);
+    const issuer = (): MemberLink | undefined =>
+      this.best().isResponsive ? this.best() : undefined;
     this.#open = (pageUrl) => new MemberLink(pageUrl, { credentials, issuer }, events);
     this.home = this.#open(location.href);
   }
@@ -35,23 +36,23 @@ export class Links implements Channel {
 
   of(id: Id): MemberLink | undefined {
     const links = this.#all().filter((link) => link.id === id);
-    return links.find(({ isHeard }) => isHeard) ?? links[0];
+    return links.find(({ isResponsive }) => isResponsive) ?? links[0];
   }
 
-  /** The pulse of the member that has applied the most, among those that are heard. */
+  /** The sample of the responsive member with the highest applied index. */
   newestSample(): ActivitySample | undefined {
     return this.#all()
-      .flatMap(({ isHeard, pulse }) => (isHeard && pulse ? [pulse] : []))
+      .flatMap(({ isResponsive, sample }) => (isResponsive && sample ? [sample] : []))
       .sort((a, b) => b.raft.applied - a.raft.applied)[0];
   }
 
   /** The newest leader, or else a member that is heard. */
   best(avoided: readonly Id[] = []): MemberLink {
-    const rankOf = ({ id = "", pulse }: MemberLink): number => {
-      if (avoided.includes(id) || pulse?.raft.role === "learner") return -1;
-      return pulse?.raft.role === "leader" ? pulse.raft.term : 0;
+    const rankOf = ({ id = "", sample }: MemberLink): number => {
+      if (avoided.includes(id) || sample?.raft.role === "learner") return -1;
+      return sample?.raft.role === "leader" ? sample.raft.term : 0;
     };
-    const heard = this.#all().filter(({ isHeard }) => isHeard);
+    const heard = this.#all().filter(({ isResponsive }) => isResponsive);
     return heard.sort((a, b) => rankOf(b) - rankOf(a))[0] ?? this.home;
   }
 

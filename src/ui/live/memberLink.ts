@@ -18,9 +18,9 @@ const silentAfterMs = 6 * sampleMs;
 const retryMs = 300;
 
 export interface LinkEvents {
-  /** @returns whether this is a member of the cluster. Nobody else is sent a token. */
+  /** @returns whether this is a member of the cluster. Only members are sent a token. */
   onHello(hello: Hello): boolean;
-  onSample(pulse: ActivitySample, link: MemberLink): void;
+  onSample(sample: ActivitySample, link: MemberLink): void;
   onError(error: unknown): void;
 }
 
@@ -35,9 +35,9 @@ export class MemberLink {
   readonly channel: Channel;
   readonly #socket: SocketChannel;
   readonly #events: LinkEvents;
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #lastMessageMs = Number.NEGATIVE_INFINITY;
   id: string | undefined;
-  pulse: ActivitySample | undefined;
+  sample: ActivitySample | undefined;
 
   /** @param pageUrl where this member serves the page. */
   constructor(pageUrl: string, { credentials, issuer }: LinkLogin, events: LinkEvents) {
@@ -60,8 +60,8 @@ export class MemberLink {
     void this.#run();
   }
 
-  get isHeard(): boolean {
-    return performance.now() - this.#heardMs < silentAfterMs;
+  get isResponsive(): boolean {
+    return performance.now() - this.#lastMessageMs < silentAfterMs;
   }
 
   close(): void {
@@ -76,7 +76,7 @@ export class MemberLink {
       } catch (error) {
         this.#events.onError(error);
       }
-      this.#heardMs = Number.NEGATIVE_INFINITY;
+      this.#lastMessageMs = Number.NEGATIVE_INFINITY;
       await pause(retryMs, undefined);
     }
   }
@@ -91,9 +91,9 @@ export class MemberLink {
     });
   }
 
-  #onSample(pulse: ActivitySample): void {
-    this.#heardMs = performance.now();
-    this.pulse = pulse;
-    this.#events.onSample(pulse, this);
+  #onSample(sample: ActivitySample): void {
+    this.#lastMessageMs = performance.now();
+    this.sample = sample;
+    this.#events.onSample(sample, this);
   }
 }

@@ -32,7 +32,7 @@ const byName = new Intl.Collator("en", { numeric: true });
 export class Session {
   readonly phase = signal<"connecting" | "needsLogin" | "open">("connecting");
   /** Why the last attempt to connect failed. */
-  readonly trouble = signal("");
+  readonly connectionError = signal("");
   readonly hello = signal<Hello | undefined>(undefined);
   readonly isRoot = signal(false);
   readonly alarms = signal("");
@@ -44,14 +44,14 @@ export class Session {
   readonly #closing = new AbortController();
   readonly #timer = setInterval(() => this.#addScene(), sampleMs);
   #directory: readonly MemberDirectoryEntry[] = [];
-  #harm: ActiveFaults = { down: [], paused: [], cuts: [] };
+  #activeFaults: ActiveFaults = { down: [], paused: [], cuts: [] };
 
   constructor(credentials: Credentials | undefined) {
     this.links = new Links(credentials, {
       onHello: (hello) => this.#onHello(hello),
-      onSample: (pulse, link) => {
+      onSample: (sample, link) => {
         // Two addresses may lead to one member, whose work must count once.
-        if (this.links.of(link.id ?? "") === link) this.#onSample(pulse);
+        if (this.links.of(link.id ?? "") === link) this.#onSample(sample);
       },
       onError: (error) => this.#onError(messageOf(error)),
     });
@@ -71,18 +71,18 @@ export class Session {
     return this.#directory;
   }
 
-  ask<Name extends CallName>(name: Name, request: RequestOf<Name>): Promise<ResponseOf<Name>> {
+  request<Name extends CallName>(name: Name, request: RequestOf<Name>): Promise<ResponseOf<Name>> {
     return inspect(this.links, name, request);
   }
 
-  /** Goes through a member that will be able to answer afterwards. */
+  /** Uses a member that will still be able to respond afterwards. */
   async order(order: DashboardAction): Promise<void> {
-    const avoided = [...this.#harm.paused, ...("member" in order ? [order.member] : [])];
-    this.#harm = await inspect(this.links.best(avoided).channel, "Order", order);
+    const avoided = [...this.#activeFaults.paused, ...("member" in order ? [order.member] : [])];
+    this.#activeFaults = await inspect(this.links.best(avoided).channel, "Order", order);
   }
 
   get faultDescriptions(): readonly string[] {
-    return this.#harm.descriptions ?? [];
+    return this.#activeFaults.descriptions ?? [];
   }
 
   close(): void {
@@ -98,50 +98,50 @@ export class Session {
     return hello.clusterId === clusterId;
   }
 
-  #onSample(pulse: ActivitySample): void {
+  #onSample(sample: ActivitySample): void {
     const isFirst = this.phase.value === "connecting";
-    this.history.onSample(pulse);
+    this.history.onSample(sample);
     if (isFirst || this.history.isLate) this.#addScene();
     if (!isFirst) return;
     this.phase.value = "open";
-    if (this.hello.value?.hasFaults) void this.#followHarm();
+    if (this.hello.value?.hasFaults) void this.#followFaults();
   }
 
   #onError(message: string): void {
-    this.trouble.value = message;
+    this.connectionError.value = message;
     if (![errUserEmpty, errAuthFailed].some((error) => message.includes(error.message))) return;
     this.phase.value = "needsLogin";
     this.close();
   }
 
   /** Other pages, and the program that runs the cluster, cause faults too. */
-  async #followHarm(): Promise<void> {
+  async #followFaults(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
-      const known = this.#harm;
+      const known = this.#activeFaults;
       const { channel } = this.links.best(known.paused);
       const harm = await inspect(channel, "Harm", {}).catch(() => known);
-      // The answer to an order in the meantime is newer.
-      if (this.#harm === known) this.#harm = harm;
+      // The response to an action sent in the meantime is newer.
+      if (this.#activeFaults === known) this.#activeFaults = harm;
       await pause(refreshMs, signal);
     }
   }
 
   #addScene(): void {
-    const pulse = this.links.newestSample();
-    if (pulse !== undefined) this.#learn(pulse);
+    const sample = this.links.newestSample();
+    if (sample !== undefined) this.#updateFromSample(sample);
     if (this.#directory.length === 0) return;
     const members = this.#directory.map(({ id, name }) => ({
       id,
       name: name || id.slice(0, 6),
       health: this.#healthOf(id),
-      raft: this.links.of(id)?.pulse?.raft,
-      routes: this.links.of(id)?.pulse?.routes,
+      raft: this.links.of(id)?.sample?.raft,
+      routes: this.links.of(id)?.sample?.routes,
     }));
-    this.history.add({ members, cuts: this.#harm.cuts });
+    this.history.add({ members, cuts: this.#activeFaults.cuts });
   }
 
-  #learn({ directory, isRoot, alarms }: ActivitySample): void {
+  #updateFromSample({ directory, isRoot, alarms }: ActivitySample): void {
     // A member has no name before its first start. It stands last.
     this.#directory = directory.toSorted(
       (a, b) => Number(!a.name) - Number(!b.name) || byName.compare(a.name, b.name),
@@ -155,8 +155,8 @@ export class Session {
   }
 
   #healthOf(id: Id): SceneMember["health"] {
-    if (this.#harm.down.includes(id)) return "down";
-    if (this.#harm.paused.includes(id)) return "paused";
-    return this.links.of(id)?.isHeard ? "up" : "silent";
+    if (this.#activeFaults.down.includes(id)) return "down";
+    if (this.#activeFaults.paused.includes(id)) return "paused";
+    return this.links.of(id)?.isResponsive ? "up" : "silent";
   }
 }

@@ -5,7 +5,7 @@ import { positionAt } from "../drawing/story.ts";
 
 const frameMs = 100;
 
-interface Head {
+interface PlaybackPosition {
   readonly position: number;
   /** First of the steps that the last movement has passed. */
   readonly from: number;
@@ -15,7 +15,7 @@ interface Head {
   readonly until: number;
 }
 
-export interface Playback extends Head {
+export interface Playback extends PlaybackPosition {
   readonly isPlaying: boolean;
   /** Goes to a step, and plays from there if `until` is a later one. */
   go(position: number, until?: number): void;
@@ -26,11 +26,11 @@ export function usePlayback(
   steps: readonly Step[],
   { start, speed }: { readonly start: number; readonly speed: number },
 ): Playback {
-  function headAt(wanted: number, until = 0): Head {
+  function headAt(wanted: number, until = 0): PlaybackPosition {
     const position = Math.max(0, Math.min(wanted, steps.length - 1));
     return { position, from: position, atMs: steps[position]?.atMs ?? 0, until };
   }
-  function advanced(old: Head): Head {
+  function advanced(old: PlaybackPosition): PlaybackPosition {
     if (old.position >= old.until) return old;
     const atMs = old.atMs + frameMs * speed;
     const position = positionAt(steps, atMs);

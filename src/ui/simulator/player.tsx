@@ -12,7 +12,7 @@ import { numberText } from "../text/numbers.ts";
 import { type Playback, usePlayback } from "./playback.ts";
 
 const speeds = [0.01, 0.05, 0.2, 1, 3];
-/** What a message of the tour takes at the usual speed, so that it arrives before its answer leaves. */
+/** Travel time of a tour message at normal speed, so that it arrives before its response is sent. */
 const travelMs = 300;
 const tracedStepsMax = 30;
 
@@ -30,7 +30,10 @@ export function Player({
   const [speed, setSpeed] = useState(0.2);
   const playback = usePlayback(steps, { start: failure === undefined ? 0 : last, speed });
   const { position, from, atMs, isPlaying, go } = playback;
-  const [reigns, events] = useMemo(() => [leaderTermsOf(steps), eventsOf(steps)] as const, [steps]);
+  const [leaderTerms, events] = useMemo(
+    () => [leaderTermsOf(steps), eventsOf(steps)] as const,
+    [steps],
+  );
   const step = steps[position];
   if (step === undefined) return null;
 
@@ -78,7 +81,7 @@ export function Player({
         </div>
         <Timeline
           span={span}
-          reigns={reigns}
+          leaderTerms={leaderTerms}
           atMs={atMs}
           atText={place}
           onSeek={(to) => go(to <= span.fromMs ? 0 : positionAt(steps, to))}
