@@ -153,10 +153,10 @@ export function wasDisturbed({ foreignCores = 0, stealCores = 0, machine }: Benc
 /** The reasons to distrust a run. */
 export function warningsOf(
   result: Omit<BenchResult, "warnings">,
-  asked: { readonly total: number; readonly rate: number },
+  requested: { readonly total: number; readonly rate: number },
 ): readonly string[] {
   const { elapsedSec, machine, foreignCores = 0, stealCores = 0, load, server, done } = result;
-  const { rate } = asked;
+  const { rate } = requested;
   const { lateP99Ms = 0 } = load;
   const failed = Object.values(result.errors).reduce((sum, n) => sum + n, 0);
   const serverMs = server === undefined ? Infinity : (server.cpuUs * done) / 1000;

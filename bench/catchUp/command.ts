@@ -46,7 +46,7 @@ async function run(options: Options): Promise<void> {
 
 function linesOf(found: CatchUp): readonly string[] {
   const share = ((100 * found.putsDuring) / found.putsBefore).toFixed(0);
-  const whole = (figures: readonly number[]) => figures.map((n) => n.toFixed(0)).join(" / ");
+  const integerText = (figures: readonly number[]) => figures.map((n) => n.toFixed(0)).join(" / ");
   const rate = ({ mibPerSec, ms }: { readonly mibPerSec: number; readonly ms: number }) =>
     `${mibPerSec.toFixed(1)} MiB/s for ${(ms / 1000).toFixed(1)} s`;
   const { answering } = found;
@@ -55,8 +55,8 @@ function linesOf(found: CatchUp): readonly string[] {
       `${answering ? `, ${rate(answering)} from its first response` : ""}; ` +
       `raw disk ${found.diskMibPerSec.toFixed(0)} MiB/s`,
     `puts per second ${found.putsBefore.toFixed(0)} before, ${found.putsDuring.toFixed(0)} during (${share} %), ${found.failedPuts} failed`,
-    `elections ${found.elections}; slowest status request at leader / follower / restarted follower ${whole(found.silentMs)} ms`,
-    `CPU ${whole(found.cpuMs)} ms, puts included`,
-    `peak memory ${whole(found.anonMiB)} MiB`,
+    `elections ${found.elections}; slowest status request at leader / follower / restarted follower ${integerText(found.silentMs)} ms`,
+    `CPU ${integerText(found.cpuMs)} ms, puts included`,
+    `peak memory ${integerText(found.anonMiB)} MiB`,
   ];
 }

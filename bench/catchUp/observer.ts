@@ -14,7 +14,7 @@ export class Observer {
   #connection: GrpcConnection | undefined;
   readonly #terms = new Set<number>();
   #position: Position | undefined;
-  #answeredMs = 0;
+  #respondedMs = 0;
   #silentMsMax = 0;
   #anonMiBMax = 0;
   readonly #ended: Promise<void>;
@@ -55,13 +55,13 @@ export class Observer {
     while (!this.#isOver) {
       this.#anonMiBMax = Math.max(this.#anonMiBMax, anonMiB(this.#pidOf()));
       const askedMs = performance.now();
-      const position = await this.#ask().catch(() => undefined);
+      const position = await this.#readPosition().catch(() => undefined);
       const now = performance.now();
       if (position !== undefined) {
-        if (this.#answeredMs > 0) {
+        if (this.#respondedMs > 0) {
           this.#silentMsMax = Math.max(this.#silentMsMax, now - askedMs);
         }
-        this.#answeredMs = now;
+        this.#respondedMs = now;
         this.#position = position;
         this.#terms.add(position.term);
       }
@@ -69,7 +69,7 @@ export class Observer {
     }
   }
 
-  async #ask(): Promise<Position> {
+  async #readPosition(): Promise<Position> {
     if (this.#connection === undefined || this.#connection.isGone) {
       this.#connection = await GrpcConnection.open(this.#endpoint);
     }

@@ -7,7 +7,7 @@ import { spreadOf } from "../pairs.ts";
 import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
 import { showProgress } from "../report/progress.ts";
-import { digits, htmlTable, type Table, whole } from "../report/table.ts";
+import { digits, htmlTable, integerText, type Table } from "../report/table.ts";
 import { type Availability, normalLatencyMsMax } from "./availability.ts";
 import { Experiment, probeEveryMs } from "./experiment.ts";
 import { faults } from "./faults.ts";
@@ -133,7 +133,7 @@ function tablesOf(
     const { recoveryMs, finalLatencyMs = null } = side.at(-1) ?? {};
     const text = seconds(side, "recoveryMs");
     if (finalLatencyMs === null) return recoveryMs === null ? text : `${text} (fails fast)`;
-    return recoveryMs === null ? `${text} (${whole(finalLatencyMs)} ms)` : text;
+    return recoveryMs === null ? `${text} (${integerText(finalLatencyMs)} ms)` : text;
   };
   return [
     table(

@@ -128,7 +128,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     );
 
   const txnOpsMax = 128;
-  /** Each has too few keys to be long by itself. */
+  /** Each has too few keys to be expensive on its own. */
   const slices = Array.from({ length: txnOpsMax - 1 }, (_, i) => ({
     key: putOf(2_000 * i, prefix).key,
     rangeEnd: putOf(2_000 * (i + 1), prefix).key,

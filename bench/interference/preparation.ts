@@ -43,7 +43,7 @@ export class Preparation {
   readonly #amounts: Amounts;
   readonly #scope: Scope;
   readonly #first: Caller;
-  readonly #there = new Set<Needs>();
+  readonly #prepared = new Set<Needs>();
   #oldRevision = 0;
   #lease = noLease;
 
@@ -56,8 +56,8 @@ export class Preparation {
 
   /** @returns true when something had to be written. */
   async make(needs: Needs): Promise<boolean> {
-    if (this.#there.has(needs)) return false;
-    this.#there.add(needs);
+    if (this.#prepared.has(needs)) return false;
+    this.#prepared.add(needs);
     const { keys, leased } = this.#amounts;
     if (needs === "keys") {
       await this.#fill(keys, noLease);
@@ -84,7 +84,7 @@ export class Preparation {
 
   /** It is written again when it is needed again. */
   forget(needs: Needs): void {
-    this.#there.delete(needs);
+    this.#prepared.delete(needs);
   }
 
   async state(): Promise<State> {

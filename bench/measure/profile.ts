@@ -68,13 +68,13 @@ async function record(pids: readonly number[], file: string): Promise<() => Prom
     "-o",
     file,
   ];
-  // perf records while its command runs: that tells when it has begun, and ends with its input.
+  // perf records while its command runs. The command signals the start, and exits at the end of its input.
   const perf = spawn("perf", [...args, "--", "sh", "-c", "echo; cat"]);
-  let said = "";
+  let output = "";
   perf.stderr.on("data", (chunk: Buffer) => {
-    said += chunk;
+    output += chunk;
   });
-  const ended = once(perf, "close").then(() => said, String);
+  const ended = once(perf, "close").then(() => output, String);
   const failure = await Promise.race([once(perf.stdout, "data").then(() => undefined), ended]);
   if (failure !== undefined) throw new Error(`--profile needs Linux's perf: ${failure.trim()}`);
   return () => {

@@ -110,14 +110,14 @@ class ApplyPath {
 
   async #turn(): Promise<void> {
     do {
-      if (this.#writer === undefined) this.#throwAway();
+      if (this.#writer === undefined) this.#discardRows();
       else this.#writer.turn();
       await new Promise((resolve) => setImmediate(resolve));
       if (this.#fault !== undefined) throw this.#fault;
     } while (this.#applier.unflushedRows > waitingRowsMax);
   }
 
-  #throwAway(): void {
+  #discardRows(): void {
     if (this.#applier.unflushedRows < flushRows) return;
     if (this.#applier.takeBatch() !== undefined) this.#applier.batchWritten();
   }

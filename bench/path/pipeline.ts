@@ -26,12 +26,12 @@ export async function runPipeline(options: PipelineOptions, round: number): Prom
     : (dataDir ?? mkdtempSync(join(tmpdir(), "quorlet-bench-pipeline-")));
   const members = startMembers(options.members, folder);
   try {
-    await Promise.all(members.map((member) => member.heard("started")));
+    await Promise.all(members.map((member) => member.received("started")));
     joinAll(members);
     const [leader] = members;
     if (leader === undefined) throw new Error("no member");
     leader.post({ kind: "campaign" });
-    await leader.heard("leader");
+    await leader.received("leader");
     if (options.warmup > 0) await loaded(leader, { ...options, total: options.warmup });
     const before = { own: ownUsage(), machine: machineUsage(), atMs: performance.now() };
     const result = await loaded(leader, options);
@@ -45,7 +45,7 @@ export async function runPipeline(options: PipelineOptions, round: number): Prom
 async function loaded(leader: MemberOfPipeline, options: PipelineOptions): Promise<PipelineResult> {
   const { clients, total, keySize, valSize, keySpace, seed } = options;
   leader.post({ kind: "load", load: { clients, total, keySize, valSize, keySpace, seed } });
-  const message = await leader.heard("done");
+  const message = await leader.received("done");
   if (message.kind !== "done") throw new Error(message.kind);
   return message.result;
 }
@@ -53,7 +53,7 @@ async function loaded(leader: MemberOfPipeline, options: PipelineOptions): Promi
 class MemberOfPipeline {
   readonly id: bigint;
   readonly #worker: Worker;
-  readonly #heard: FromPipelineThread[] = [];
+  readonly #received: FromPipelineThread[] = [];
   #wake: () => void = () => {};
   #ended = false;
 
@@ -62,8 +62,10 @@ class MemberOfPipeline {
     this.#worker = new Worker(new URL("./pipelineThread.js", import.meta.url), {
       workerData: data,
     });
-    this.#worker.on("message", (message: FromPipelineThread) => this.#hear(message));
-    this.#worker.on("error", (error) => this.#hear({ kind: "failed", reason: `${error.stack}` }));
+    this.#worker.on("message", (message: FromPipelineThread) => this.#onMessage(message));
+    this.#worker.on("error", (error) =>
+      this.#onMessage({ kind: "failed", reason: `${error.stack}` }),
+    );
     this.#worker.on("exit", () => {
       this.#ended = true;
       this.#wake();
@@ -76,9 +78,9 @@ class MemberOfPipeline {
   }
 
   /** @throws when the member fails before. */
-  async heard(kind: FromPipelineThread["kind"]): Promise<FromPipelineThread> {
+  async received(kind: FromPipelineThread["kind"]): Promise<FromPipelineThread> {
     for (;;) {
-      const message = this.#heard.shift();
+      const message = this.#received.shift();
       if (message?.kind === kind) return message;
       if (message?.kind === "failed") throw new Error(message.reason);
       if (message !== undefined) continue;
@@ -92,7 +94,7 @@ class MemberOfPipeline {
   async stop(): Promise<void> {
     if (this.#ended) return;
     this.post({ kind: "stop" });
-    await this.heard("stopped").catch(() => undefined);
+    await this.received("stopped").catch(() => undefined);
     while (!this.#ended) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
@@ -100,8 +102,8 @@ class MemberOfPipeline {
     }
   }
 
-  #hear(message: FromPipelineThread): void {
-    this.#heard.push(message);
+  #onMessage(message: FromPipelineThread): void {
+    this.#received.push(message);
     this.#wake();
   }
 }

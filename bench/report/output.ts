@@ -30,7 +30,7 @@ export class Output {
   readonly #invocation: Invocation;
   readonly #options: OutputOptions;
 
-  /** Checks the output paths, so that a mistake does not waste a long run. */
+  /** Checks the output paths, so that an invalid path does not waste a long run. */
   constructor(invocation: Invocation, options: OutputOptions) {
     this.#invocation = invocation;
     this.#options = options;

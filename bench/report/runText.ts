@@ -1,7 +1,7 @@
 // The lines that the terminal shows after each run.
 import type { BenchResult } from "../result.ts";
 import { cpuText, operationsTable } from "./summaryTables.ts";
-import { columns, digits, whole, wrap } from "./table.ts";
+import { columns, digits, integerText, wrap } from "./table.ts";
 
 const indented = (lines: readonly string[]): readonly string[] =>
   lines.flatMap((text) => wrap(text, 98)).map((line) => `  ${line}`);
@@ -14,8 +14,8 @@ export function briefLines(result: BenchResult): readonly string[] {
   const { name, row, step, section, perSec, latencyMs, server } = result;
   const figures =
     section === "cost"
-      ? `CPU ${cpuText(result)}, ${whole(server?.rssMiB)} MiB`
-      : `${whole(perSec)} per second, p99 ${digits(latencyMs.p99)} ms`;
+      ? `CPU ${cpuText(result)}, ${integerText(server?.rssMiB)} MiB`
+      : `${integerText(perSec)} per second, p99 ${digits(latencyMs.p99)} ms`;
   return [
     ...wrap(`${name}: ${row}: ${figures}${step ? ` (${step.outcome})` : ""}`),
     ...indented(errorLines(result)),
@@ -30,7 +30,7 @@ export function detailLines(result: BenchResult): readonly string[] {
   return [
     ...wrap(`${name}: ${row}${conns > 0 ? ` on ${conns} connections` : ""}`),
     ...indented([
-      `${whole(perSec)} per second (${done} in ${digits(elapsedSec)} s)`,
+      `${integerText(perSec)} per second (${done} in ${digits(elapsedSec)} s)`,
       `latency in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
       costLine(result),
       counterLine(result),
@@ -45,7 +45,7 @@ function costLine({ server, load }: BenchResult): string {
   const servers = server
     ? `${digits(server.cpuUs)} µs (${digits(server.systemUs)} system)`
     : "unknown";
-  const rss = server ? `; RSS ${whole(server.rssMiB)} MiB` : "";
+  const rss = server ? `; RSS ${integerText(server.rssMiB)} MiB` : "";
   return `CPU per operation: servers ${servers}, load ${digits(load.cpuUs)} µs${rss}`;
 }
 

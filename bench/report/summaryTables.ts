@@ -9,7 +9,7 @@ import {
   sidesOf,
 } from "../pairs.ts";
 import { type BenchResult, capacityOf } from "../result.ts";
-import { digits, type Table, whole } from "./table.ts";
+import { digits, integerText, type Table } from "./table.ts";
 
 export function summaryTables(results: readonly BenchResult[]): readonly Table[] {
   const section = (name: BenchResult["section"]) => results.filter((one) => one.section === name);
@@ -45,7 +45,7 @@ export function comparisonTables(rows: readonly RowComparison[]): readonly Table
       : `Medians of ${pairs} alternating runs each, with the range of the ratios in parentheses.`;
   return [
     {
-      ...table("Throughput, operations per second", "perSec", ({ perSec }) => whole(perSec)),
+      ...table("Throughput, operations per second", "perSec", ({ perSec }) => integerText(perSec)),
       note,
     },
     table("Latency, p50 / p99 in ms", "p99", ({ p50, p99 }) => `${digits(p50)} / ${digits(p99)}`),
@@ -60,7 +60,7 @@ export function runsTable(results: readonly BenchResult[]): Table {
     rows: results.map(({ name, row, elapsedSec, perSec, latencyMs: { p50, p99 }, server }) => [
       `${name}: ${row}`,
       ...[elapsedSec, perSec, p50, p99, server?.cpuUs].map(digits),
-      whole(server?.rssMiB),
+      integerText(server?.rssMiB),
     ]),
   };
 }
@@ -96,7 +96,7 @@ function costTable(results: readonly BenchResult[]): Table {
       return [
         row,
         ...sides.map((one) => (one ? cpuText(one) : "-")),
-        ...sides.map((one) => whole(one?.server?.rssMiB)),
+        ...sides.map((one) => integerText(one?.server?.rssMiB)),
       ];
     }),
     note: "Totals of all members. 100% is one core. Memory is the resident set size.",
@@ -132,11 +132,11 @@ function capacityTable(results: readonly BenchResult[]): Table {
     ],
     rows: steps.map(({ step, perSec, latencyMs: { p50, p99 }, load }) => [
       `${step?.rate}`,
-      whole(perSec),
+      integerText(perSec),
       digits(p50),
       digits(p99),
       bar(p99),
-      `${whole(100 * load.busy)}%`,
+      `${integerText(100 * load.busy)}%`,
       step?.outcome ?? "",
     ]),
     ...(limit === undefined && { note: "Every rate met the target. Increase --steps." }),

@@ -89,4 +89,4 @@ export function digits(value: number | undefined): string {
   return value === undefined ? "-" : value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2);
 }
 
-export const whole = (value: number | undefined): string => value?.toFixed(0) ?? "-";
+export const integerText = (value: number | undefined): string => value?.toFixed(0) ?? "-";

@@ -45,7 +45,7 @@ export async function callAll(
   await Promise.all(callers.map(run));
 }
 
-/** Puts of 256 bytes in a closed loop, until told to stop. */
+/** Puts of 256 bytes in a closed loop, until stopped. */
 export class Puts {
   readonly #caller: Caller;
   readonly #latencies: number[] = [];

@@ -136,12 +136,12 @@ async function load(side: Side, kind: "put" | "get", options: Options): Promise<
       : encodeRangeRequest(writer, readOf(i));
   };
   const latencies: number[] = [];
-  let begun = 0;
+  let startedCount = 0;
   const before = serverUsage(target);
   const startMs = performance.now();
   await new Promise<void>((resolve, reject) => {
     const next = (caller: GrpcConnection): void => {
-      if (begun++ >= total) return;
+      if (startedCount++ >= total) return;
       const sentMs = performance.now();
       caller.call(path, message(), (reply, reason) => {
         if (reply === undefined) reject(new Error(`${kind}: ${reason}`));

@@ -92,22 +92,22 @@ async function grant(
 /** All over one stream, so that they are renewed within a moment. */
 function renewAll(caller: Caller, firstId: LeaseId, count: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    let [asked, renewed] = [0, 0];
+    let [requested, renewed] = [0, 0];
     const writer = new Writer();
-    const ask = (): void => {
-      for (; asked < count && asked - renewed < renewalsMax; asked++) {
-        stream.send(encodeLeaseIdRequest(writer, { id: LeaseId(firstId + BigInt(asked)) }));
+    const sendRenewals = (): void => {
+      for (; requested < count && requested - renewed < renewalsMax; requested++) {
+        stream.send(encodeLeaseIdRequest(writer, { id: LeaseId(firstId + BigInt(requested)) }));
       }
     };
     const stream = caller.stream("/etcdserverpb.Lease/LeaseKeepAlive", {
       onMessage: () => {
         renewed++;
         if (renewed === count) resolve();
-        else ask();
+        else sendRenewals();
       },
       onEnd: (reason) => reject(new Error(`keep-alive: ${reason}`)),
     });
-    ask();
+    sendRenewals();
     caller.flush();
   });
 }

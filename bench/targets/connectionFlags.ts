@@ -1,7 +1,7 @@
 // The flags that select an existing cluster. They are the CLI's, with its ETCDCTL_* variables.
 import { type Command, Option } from "commander";
 import { settingsOf } from "../../src/cli/clusterSettings.ts";
-import { mistakeIn } from "../../src/cli/flags/clientSyntax.ts";
+import { valueErrorOf } from "../../src/cli/flags/clientSyntax.ts";
 import { globalFlags, globalsOf, variableOf } from "../../src/cli/globals.ts";
 import { StandardOutput } from "../../src/cli/output/standardOutput.ts";
 import { processIo } from "../../src/cli/process.ts";
@@ -40,7 +40,7 @@ export async function resolveConnection(command: Command): Promise<void> {
     const key = new Option(`--${name}`).attributeName();
     const value: unknown = command.getOptionValue(key);
     if (value === undefined) continue;
-    const problem = mistakeIn(flag, `${value}`);
+    const problem = valueErrorOf(flag, `${value}`);
     if (problem !== undefined)
       throw new Error(`invalid value "${value}" for --${name}: ${problem}`);
     given.set(name, `${value}`);

@@ -1,4 +1,4 @@
-// The commands of the benchmark run with a tiny input, so that they cannot rot.
+// Runs each benchmark command with a tiny input, to check that it still works.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -69,7 +69,7 @@ test("each command measures an existing cluster and leaves its keys, leases and 
   await assert.rejects(bench("scale-compaction", ...few), { stderr: /add --compact/ });
   const heavy = "--keys 50 --leased 20 --large 1 --times 1 --settle 0 --after 0".split(" ");
   assert.doesNotMatch(await bench("beside", ...heavy, ...where), /Error/);
-  const output = await benchAll(scales.map((verb) => [verb, ...few]));
+  const output = await benchAll(scales.map((subcommand) => [subcommand, ...few]));
   assert.match(output, /30 live leases.*\n.* bytes each/);
   assert.match(output, /a range of 30 keys.*\nslowest put/);
   assert.match(output, /30 idle watchers.*\n.* bytes each\nputs without them, 2/);
@@ -111,7 +111,7 @@ test("a new cluster is measured in threads, in processes and embedded", async ()
   await assertDone(rows.map((args) => ({ args: [...args, ...tiny, "--json"], done: 40 })));
 });
 
-test("a member that was away catches up", async () => {
+test("a restarted member catches up by log and by snapshot", async () => {
   const few = ["--mib", "1", "--warmup", "20", "--ms", "100", "--clients", "2"];
   const text = await bench("catch-up", ...few);
   assert.match(text, /by snapshot: \d[\d.]* MiB\/s for .*\n.*puts per second \d+ before/);
@@ -128,20 +128,20 @@ test("interference reports put latency for each expensive request", async () => 
   }
 });
 
-test("few keys and many, few revisions and many, are loaded in turn", async () => {
+test("the scale benchmarks compare small and large key counts and histories", async () => {
   const few = ["--memory", "--members", "1", "--base", "20", "--total", "40", "--rounds", "1"];
   const text = await bench("scale-history", "--count", "150", "--clients", "3", ...few);
   assert.match(text, /put, 20 keys, 150 revisions: \d[\d.]* µs of server CPU each/);
   assert.match(text, /get: CPU relative to the baseline .*; median/);
 });
 
-test("members start again with what they held", async () => {
+test("the restart benchmark measures members that restart with their data", async () => {
   const few = ["--keys", "150", "--rounds", "1", "--settle", "50"];
   const text = await bench("scale-restart", ...few);
   assert.match(text, /1 processes, 150 keys: ready after \d[\d.]* s, total CPU/);
 });
 
-test("the apply path is measured alone, over each store", async () => {
+test("the apply benchmark runs on each store engine", async () => {
   const small = ["--total", "200", "--batch", "20", "--key-space", "50", "--json"];
   const rows = [
     ["--store", "none", "--wanted"],
@@ -151,7 +151,7 @@ test("the apply path is measured alone, over each store", async () => {
   await assertDone(rows.map((args) => ({ args: ["apply", ...args, ...small], done: 200 })));
 });
 
-test("two clusters are loaded in turn, compared in a table and drawn on a page", async () => {
+test("a comparison benchmarks two clusters alternately and writes a table and an HTML report", async () => {
   await using one = await Server.start({ members: 1 });
   await using two = await Server.start({ members: 1 });
   const folder = tempDir();
@@ -163,7 +163,7 @@ test("two clusters are loaded in turn, compared in a table and drawn on a page",
   assert.match(text, /put × 6 on 3 connections\n {2}\d+ per second \(40 /);
   assert.match(text, /put × 6 +\d+ +\d+ +[\d.]+×/);
   assert.match(readFileSync(page, "utf8"), /one compared with the other/);
-  // Who goes first changes with each round.
+  // The order alternates with each round.
   const order = [...text.matchAll(/^(one|the other): put/gm)].map(([, name]) => name);
   assert.deepEqual(order, ["one", "the other", "the other", "one"]);
 });
@@ -176,7 +176,7 @@ test("a refused connection is reported in one line", async () => {
   });
 });
 
-test("users of the package have the same as `quorlet bench` and `quorlet check perf`", async () => {
+test("the package provides `quorlet bench` and `quorlet check perf`", async () => {
   const usage = await run(process.execPath, [serverEntry, "bench", "put", "--help"]);
   assert.match(usage.stdout, /--key-space/);
   await using server = await Server.start({ members: 1 });

@@ -1,4 +1,4 @@
-// The arithmetic of the benchmark: ratios pair by pair, percentiles, verdicts, what is not to be trusted.
+// Benchmark statistics: paired ratios, percentiles, verdicts and warnings.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -35,7 +35,7 @@ test("a ratio is the median of the pairs' ratios, and unknown where a figure is 
   );
 });
 
-test("a loss is a median above the limit; what cannot be compared does not pass", () => {
+test("a median ratio above the limit is a regression, and incomparable results do not pass", () => {
   const side = (name: string, ...costs: number[]) =>
     costs.map((cpuUs) => resultOf({ name, server: { cpuUs, systemUs: 0, rssMiB: 1 } }));
   const before = side("before", 100, 100, 100);
@@ -47,7 +47,7 @@ test("a loss is a median above the limit; what cannot be compared does not pass"
   assert.match(losses([], 5).join(), /nothing to compare/);
 });
 
-test("latencies of several generators add up to percentiles in milliseconds", () => {
+test("latency histograms of several generators merge into percentiles in milliseconds", () => {
   const parts = [0, 1].map((part) => {
     const latencies = newLatencies();
     for (let ms = 1; ms <= 500; ms++) recordMs(latencies, ms + part * 500);
@@ -70,7 +70,7 @@ test("latencies of several generators add up to percentiles in milliseconds", ()
   assert.deepEqual(latencyMs(newLatencies()).p99, 0);
 });
 
-test("a result says why it is not to be trusted", () => {
+test("an unreliable result carries warnings that give the reason", () => {
   const rows = [
     { change: {}, reason: undefined },
     { change: { errors: { gone: 3 } }, reason: /3 operations failed/ },
@@ -89,7 +89,7 @@ test("a result says why it is not to be trusted", () => {
   }
 });
 
-test("files of JSON lines are compared row by row; anything else is refused with its line", () => {
+test("result files are compared row by row, and invalid input is rejected with its line number", () => {
   const folder = tempDir();
   const file = (name: string, text: string): string => {
     writeFileSync(join(folder, name), text);
@@ -101,7 +101,7 @@ test("files of JSON lines are compared row by row; anything else is refused with
   assert.throws(() => compareFiles(one, file("c", `\n{"name":"x"}\n`)), /c:2 is not a result/);
 });
 
-test("check perf judges as etcdctl does", () => {
+test("check perf applies the same pass criteria as etcdctl", () => {
   const latency = { p50: 1, p90: 1, p99: 1, p999: 1, max: 80, mean: 1, stddev: 4 };
   const rows = [
     {
@@ -120,14 +120,14 @@ test("check perf judges as etcdctl does", () => {
   for (const { want, ...result } of rows) assert.equal(perfLines(result, 150).join("|"), want);
 });
 
-test("a metric is summed over its labels and not mistaken for one that begins like it", () => {
+test("a metric is summed over its labels, excluding metrics that only share its prefix", () => {
   const page = 'a_count{x="1"} 2\na_count{x="2"} 3\na_count_total 9\nb 1.5e3\n';
   assert.equal(figure(page, "a_count"), 5);
   assert.equal(figure(page, "b"), 1500);
   assert.equal(figure(page, "c"), undefined);
 });
 
-test("the page holds every row, needs nothing else and shows no text as markup", () => {
+test("the HTML report contains every row, is self-contained and escapes text", () => {
   const results = [resultOf({ name: "<b>" }), resultOf({ name: "etcd" })];
   const page = htmlReport(results, "bench put --label <b>");
   assert.equal(page.match(/<svg /g)?.length, 3);
@@ -135,7 +135,7 @@ test("the page holds every row, needs nothing else and shows no text as markup",
   assert.doesNotMatch(page, /src=|href=/);
 });
 
-test("the picture draws each shared row with its ratio, and wants two sides", () => {
+test("the ratio chart shows each row that both sides share, and requires two sides", () => {
   const ours = resultOf({ name: "<b>", perSec: 300 });
   const picture = ratioPicture([ours, resultOf({ name: "etcd", perSec: 100 })]);
   assert.match(picture, />3\.\d*×<\/text>/);

@@ -66,22 +66,25 @@ const bench = (...args: string[]): Child =>
 test("the benchmark removes its keys and leases", async (t) => {
   await using _ = unchanged;
 
-  await t.test("after a missed threshold, and its files contain no password", async () => {
-    const child = bench("run", "--duration=2500ms", "--rate=10", "--p99=1us", "--out", folder);
-    assert.equal(await child.ended({ timeoutMs }), "ended with 1");
-    assert.match(child.output, /FAIL: mix .* exceeds 0.001 ms/);
-    assert.doesNotMatch(child.output, /verification failed|KV\/Compact|\(compaction\)/);
-    for (const type of ["jsonl", "md", "html"])
-      assert.ok(!readFileSync(join(folder, `run.${type}`), "utf8").includes(password));
-  });
+  await t.test(
+    "cleanup runs after a missed threshold, and the output files contain no password",
+    async () => {
+      const child = bench("run", "--duration=2500ms", "--rate=10", "--p99=1us", "--out", folder);
+      assert.equal(await child.ended({ timeoutMs }), "ended with 1");
+      assert.match(child.output, /FAIL: mix .* exceeds 0.001 ms/);
+      assert.doesNotMatch(child.output, /verification failed|KV\/Compact|\(compaction\)/);
+      for (const type of ["jsonl", "md", "html"])
+        assert.ok(!readFileSync(join(folder, `run.${type}`), "utf8").includes(password));
+    },
+  );
 
-  await t.test("after a capacity search", async () => {
+  await t.test("cleanup runs after a capacity search", async () => {
     const child = bench("capacity", "--duration=200ms", "--steps=2", "--p99=100ms");
     await child.ended({ timeoutMs });
     assert.match(child.output, /Capacity of .* for mix/);
   });
 
-  await t.test("after Ctrl-C", async () => {
+  await t.test("cleanup runs after Ctrl-C", async () => {
     const child = bench("run", "--duration=2m", "--generators=2");
     const [, prefix = ""] = await child.line({ pattern: /key prefix (\S+)/, timeoutMs });
     using connection = await GrpcConnection.open(endpoint, access);
@@ -91,7 +94,7 @@ test("the benchmark removes its keys and leases", async (t) => {
     assert.equal(await child.ended({ timeoutMs }), "ended with 130", child.output);
   });
 
-  await t.test("after Ctrl-C during check perf", async () => {
+  await t.test("cleanup runs after Ctrl-C during check perf", async () => {
     const child = new Child({
       command: process.execPath,
       args: [serverEntry, "bench", "check", "perf", "--prefix=perf/", `--user=root:${password}`],

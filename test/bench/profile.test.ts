@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sharesOf } from "../../bench/measure/profile.ts";
 
-test("each sample counts for one part", () => {
+test("each profile sample is attributed to exactly one category", () => {
   const report = `
      60  [JIT] tid 812      [.] 0x00007f3a4c1d20a0
      20  node               [.] Builtins_LoadIC

@@ -33,7 +33,7 @@ test("a short run writes only what it needs, and announces the amount", async ()
   assert.deepEqual([range.status, range.writes], [0, 21], range.stderr);
 });
 
-test("a run that exceeds the quota is refused before it writes", async () => {
+test("a run that would exceed the quota is rejected before it writes", async () => {
   for (const line of ["put --val-size 20000", "run", "scale-range", "interference"]) {
     const { status, stderr, writes } = await bench(line);
     assert.deepEqual([status, writes], [1, 0], line);
