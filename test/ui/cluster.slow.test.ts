@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import { switchUsersOn } from "../../src/cluster/testing/users.ts";
+import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { Server } from "../support/server.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
@@ -94,7 +94,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
   test("a logged-in user sees a learner, and a watch resumes after its member crashes", async () => {
     await using cluster = await Cluster.start({ ui: "read", changePolicy: { strict: false } });
     await cluster.addMember({ learner: true });
-    await cluster.asOwner((channel) => switchUsersOn(channel, { root: { password: "r" } }));
+    await cluster.asOwner((channel) => enableTestUsers(channel, { root: { password: "r" } }));
     const leader = await cluster.leader();
     await using tab = await Tab.open(browser, `http://${leader.endpoint}/ui/`);
     await tab.logIn("root", "r");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { op } from "../../src/client/txn.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import { switchUsersOn } from "../../src/cluster/testing/users.ts";
+import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { retryTransient } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
@@ -185,7 +185,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
         ann: { password: "a", read: ["out/"] },
         bob: { password: "b" },
       };
-      await cluster.asOwner((channel) => switchUsersOn(channel, users));
+      await cluster.asOwner((channel) => enableTestUsers(channel, users));
       await tab.logIn("bob", "wrong");
       await tab.waitForText("Incorrect user name or password.");
       await tab.logIn("bob", "b");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaultRequestLimits } from "../../../src/base/requestLimits.ts";
 import { completions } from "../../../src/cli/complete.ts";
-import { asksHelp, asksVersion, serverCommand } from "../../../src/cli/serve/command.ts";
+import { requestsHelp, requestsVersion, serverCommand } from "../../../src/cli/serve/command.ts";
 import { type DevConfig, devConfig } from "../../../src/cli/serve/dev.ts";
 import { devFlags, memberAliasFlags, serverFlags } from "../../../src/cli/serve/flags.ts";
 import { devHelpText, serveHelpText } from "../../../src/cli/serve/help.ts";
@@ -100,19 +100,19 @@ test("a help flag works in any position, and bench has its own help", () => {
     "member -h",
     "--name a -h",
   ]) {
-    assert.ok(asksHelp(line.split(" ")), line);
+    assert.ok(requestsHelp(line.split(" ")), line);
   }
   for (const line of ["", "bench --help", "--name help"]) {
-    assert.ok(!asksHelp(line.split(" ")), line);
+    assert.ok(!requestsHelp(line.split(" ")), line);
   }
 });
 
 test("a version flag prints the version regardless of other flags", () => {
   for (const line of ["--version", "-version", "--name a --version"]) {
-    assert.ok(asksVersion(line.split(" ")), line);
+    assert.ok(requestsVersion(line.split(" ")), line);
   }
   for (const line of ["", "dev --version", "--name=a"])
-    assert.ok(!asksVersion(line.split(" ")), line);
+    assert.ok(!requestsVersion(line.split(" ")), line);
 });
 
 test("the help describes every flag once and fits 80 columns", () => {

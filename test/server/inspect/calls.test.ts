@@ -4,7 +4,7 @@ import { after, test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { op } from "../../../src/client/txn.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
-import { switchUsersOn } from "../../../src/cluster/testing/users.ts";
+import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
 import { encodePairRequest } from "../../../src/protocol/proto/authCodec.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { changesPerSampleMax } from "../../../src/server/inspect/activity.ts";
@@ -15,7 +15,7 @@ import { pageChannel, sampleOf } from "./pageCalls.ts";
 
 const cluster = await Cluster.start({ members: 1, ui: "write" });
 const users = { root: { password: "r" }, ann: { password: "a", read: ["app/a/", "app/c/"] } };
-await cluster.asOwner((channel) => switchUsersOn(channel, users));
+await cluster.asOwner((channel) => enableTestUsers(channel, users));
 const client = cluster.client({ user: "root", password: "r" });
 const root = pageChannel(cluster, { user: "root", password: "r" });
 const ann = pageChannel(cluster, { user: "ann", password: "a" });
