@@ -209,8 +209,8 @@ function confStateJson({ voters, outgoing, learners }: Membership): string {
     ["learners", learners],
     ["voters_outgoing", outgoing],
   ];
-  const told = lists.filter(([, ids]) => ids.length > 0);
-  const fields = told.map(([name, ids]) => `"${name}":${idsJson(ids)},`);
+  const nonEmpty = lists.filter(([, ids]) => ids.length > 0);
+  const fields = nonEmpty.map(([name, ids]) => `"${name}":${idsJson(ids)},`);
   return `{${fields.join("")}"auto_leave":false}`;
 }
 

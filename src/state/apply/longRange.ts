@@ -75,11 +75,11 @@ export function beginRange(
   if (request.rangeEnd.length === 0)
     return range(store, request, new ResponseBytes(parts.bytesMax));
   if (keysToScan(store, request) >= bounds.keysAtOnce) return startLongRange(store, request, parts);
-  const answer = bytesOfAttempt(parts.bytesMax, bounds);
+  const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {
-    return range(store, request, answer);
+    return range(store, request, responseBytes);
   } catch (error) {
-    if (!answer.isOver || parts.bytesMax <= bounds.bytesAtOnce) throw error;
+    if (!responseBytes.isOver || parts.bytesMax <= bounds.bytesAtOnce) throw error;
     return startLongRange(store, request, parts);
   }
 }

@@ -67,11 +67,11 @@ export function beginTxn(
     txnKeysToScan(store, request) >= bounds.keysAtOnce ||
     (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
   if (isLong) return taskOf(request, parts);
-  const answer = bytesOfAttempt(parts.bytesMax, bounds);
+  const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {
-    return readTxn(store, request, answer);
+    return readTxn(store, request, responseBytes);
   } catch (error) {
-    if (!answer.isOver || parts.bytesMax <= bounds.bytesAtOnce) throw error;
+    if (!responseBytes.isOver || parts.bytesMax <= bounds.bytesAtOnce) throw error;
     return taskOf(request, parts);
   }
 }

@@ -7,10 +7,14 @@ import type { RangeOutcome } from "./outcome.ts";
 
 /**
  * Also works within a transaction, whose writes it sees.
- * @param respond the response that contains the range; undefined: no size limit.
+ * @param responseBytes the response that contains the range; undefined: no size limit.
  * @throws {EtcdError} for a compacted or future revision, or if the response becomes too large.
  */
-export function range(store: Store, request: RangeRequest, answer?: ResponseBytes): RangeOutcome {
-  const { rows, more, count } = store.read.range(request, answer);
+export function range(
+  store: Store,
+  request: RangeRequest,
+  responseBytes?: ResponseBytes,
+): RangeOutcome {
+  const { rows, more, count } = store.read.range(request, responseBytes);
   return { kind: "range", revision: store.revision, rows, more, count };
 }

@@ -30,7 +30,7 @@ interface PlanOptions {
    * Counts the size of all ranges. Undefined for txns from the log, whose result must not depend on
    * a member's limits.
    */
-  readonly answer?: ResponseBytes;
+  readonly responseBytes?: ResponseBytes;
   /** For txns from the log: longer ranges are read after the txn. */
   readonly bounds?: ReadBounds;
   /** For txns from the log whose results are needed. */
@@ -62,11 +62,15 @@ export function txn(
  * Executes a txn without writes on the present state.
  * @throws {EtcdError} for a compacted or future revision, or if the response becomes too large.
  */
-export function readTxn(store: Store, request: TxnRequest, answer: ResponseBytes): TxnOutcome {
+export function readTxn(
+  store: Store,
+  request: TxnRequest,
+  responseBytes: ResponseBytes,
+): TxnOutcome {
   const plan = planOf(store, request);
   const error = rangeRejection(store, plan);
   if (error !== undefined) throw error;
-  const results = execute(store, plan, { wanted: true, answer });
+  const results = execute(store, plan, { wanted: true, responseBytes });
   return { kind: "txn", revision: store.revision, succeeded: plan.succeeded, results };
 }
 
@@ -146,8 +150,8 @@ function executeStep(store: Store, step: Step, options: PlanOptions): OpOutcome 
 }
 
 function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions): OpOutcome {
-  const { answer, bounds, allowance } = options;
-  if (bounds === undefined || allowance === undefined) return range(store, request, answer);
+  const { responseBytes, bounds, allowance } = options;
+  if (bounds === undefined || allowance === undefined) return range(store, request, responseBytes);
   if (allowance.takeKeys(keysToScan(store, request))) {
     const isOneKey = request.rangeEnd.length === 0;
     const read = new ReadBytes(isOneKey ? Number.POSITIVE_INFINITY : allowance.bytes);

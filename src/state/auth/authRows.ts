@@ -51,9 +51,9 @@ export function readAuthRow(key: Uint8Array, value: Uint8Array): AuthRow {
       assert(bytes[0] === formatVersion, `unknown auth record format ${bytes[0]}`);
       return { kind: "switch", isEnabled: bytes[1] === 1, revision: bytes.readDoubleBE(2) };
     case "u":
-      return { kind: "user", user: whole(decodeUser(Buffer.from(value))) };
+      return { kind: "user", user: wellFormed(decodeUser(Buffer.from(value))) };
     case "r":
-      return { kind: "role", role: whole(decodeRole(value)) };
+      return { kind: "role", role: wellFormed(decodeRole(value)) };
     case "t": {
       const hash = Uint8Array.from(key.subarray(1));
       const token = { hash, endsMs: bytes.readDoubleBE(0), user: utf8Text(bytes.subarray(8)) };
@@ -64,7 +64,7 @@ export function readAuthRow(key: Uint8Array, value: Uint8Array): AuthRow {
   }
 }
 
-function whole<T extends object>(message: T | Malformed): T {
+function wellFormed<T extends object>(message: T | Malformed): T {
   assert(!(message instanceof Malformed), "malformed auth record");
   return message as T;
 }

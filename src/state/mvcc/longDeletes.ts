@@ -86,7 +86,7 @@ export class LongDeletes {
   tombstone(slot: number): PendingTombstone {
     const place = (this.#places[slot] ?? 0) - 1;
     const pendingDeletes = this.#deletes.findLast(({ before }) => before <= place);
-    assert(place >= 0 && pendingDeletes !== undefined, "a tombstone is owed");
+    assert(place >= 0 && pendingDeletes !== undefined, "a tombstone is pending");
     return { main: pendingDeletes.main, sub: pendingDeletes.sub + place - pendingDeletes.before };
   }
 
@@ -118,7 +118,7 @@ export class LongDeletes {
     this.#unmarked.length = 0;
   }
 
-  /** See `Marks.seemsAlive`. */
+  /** See `Marks.existsUnlessMarked`. */
   existsUnlessMarked(slot: number): boolean {
     return (this.#places[slot] ?? 0) === 0 && this.#table.version(slot) > 0;
   }

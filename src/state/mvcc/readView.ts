@@ -45,21 +45,21 @@ export class ReadView {
   }
 
   /**
-   * @param respond the response that the rows belong to; undefined: no size limit.
+   * @param responseBytes the response that the rows belong to; undefined: no size limit.
    * @throws {EtcdError} for a compacted or future revision, or if the response becomes too large.
    */
-  range(query: RangeQuery, answer?: ResponseBytes): RangeRows {
+  range(query: RangeQuery, responseBytes?: ResponseBytes): RangeRows {
     const current = this.#state.revision;
     const rejection = this.rejectionAt(query.revision);
     if (rejection !== undefined) throw rejection;
     this.#state.counters.ranges++;
     const revision = query.revision <= 0 ? current : query.revision;
-    if (query.rangeEnd.length === 0) return this.#point(query, revision, answer);
+    if (query.rangeEnd.length === 0) return this.#point(query, revision, responseBytes);
     const range = keyRange(query.key, query.rangeEnd);
     if (query.countOnly) return { ...nothing, count: this.#count(range, revision) };
     if (revision === current && isByKey(query) && !query.keysOnly)
-      return this.#listNow(query, range, answer);
-    return this.#answer(query, this.#list(query, range, revision), answer);
+      return this.#listNow(query, range, responseBytes);
+    return this.#buildResult(query, this.#list(query, range, revision), responseBytes);
   }
 
   /**
@@ -187,7 +187,7 @@ export class ReadView {
     return this.#state.rows.readInBulk(version.modified, version.sub);
   }
 
-  #point(query: RangeQuery, revision: number, answer?: ResponseBytes): RangeRows {
+  #point(query: RangeQuery, revision: number, responseBytes?: ResponseBytes): RangeRows {
     const { index, rows } = this.#state;
     const slot = index.find(spanOf(query.key));
     if (slot === noKey) return nothing;
@@ -196,20 +196,20 @@ export class ReadView {
       if (query.countOnly) return { rows: noRows, more: false, count: 1 };
       const read = rows.read(index.main(slot), index.sub(slot));
       const row = query.keysOnly ? withoutValue(read) : read;
-      answer?.add(row, read);
+      responseBytes?.add(row, read);
       return { rows: [row], more: false, count: 1 };
     }
     const version = index.at(slot, revision);
     if (version === undefined) return nothing;
     if (query.countOnly) return { rows: noRows, more: false, count: 1 };
-    return this.#answer(query, { versions: [version], count: 1 }, answer);
+    return this.#buildResult(query, { versions: [version], count: 1 }, responseBytes);
   }
 
   /**
    * A fast path for the usual range. It returns the same as `#list`, without creating a version
    * object per key.
    */
-  #listNow(query: RangeQuery, range: KeyBounds, answer?: ResponseBytes): RangeRows {
+  #listNow(query: RangeQuery, range: KeyBounds, responseBytes?: ResponseBytes): RangeRows {
     const rowsMax = query.limit > 0 ? query.limit : Number.MAX_SAFE_INTEGER;
     const { index, rows: source } = this.#state;
     const rows: Uint8Array[] = [];
@@ -220,7 +220,7 @@ export class ReadView {
       if (more) return false;
       this.#state.countWork();
       const row = source.read(index.main(slot), index.sub(slot));
-      answer?.add(row);
+      responseBytes?.add(row);
       rows.push(row);
       return true;
     });
@@ -247,16 +247,20 @@ export class ReadView {
     return { versions: found, count };
   }
 
-  #answer(query: RangeQuery, { versions, count }: Found, answer?: ResponseBytes): RangeRows {
+  #buildResult(
+    query: RangeQuery,
+    { versions, count }: Found,
+    responseBytes?: ResponseBytes,
+  ): RangeRows {
     const kept = hasFilter(query) ? versions.filter((version) => passes(query, version)) : versions;
-    const sorted = this.#sorted(query, kept, answer);
+    const sorted = this.#sorted(query, kept, responseBytes);
     const more = query.limit > 0 && sorted.length > query.limit;
     const cut = more ? sorted.slice(0, query.limit) : sorted;
     const rows: Uint8Array[] = [];
     for (const version of cut) {
       const read = this.rowOf(version);
       const row = query.keysOnly ? withoutValue(read) : read;
-      answer?.add(row, read);
+      responseBytes?.add(row, read);
       rows.push(row);
     }
     return { rows, more, count };
@@ -269,7 +273,7 @@ export class ReadView {
   #sorted(
     query: RangeQuery,
     found: readonly KeyVersion[],
-    answer: ResponseBytes | undefined,
+    responseBytes: ResponseBytes | undefined,
   ): readonly KeyVersion[] {
     const down = query.sortOrder === Order.descend;
     switch (query.sortTarget) {
@@ -287,7 +291,7 @@ export class ReadView {
         return this.#sortedByValue(
           found,
           down,
-          returnsAll(query, found) ? answer?.fork() : undefined,
+          returnsAll(query, found) ? responseBytes?.fork() : undefined,
         );
       default:
         return found;
@@ -297,11 +301,11 @@ export class ReadView {
   #sortedByValue(
     found: readonly KeyVersion[],
     down: boolean,
-    answer: ResponseBytes | undefined,
+    responseBytes: ResponseBytes | undefined,
   ): readonly KeyVersion[] {
     const pairs = found.map((version) => {
       const row = this.rowOf(version);
-      answer?.add(row);
+      responseBytes?.add(row);
       return { version, value: rowValue(row) };
     });
     return sortedBy(pairs, down, (a, b) => compareBytes(a.value, b.value)).map((p) => p.version);

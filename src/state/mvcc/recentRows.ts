@@ -4,7 +4,7 @@
 //   main    | first ......... written .......... taken ......... next
 //           |  kept copies   | batch in progress  |  waiting rows |
 //   #starts |  one slot per main revision: number of its first row
-//   rows    |  one slot per row in #slabs, #froms, #lengths: where its bytes lie
+//   rows    |  one slot per row in #slabs, #startOffsets, #lengths: where its bytes lie
 //
 // All four are rings indexed by a number that only grows. A row is a place in a slab, not an object;
 // reading it creates a view. The tombstones of a long deletion form a run, which needs no places.

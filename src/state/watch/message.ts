@@ -135,7 +135,7 @@ function cut(
       encoded.push(part);
       bytes += part.length;
     }
-    const whole = {
+    const unfragmented = {
       revision: revision ?? last,
       first,
       last,
@@ -146,17 +146,18 @@ function cut(
       fragment: false,
     };
     if ((wants & Want.fragment) !== 0 && bytes >= coding.fragmentBytesMax)
-      for (const fragment of fragments(whole, coding.fragmentBytesMax)) messages.push(fragment);
-    else messages.push(whole);
+      for (const fragment of fragments(unfragmented, coding.fragmentBytesMax))
+        messages.push(fragment);
+    else messages.push(unfragmented);
   }
   return messages;
 }
 
 /** Splits a message into pieces below the limit; a longer event gets a piece of its own. */
-function fragments(whole: EventMessage, bytesMax: number): EventMessage[] {
+function fragments(unfragmented: EventMessage, bytesMax: number): EventMessage[] {
   const long = new LongMessage(bytesMax);
-  long.add(whole.parts);
-  return messagesOf(long, whole);
+  long.add(unfragmented.parts);
+  return messagesOf(long, unfragmented);
 }
 
 function messagesOf(
