@@ -108,7 +108,7 @@ function createReads({ identity, settings: { timing }, raft }: MemberContext): R
     incarnation: identity.incarnation,
     waitTicksMax: requestTicksMax(timing),
     retryTicks: Math.ceil(readRetryMs / timing.tickMs),
-    ask: (requestId) => raft.readIndex(requestId),
+    requestReadIndex: (requestId) => raft.readIndex(requestId),
   });
 }
 

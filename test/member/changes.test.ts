@@ -58,7 +58,7 @@ function remove(cluster: LocalCluster, id: MemberId, through: Member): void {
   cluster.ids.splice(cluster.ids.indexOf(id), 1);
 }
 
-suite("growing and shrinking", () => {
+suite("adding and removing members", () => {
   test("a cluster grows from one to five members and shrinks back, accepting a put after each change", () => {
     const cluster = started(1, 1);
     assertLists(cluster, "m1");
@@ -269,7 +269,7 @@ test("a removed member does not fall back to the initial member list", () => {
   );
 });
 
-suite("requests on their way", () => {
+suite("pending membership changes", () => {
   test("a change requested at a follower is applied once although the leader fails meanwhile", () => {
     const cluster = started(5, 11, lax);
     const leader = cluster.leader();
@@ -349,7 +349,7 @@ suite("requests on their way", () => {
   });
 });
 
-suite("handing leadership over", () => {
+suite("leadership transfer", () => {
   test("a leadership transfer under load loses no writes", () => {
     const cluster = started(3, 17);
     const results: { text: string }[] = [];

@@ -21,9 +21,9 @@ const always = (): boolean => true;
 
 function setUp(incarnation = 0): { reads: Reads; asked: number[] } {
   const requested: number[] = [];
-  const ask = (id: number): void => void requested.push(id);
+  const requestReadIndex = (id: number): void => void requested.push(id);
   return {
-    reads: new Reads({ incarnation, waitTicksMax: 70, retryTicks: 5, ask }),
+    reads: new Reads({ incarnation, waitTicksMax: 70, retryTicks: 5, requestReadIndex }),
     asked: requested,
   };
 }

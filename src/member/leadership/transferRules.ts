@@ -80,8 +80,11 @@ export class TransferRules {
     const peers = raft.peers();
     const transmitMs = (raft.uncommittedBytes * peers.length) / bytesPerMsMin;
     const isStalled = this.#checkStall();
-    const heard = peers.filter(({ silentTicks }) => silentTicks <= timing.heartbeatTicks + 1);
-    const hasQuorum = areQuorum([raft.leader, ...heard.map(({ id }) => id)], raft.latestMembership);
+    const responsive = peers.filter(({ silentTicks }) => silentTicks <= timing.heartbeatTicks + 1);
+    const hasQuorum = areQuorum(
+      [raft.leader, ...responsive.map(({ id }) => id)],
+      raft.latestMembership,
+    );
     if (isStalled || !hasQuorum) probes.request({ large: isStalled });
     probes.stuckPeers = this.#checkStuck(peers);
     probes.tick(this.#allowanceMs(isSendingSnapshot ? Number.POSITIVE_INFINITY : transmitMs));

@@ -6,10 +6,10 @@ import type { SortSteps } from "../../base/sortSteps.ts";
 /** Receives the results of renewals, possibly within the call that requests them. */
 export interface RenewSink {
   /**
-   * @param respond `ttlSec` is 0 if the lease does not exist. The revision is that of the time of
+   * @param result `ttlSec` is 0 if the lease does not exist. The revision is that of the time of
    * the request.
    */
-  onRenewed(id: LeaseId, respond: { readonly ttlSec: number; readonly revision: Revision }): void;
+  onRenewed(id: LeaseId, result: { readonly ttlSec: number; readonly revision: Revision }): void;
   onRejected(error: EtcdError): void;
 }
 

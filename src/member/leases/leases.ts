@@ -421,9 +421,9 @@ export class Leases implements LeaseRequests {
     this.#unpark();
     if (leader === this.#context.identity.id) return;
     // Peers send their queries to the new leader themselves.
-    const asked = this.#collected.filter((query) => query.kind === "peer");
+    const forwarded = this.#collected.filter((query) => query.kind === "peer");
     this.#collected = this.#collected.filter((query) => query.kind !== "peer");
-    for (const query of asked) this.#reject(query, errLeaderChanged);
+    for (const query of forwarded) this.#reject(query, errLeaderChanged);
   }
 
   #manyKeysOf(id: LeaseId): SortSteps<string> {

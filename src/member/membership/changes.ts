@@ -94,7 +94,7 @@ export class Changes {
     const { id: self } = this.#context.identity;
     const isLeader = raft.role === "leader";
     if (!isLeader && this.#inbox.size > 0) this.#inbox.clear();
-    this.#ask(isLeader ? self : raft.leader);
+    this.#sendRequest(isLeader ? self : raft.leader);
     if (!isLeader || !raft.mayChangeMembership || !this.#directory.isKnown) return;
     if (this.#inbox.size > 0) this.#work();
     else if (this.#mayPromote) this.#promote();
@@ -161,7 +161,7 @@ export class Changes {
     for (const { completion } of waiting) completion.onRejected(error);
   }
 
-  #ask(leader: MemberId): void {
+  #sendRequest(leader: MemberId): void {
     const first = this.#waiting[0];
     if (first === undefined || leader === noMember) return;
     const { id: self, incarnation } = this.#context.identity;

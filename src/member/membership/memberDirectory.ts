@@ -107,12 +107,12 @@ export class MemberDirectory {
    * reported counts. The member may have voted with that log; if it has lost its directory since,
    * it must not vote again, whichever other members have restarted.
    */
-  #logIdOf({ id, logId }: MemberAttributes, told: number): number {
+  #logIdOf({ id, logId }: MemberAttributes, reported: number): number {
     if (logId !== 0) return logId;
     const first = this.#peerLogIds.get(id);
     if (first !== undefined) return first;
-    this.#peerLogIds.set(id, told);
-    return told;
+    this.#peerLogIds.set(id, reported);
+    return reported;
   }
 
   /**

@@ -101,8 +101,8 @@ export class RowsToChunks {
   }
 
   #cut(): Buffer {
-    const whole = this.#frame ?? Buffer.alloc(snapshotHeadBytes);
-    const frame = this.#isFull ? whole : copied(whole, this.#length);
+    const buffer = this.#frame ?? Buffer.alloc(snapshotHeadBytes);
+    const frame = this.#isFull ? buffer : copied(buffer, this.#length);
     this.#frame = undefined;
     this.#length = snapshotHeadBytes;
     const bytes = frame.length - snapshotHeadBytes;
@@ -197,9 +197,9 @@ export class ChunksToRows {
   #fromParts(): TableRow | undefined {
     if (this.#partLength < rowHeadBytes && !this.#take(rowHeadBytes)) return undefined;
     if (this.#part.length === rowHeadBytes) {
-      const whole = Buffer.allocUnsafeSlow(rowBytesOf(this.#part, 0));
-      this.#part.copy(whole);
-      this.#part = whole;
+      const buffer = Buffer.allocUnsafeSlow(rowBytesOf(this.#part, 0));
+      this.#part.copy(buffer);
+      this.#part = buffer;
     }
     if (!this.#take(this.#part.length)) return undefined;
     const row = rowAt(this.#part, 0);

@@ -86,7 +86,7 @@ export class DataChecks {
   tick(): void {
     const nowMs = this.#parts.clock.nowMs();
     if (this.#earlyRequests.size > 0)
-      for (const [from, question] of [...this.#earlyRequests]) this.#answer(from, question);
+      for (const [from, peerRequest] of [...this.#earlyRequests]) this.#respond(from, peerRequest);
     if (this.#comparison !== undefined) {
       if (nowMs >= this.#comparison.untilMs) this.#evaluate(this.#comparison);
     } else if (!this.#isHashing) {
@@ -100,7 +100,7 @@ export class DataChecks {
     const frame = decodeHashFrame(bytes);
     if (frame === undefined) return false;
     if (frame.kind === "request")
-      this.#answer(from, { ...frame, untilMs: this.#parts.clock.nowMs() + catchUpMsMax });
+      this.#respond(from, { ...frame, untilMs: this.#parts.clock.nowMs() + catchUpMsMax });
     else {
       const comparison = this.#comparison;
       if (comparison?.request !== frame.request || !comparison.waiting.delete(from)) return true;
@@ -157,9 +157,9 @@ export class DataChecks {
     }
   }
 
-  #answer(to: MemberId, question: PeerRequest): void {
+  #respond(to: MemberId, peerRequest: PeerRequest): void {
     const { clock, hash, send } = this.#parts;
-    const { request, revision, untilMs } = question;
+    const { request, revision, untilMs } = peerRequest;
     this.#earlyRequests.delete(to);
     const reply = (found: ComparedHash | undefined): void =>
       send(to, encodeHashFrame({ kind: "response", request, found }));
@@ -167,7 +167,7 @@ export class DataChecks {
       onResult: (own) => reply(comparedOf(own)),
       onRejected: (error) => {
         if (error === errFutureRevision && clock.nowMs() < untilMs)
-          this.#earlyRequests.set(to, question);
+          this.#earlyRequests.set(to, peerRequest);
         else reply(undefined);
       },
     });

@@ -38,7 +38,7 @@ export class LogCompaction {
   /**
    * @param parts.applied index of the store's state, unless a power failure has undone its last
    * batch.
-   * @param parts.heardTicksMax ticks of silence after which a peer no longer keeps entries in the
+   * @param parts.idleTicksMax ticks of silence after which a peer no longer keeps entries in the
    * log.
    */
   constructor(parts: {

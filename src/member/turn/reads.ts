@@ -61,9 +61,9 @@ export class Reads {
     incarnation: number;
     waitTicksMax: number;
     retryTicks: number;
-    ask: RequestReadIndex;
+    requestReadIndex: RequestReadIndex;
   }) {
-    this.#requestReadIndex = options.ask;
+    this.#requestReadIndex = options.requestReadIndex;
     this.#lastRequestId = (options.incarnation % incarnationsMax) * idsPerIncarnation;
     this.#waitTicksMax = options.waitTicksMax;
     this.#retryTicks = options.retryTicks;
@@ -118,7 +118,7 @@ export class Reads {
     if (this.#collected.length === 0) return;
     const completions = this.#collected;
     this.#collected = [];
-    this.#ask({ completions, createdTick: this.#tick, requestedTick: this.#tick });
+    this.#sendRequest({ completions, createdTick: this.#tick, requestedTick: this.#tick });
   }
 
   /** Called when a round has succeeded. Its reads can be served when its index is applied. */
@@ -176,7 +176,7 @@ export class Reads {
   resend(): void {
     const rounds = [...this.#rounds.values()];
     this.#rounds.clear();
-    for (const round of rounds) this.#ask(round);
+    for (const round of rounds) this.#sendRequest(round);
   }
 
   /**
@@ -193,7 +193,7 @@ export class Reads {
       } else if (this.#tick - round.requestedTick >= this.#retryTicks) {
         this.#rounds.delete(requestId);
         this.#slowCount++;
-        this.#ask(round);
+        this.#sendRequest(round);
       }
     }
   }
@@ -259,7 +259,7 @@ export class Reads {
     for (const read of late) this.#reject(read.completions, errTimeout);
   }
 
-  #ask(round: Round): void {
+  #sendRequest(round: Round): void {
     this.#lastRequestId++;
     round.requestedTick = this.#tick;
     this.#rounds.set(this.#lastRequestId, round);
